@@ -87,9 +87,9 @@ func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 }
 
 // AwaitsHost reports whether an entry outlasts its retention, because a revert can't fetch it from its fenced host.
-// Only entries of LevelIdentity do.
+// Only entries of LevelIdentity do, and all that a Resolve has discarded unseen.
 func (st State) AwaitsHost(trash *Trash) bool {
-	if trash.Parts == 0 || trash.Pool.Shared || trash.Purged != nil || st.Desired == nil {
+	if trash.Parts == 0 && !trash.IsFromResolve() || trash.Pool.Shared || trash.Purged != nil || st.Desired == nil {
 		return false
 	}
 	in, exists := st.Instances.Get(string(trash.Instance))
@@ -104,7 +104,11 @@ func (t *transition) renewAwaitingTrash(before State) {
 		}
 		if trash, ok := t.Trash.Get(id); ok && !t.AwaitsHost(trash) && t.Desired.host(trash.Host) != nil {
 			in, _ := before.Instances.Get(string(old.Instance))
-			t.extendRetention(new(*trash), max(in.TrashRetention, t.volumeRetention(trash.Disks[0])))
+			retention := max(in.TrashRetention, t.volumeRetention(trash.Disks[0]))
+			if trash.IsFromResolve() {
+				retention = max(retention, spec.DefaultTrashRetention)
+			}
+			t.extendRetention(new(*trash), retention)
 		}
 	}
 }

@@ -123,7 +123,7 @@ var golden = map[string]func(*testing.T) *machine{
 	"level4.log": exerciseLifecycle, "level6.log": exerciseStacks, "level7.log": exerciseClients,
 	"level7-export.log": exerciseExport, "level8.log": exerciseAdoption, "level8-disks.log": exerciseDisks,
 	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance, "level11.log": exerciseTenantBounds,
-	"level12.log": exerciseRealSize,
+	"level12.log": exerciseRealSize, "level12-recovery.log": exerciseRecovery,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated

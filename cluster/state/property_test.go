@@ -23,6 +23,9 @@ func TestRandomCommandsKeepThePromises(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(r *rapid.T) {
 		m := machineWithSpec(t, randomFleet(r))
+		if rapid.Bool().Draw(r, "newest level") {
+			m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+		}
 		for range rapid.IntRange(5, 150).Draw(r, "commands") {
 			m.now = m.now.Add(time.Duration(rapid.IntRange(0, 3600).Draw(r, "seconds")) * time.Second)
 			epoch := uint64(1 + rapid.IntRange(0, 9).Draw(r, "epoch")/9)
@@ -71,7 +74,7 @@ func randomFleet(r *rapid.T) *spec.Spec {
 // commandMix favours starts and successes over failures, so that the record fills up.
 var commandMix = []string{
 	"approve", "approve", "start", "start", "start", "start", "start", "finish", "finish", "finish",
-	"step", "retarget", "revoke", "cancel", "freeze",
+	"step", "retarget", "revoke", "cancel", "freeze", "resolve", "cancel running", "site",
 }
 
 func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
@@ -93,7 +96,7 @@ func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
 	done := rapid.Bool().Draw(r, "done")
 	switch rapid.SampledFrom(commandMix).Draw(r, "command") {
 	case "approve":
-		return Command{Approve: &Approve{Base: m.st.Revision, Operations: randomOperations(r, m), Request: "r"}}
+		return m.newApproval(nil, randomOperations(r, m)...)
 	case "start":
 		return Command{Start: &Start{Operation: id(Pending), Epoch: epoch}}
 	case "finish":
@@ -110,7 +113,7 @@ func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
 	case "step":
 		return Command{
 			Step: &Step{
-				Operation: id(Running), Epoch: epoch, Step: "s",
+				Operation: id(Running, Revoking), Epoch: epoch, Step: "s",
 				Build: &Instance{Host: "host.h9", Size: Size{MemoryMiB: 1 << 40}},
 			},
 		}
@@ -120,6 +123,12 @@ func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
 		return Command{Revoke: &Revoke{Operation: id(Running, Revoking), Epoch: epoch, Done: done}}
 	case "cancel":
 		return Command{Cancel: &Cancel{Operations: []string{id(Pending)}}}
+	case "cancel running":
+		return Command{Cancel: &Cancel{Operations: []string{id(Running, Revoking)}, Running: true, Reason: "broke"}}
+	case "resolve":
+		return m.resolution(randomInstance(r), done)
+	case "site":
+		return m.siteChange(rapid.SampledFrom([]SiteStage{"", SiteStarting, "", "", SiteStopping}).Draw(r, "stage"))
 	}
 	return Command{Freeze: &Freeze{Instance: randomInstance(r), Thaw: rapid.Bool().Draw(r, "thaw")}}
 }

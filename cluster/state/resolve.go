@@ -71,14 +71,11 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 		return refused
 	}
 	t.recordKept(c)
+	t.renewLitter(c)
 	t.trashDiscarded(c, old)
 	// The choice may be wrong, so even an instance without retention keeps the other copy for a while.
-	for id, trash := range Changed(before, t.Trash) {
-		if earliest := t.Time.Add(spec.DefaultTrashRetention); trash.Expires.Before(earliest) {
-			longer := *trash
-			longer.Expires = earliest
-			t.Trash = t.Trash.With(id, &longer)
-		}
+	for _, trash := range Changed(before, t.Trash) {
+		t.extendRetention(new(*trash), spec.DefaultTrashRetention)
 	}
 	t.addEvent(Event{Kind: "instance", Address: address, By: c.By, Message: c.Why})
 	return nil
@@ -153,6 +150,19 @@ func (t *transition) takeOutOfTrash(file HostedDisk) {
 			rest := *old
 			rest.Disks = slices.Concat(old.Disks[:at], old.Disks[at+1:])
 			t.Trash = t.Trash.With(id, &rest)
+		}
+	}
+}
+
+// renewLitter gives up anew the files that an earlier Resolve has moved to the trash. The guest may have written to
+// them since, during a merge or an interruption.
+func (t *transition) renewLitter(c *Resolve) {
+	for _, old := range t.Trash.Prefix(c.Kept.UUID + "-" + resolvePrefix) {
+		has := func(f HostedDisk) bool { return old.containsAny(f.Host, f.Pool, []Disk{f.Disk}) }
+		if slices.ContainsFunc(c.Litter, has) {
+			trash := *old
+			trash.At, trash.Identities = t.Time, nil
+			t.extendRetention(&trash, old.Expires.Sub(old.At))
 		}
 	}
 }

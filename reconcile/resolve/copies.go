@@ -30,6 +30,7 @@ type guestCopy struct {
 
 	id, origin, integrity     string
 	finishes, stamped, newest bool // see state.Resolve and wire.Copy
+	filled                    bool // it is complete, or was when its host last answered
 }
 
 func isConfigDrive(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
@@ -176,7 +177,7 @@ func (s *survey) poolAt(dir string) state.Pool {
 	return state.Pool{Path: dir}
 }
 
-// integrityOf says whether a copy has all of its data.
+// integrityOf says whether a copy has all of its data, and sets c.filled.
 func (s *survey) integrityOf(c *guestCopy) string {
 	data := c.data()
 	isMissing := func(f state.HostedDisk) bool { return s.files[f.Key()].missing }
@@ -194,7 +195,7 @@ func (s *survey) integrityOf(c *guestCopy) string {
 	default:
 		return wire.CopyIncomplete
 	}
-	if slices.ContainsFunc(data, isUnseen) {
+	if c.filled = true; slices.ContainsFunc(data, isUnseen) {
 		return wire.CopyUnknown
 	}
 	return wire.CopyComplete

@@ -94,7 +94,7 @@ func (s *survey) describe() *wire.Copies {
 		fmt.Fprintln(digest, out.ID, out.Domain, out.Integrity, out.Effects)
 		for _, f := range c.data() {
 			seen := s.files[f.Key()]
-			file := wire.CopyFile{Role: f.Disk.Role, Path: f.Disk.Path, Missing: seen.missing}
+			file := wire.CopyFile{Role: f.Disk.Role, Path: f.Disk.Path, Missing: seen.missing || s.isLacking(f)}
 			if seen.Modified != 0 {
 				file.Written = time.Unix(0, seen.Modified).UTC()
 			}
@@ -145,6 +145,8 @@ func (s *survey) refusalOf(c *guestCopy) string {
 	switch {
 	case c.id == wire.NoCopy:
 		return ""
+	case slices.ContainsFunc(c.data(), s.isLacking):
+		return "it is incomplete, or its storage isn't mounted on " + s.hostName(c.in.Host)
 	case c.integrity == wire.CopyIncomplete:
 		return "it is incomplete"
 	case c.in.Host != s.in.Host && slices.ContainsFunc(c.data(), s.isShutOut):
@@ -210,6 +212,13 @@ func (s *survey) effectsOf(c *guestCopy) (all []string) {
 	for _, f := range slices.Concat(s.unkeptFiles(c), s.mergedFiles(c)) {
 		if holdsData(f.Disk) {
 			add("%s on %s goes to the trash.", f.Disk.Path, s.hostName(f.Host))
+		}
+	}
+	for _, other := range s.copies {
+		for _, f := range other.data() {
+			if s.mayBeAlias(f, c.data()) && !s.isLacking(f) {
+				add("%s stays on %s, because it may be the kept file on a share.", f.Disk.Path, s.hostName(f.Host))
+			}
 		}
 	}
 	for _, file := range c.extras {

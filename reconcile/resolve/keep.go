@@ -98,7 +98,7 @@ func (s *survey) commandFor(c *guestCopy, by string) *state.Resolve {
 	kept.Abandoned = s.in.Abandoned && c.id == wire.NoCopy
 	kept.StaleDrive = kept.StaleDrive || s.op.Action == state.Rewire || s.missingDrive(kept) != nil
 	for _, other := range s.copies {
-		if other == c || other.integrity != wire.CopyComplete || len(other.merges)+len(other.layers) > 0 || s.op.Brings() {
+		if other == c || !other.filled || len(other.merges)+len(other.layers) > 0 || s.op.Brings() {
 			continue
 		}
 		discarded := *other.in
@@ -155,11 +155,19 @@ func (s *survey) unkeptFiles(c *guestCopy) (all []state.HostedDisk) {
 			return has.Disk.Volume.UUID == f.Disk.Volume.UUID
 		})
 		if !f.Disk.Borrowed && !isDetached && !s.files[f.Key()].missing && !hasFile(needed, f) && !isBacking(f) &&
-			!hasFile(all, f) {
+			!hasFile(all, f) && !s.mayBeAlias(f, needed) {
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// mayBeAlias reports whether f may be one of some files on another host, through a share that the spec doesn't declare.
+// Only an operation that has made one of the two knows that they differ.
+func (s *survey) mayBeAlias(f state.HostedDisk, files []state.HostedDisk) bool {
+	hasPath := func(other state.HostedDisk) bool { return other.Disk.Path == f.Disk.Path }
+	return slices.ContainsFunc(files, hasPath) && !hasFile(files, f) &&
+		!slices.ContainsFunc(s.operationFiles(), hasPath) && !s.st.HasInTrash(f.Host, f.Pool, f.Disk.Path)
 }
 
 // carryOut makes the hosts match the record, and thaws the instance.

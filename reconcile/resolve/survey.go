@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -30,13 +31,22 @@ type survey struct {
 	obstacles []string
 	copies    []*guestCopy
 	files     map[string]fileState // by state.HostedDisk.Key
+	lacking   map[hostPath]bool    // whether a host that was asked for a file doesn't find it
 	verdict   string
 }
+
+type hostPath struct {
+	host spec.Address
+	path string
+}
+
+var errOtherMachine = errors.New("it answers as another machine")
 
 // domain is the instance's domain on one host.
 type domain struct {
 	hypervisor.Domain
 	host    spec.Address
+	machine string                 // the UUID of its host
 	defined []hypervisor.FoundDisk // the disks of its definition, if they aren't the recorded ones
 }
 
@@ -74,7 +84,10 @@ type fileState struct {
 }
 
 func (r *Resolver) survey(ctx context.Context, address spec.Address) (s *survey, err error) {
-	s = &survey{Resolver: r, st: r.Record.State(), epoch: r.Record.Term(), files: map[string]fileState{}}
+	s = &survey{
+		Resolver: r, st: r.Record.State(), epoch: r.Record.Term(),
+		files: map[string]fileState{}, lacking: map[hostPath]bool{},
+	}
 	if s.in, _ = s.st.Instances.Get(string(address)); s.in == nil {
 		return nil, &state.Refusal{Code: state.Unknown, Message: string(address) + " is not in the record"}
 	}
@@ -123,7 +136,11 @@ func (s *survey) readHosts(ctx context.Context) {
 		}
 	}
 	for _, d := range s.domains {
+		first := s.domains[slices.IndexFunc(s.domains, func(other *domain) bool { return other.machine == d.machine })]
 		switch name := s.hostName(d.host); {
+		case first != d && d.machine != "":
+			s.obstructf("%s is the same machine as %s: correct its uri or remove one block, and apply",
+				name, s.hostName(first.host))
 		case d.Stamp != nil && d.Stamp.Cluster != "" && d.Stamp.Cluster != s.st.ClusterID && !s.isTakenOver(d):
 			s.obstructf("its domain on %s belongs to cluster %s: `novaplan takeover` makes it this one's",
 				name, d.Stamp.Cluster)
@@ -156,7 +173,14 @@ func (s *survey) readDomain(ctx context.Context, host spec.Address) (*domain, er
 	if err != nil {
 		return nil, err
 	}
-	d := &domain{host: host}
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute)) // One connection leads to one machine.
+	if err != nil {
+		return nil, err
+	}
+	if recorded, ok := s.st.Hosts.Get(string(host)); ok && recorded.IsOtherMachine(state.Inventory{UUID: info.UUID}) {
+		return nil, errOtherMachine
+	}
+	d := &domain{host: host, machine: info.UUID}
 	if d.Domain, err = h.GetDomain(hypervisor.WithMaxAge(ctx, 0), s.in.UUID); errors.Is(err, hypervisor.ErrNotFound) {
 		return nil, nil
 	} else if err != nil {
@@ -198,7 +222,9 @@ func (s *survey) checkUnread(host spec.Address, err error) {
 		return
 	}
 	remedy := "switch it off and run " + advise.Command("fence -by-hand %s", name)
-	if block == nil {
+	if errors.Is(err, errOtherMachine) {
+		remedy = "if the previous machine is off for good, run `novaplan takeover`"
+	} else if block == nil {
 		remedy = "if it is off for good, run " + advise.Command("takeover -host-gone %s", host)
 	} else if len(s.st.FenceDevices(block)) > 0 {
 		remedy = "run " + advise.Command("fence %s", name)
@@ -211,19 +237,24 @@ func (s *survey) isShutOut(f state.HostedDisk) bool {
 	return f.Disk.IsInCeph() && len(s.st.Blocklisted(f.Host)) > 0
 }
 
-// readFile notes the state of a file in s.files.
+func (s *survey) isLacking(f state.HostedDisk) bool { return s.lacking[hostPath{f.Host, f.Disk.Path}] }
+
+// readFile notes the state of a file in s.files. A shared one exists if any host finds it.
 func (s *survey) readFile(ctx context.Context, f state.HostedDisk) {
-	if s.files[f.Key()] != (fileState{}) || s.unread[f.Host] != nil || s.isShutOut(f) || f.Disk.Borrowed {
+	at := hostPath{f.Host, f.Disk.Path}
+	if _, asked := s.lacking[at]; asked || s.unread[f.Host] != nil || s.isShutOut(f) || f.Disk.Borrowed {
 		return
 	}
+	var seen fileState
 	if !f.Pool.Traits().Files {
 		_, err := s.repair.ReadVolume(ctx, f)
-		s.files[f.Key()] = fileState{exists: err == nil, missing: errors.Is(err, hypervisor.ErrNotFound)}
-		return
-	}
-	if h, err := s.repair.Open(ctx, f.Host); err == nil {
+		seen = fileState{exists: err == nil, missing: errors.Is(err, hypervisor.ErrNotFound)}
+	} else if h, err := s.repair.Open(ctx, f.Host); err == nil {
 		infos, err := h.StatFiles(ctx, []string{f.Disk.Path})
 		info, exists := infos[f.Disk.Path]
-		s.files[f.Key()] = fileState{exists, err == nil && !exists, info}
+		seen = fileState{exists, err == nil && !exists, info}
+	}
+	if s.lacking[at] = seen.missing; !s.files[f.Key()].exists {
+		s.files[f.Key()] = seen
 	}
 }

@@ -1,0 +1,124 @@
+package reconcile_test
+
+import (
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func TestResolveSparesTheKeptFileOnAnUndeclaredShare(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in := l.runningGuest()
+		l.world.ShareFolder(path.Dir(in.Disks[0].Path))
+		l.migrateByHand(in, 1, 2)
+		l.resolve(in.Address, "kvm2")
+		if files := l.trashedFiles(); len(files) > 0 {
+			t.Errorf("the trash has %v, on which the guest runs", files)
+		}
+	})
+}
+
+func TestResolveTakesNoUnmountedShareForLost(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Pools[0].Shared = true
+		in := l.runningGuest()
+		l.migrateByHand(in, 1, 2)
+		l.world.SetPoolUnmounted("kvm1", path.Dir(in.Disks[0].Path), true)
+		l.checkKeepRefused(l.copiesOf(in.Address), "kvm1", "mount")
+		if l.resolve(in.Address, "kvm2"); l.runningTotal() != 1 {
+			t.Errorf("guests run on %v", l.runningByHost())
+		}
+	})
+}
+
+func TestResolveDistrustsAnotherMachine(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.offAtBothEnds("kvm1")
+		l.world.Reinstall("kvm2")
+		l.world.Wipe("kvm2")
+		l.world.ReplaceBoard("kvm2")
+		all := l.copiesOf(l.only().Address)
+		if there := all.Find("kvm2"); there.Domain != "unknown" || there.Files[0].Missing {
+			t.Errorf("the new machine speaks for the previous one: %+v", there)
+		}
+		l.checkKeepRefused(all, "kvm1", "`novaplan takeover`")
+		t.Log(l.c.Takeover(t.Context(), new(l.copySpec()), nil, "test")) // It leaves the choice to resolve.
+		l.resolve(l.only().Address, "kvm1")
+	})
+}
+
+func TestResolveTakesNoSecondBlockForASecondGuest(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, twin := l.runningGuest(), l.spec.Hosts[0]
+		twin.Address, twin.Name = "host.twin", "twin"
+		l.spec.Hosts = append(l.spec.Hosts, twin)
+		l.tryToApply(time.Minute)
+		if l.checkKeepRefused(l.copiesOf(in.Address), "kvm1", "same machine"); l.runningTotal() != 1 {
+			t.Errorf("guests run on %v", l.runningByHost())
+		}
+	})
+}
+
+func TestADiscardedCopyWaitsForItsFencedHost(t *testing.T) {
+	for name, freeze := range map[string]func(*lab){
+		"complete": func(l *lab) { l.workAtSourceAfterMove() },
+		"unproven": func(l *lab) { l.offAtBothEnds("kvm1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				freeze(l)
+				address := l.only().Address
+				l.world.SetCondition("kvm2", sim.Down)
+				other := *l.copiesOf(address).Find("kvm2")
+				want := l.contentOf(other)
+				l.kill()
+				var reverts []string
+				l.withoutLoop(func() {
+					l.setMode(2, spec.ModeFenced)
+					l.approve()
+					reverts = l.resolve(address, "kvm1").Reverts
+				})
+				l.passDays(3)
+				l.world.SetCondition("kvm2", sim.Up)
+				l.setMode(1, spec.ModeActive)
+				l.setMode(2, spec.ModeActive)
+				l.apply()
+				l.must(l.c.Housekeeping(t.Context()))
+				if l.contentOf(other) != want || (name == "complete") != (len(reverts) == 1) {
+					t.Fatalf("reverts %v\n%s", reverts, l.dump())
+				}
+				for _, entry := range reverts {
+					l.do(planner.Ask{Action: planner.AskRevert, Instance: address, Name: entry})
+					l.checkGuestSees(address, want)
+				}
+			})
+		})
+	}
+}
+
+func TestAnOverlayThatIsWrittenDuringItsMergeIsPurged(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in := l.runningGuest()
+		l.snapshotByHand(in)
+		l.must(l.world.Do("fail kvm1 MirrorDisk x1"))
+		all := l.copiesOf(in.Address)
+		if _, err := l.keep(all, all.Copies[1].ID); err == nil {
+			t.Fatal("the fault wasn't met")
+		}
+		l.passDays(1)
+		want := l.workByHand("kvm1", in.UUID, 5)
+		l.resolve(in.Address, "")
+		l.passDays(3)
+		l.checkResolved(want, 0)
+		for _, d := range l.world.Truth().Disks {
+			if strings.HasSuffix(d.Path, ".pre") || d.Path == in.Disks[0].Path {
+				t.Errorf("%s stays", d.Path)
+			}
+		}
+	})
+}
