@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -116,7 +117,7 @@ func (s *survey) why() string {
 	recorded := s.copies[0]
 	switch {
 	case s.in.Phase == state.Frozen:
-		return "frozen: " + s.in.Why
+		return "frozen: " + strings.ReplaceAll(s.in.Why, "; "+advise.Resolve(s.in.Address), "")
 	case s.op.Action == state.Migrate, s.op.Action == state.MoveDisks, s.op.Action.ExchangesDisks():
 		return fmt.Sprintf("operation %s (%s) is unfinished", s.op.ID, s.op.Intent())
 	case s.op.ID != "":

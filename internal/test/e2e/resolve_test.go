@@ -25,7 +25,6 @@ func TestResolve(t *testing.T) {
 		t.Helper()
 		shown := f.follow(f.run("status"), "^resolve").ok()
 		kept := f.follow(shown, regexp.MustCompile(keep).FindStringSubmatch(shown.stdout)[1]).ok()
-		t.Log(shown.stdout, kept.stdout)
 		f.follow(kept, "^apply").ok()
 		f.ticks(db)
 		f.hasMark(db, pattern, "vda")
