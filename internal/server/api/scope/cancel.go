@@ -11,15 +11,15 @@ import (
 // SelectForCancel returns the operations that targets name, or all open ones of the scope if there are no targets. A
 // target is the ID of an operation or a request, or an address. Only its own ID selects an operation that has ended.
 func (s Scope) SelectForCancel(st state.State, targets []string) (ids []string, err error) {
-	requests, addresses := map[string]bool{}, map[spec.Address]bool{}
+	requests, addresses := map[string]*state.Request{}, map[spec.Address]bool{}
 	for _, target := range targets {
 		if op, ok := st.Operations.Get(target); ok && s.Widest().Includes(op.Owner()) {
 			if !op.Phase.Final() && !s.mayCancel(st, op) {
 				return nil, errNotCancellable(op)
 			}
 			ids = append(ids, op.ID)
-		} else if _, ok := s.Request(st, target); ok {
-			requests[target] = true
+		} else if r, ok := s.Request(st, target); ok {
+			requests[target] = r
 		} else if a, err := s.ParseAddress(target); err == nil {
 			addresses[a] = !s.Confined || !isHost(a)
 		} else {
@@ -32,11 +32,12 @@ func (s Scope) SelectForCancel(st state.State, targets []string) (ids []string, 
 	isNamed := func(a spec.Address) bool { return a != "" && (addresses[a] || addresses[a.Block()]) }
 	for op := range st.Open() {
 		subjects := op.Subjects()
+		requested := requests[op.Request] != nil && requests[op.Request].Caused(op) // Stacks may use the same ID.
 		switch named := slices.ContainsFunc(append(subjects[:], op.Subject(), op.Image, op.From, op.To), isNamed); {
 		case !s.Widest().Includes(op.Owner()):
 		case !s.mayCancel(st, op) && named:
 			return nil, errNotCancellable(op)
-		case s.mayCancel(st, op) && (named || requests[op.Request] || len(targets) == 0 && s.hasWork(st, op)):
+		case s.mayCancel(st, op) && (named || requested || len(targets) == 0 && s.hasWork(st, op)):
 			ids = append(ids, op.ID)
 		}
 	}
