@@ -87,7 +87,10 @@ func (r *Runner) runAbortable(ctx context.Context, seq Sequence, work func(conte
 	if !r.isAborted() || !isAnyOf(err, ErrAborted, hypervisor.ErrAborted) || isAnyOf(err, ErrFrozen, ErrAhead, ErrLost) {
 		return err
 	}
-	switch past, err := r.isPastReturn(ctx, seq); {
+	past, unabortable := false, *r // One lost answer must not begin an undo for which it is too late.
+	unabortable.aborted = nil
+	err = unabortable.retryUnanswered(ctx, func() (err error) { past, err = r.isPastReturn(ctx, seq); return err })
+	switch {
 	case isUnanswered(err), isAnyOf(err, ErrFrozen, ErrAhead, ErrLost):
 		return err
 	case err != nil || !past:

@@ -167,6 +167,7 @@ func removeAtDest(ctx context.Context, r *Runner) error {
 	case s.Old.Domain == newest.Absent && s.New.Found != nil && r.isCommitted(stepLeaving),
 		s.Stage == newest.Switching && s.Old.Domain == newest.Off && s.New.Found != nil: // Its removal may be in flight.
 		return errArrived
+	case s.Old.Err != nil && !s.Old.IsInUse() && s.Stage != newest.Copying: // The copies may be all that is left.
 	case source != nil && (answer == newest.Old || errors.Is(s.New.Err, ErrForeign)):
 		return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
 	case source != nil && answer == newest.New && s.err() == nil:

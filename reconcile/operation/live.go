@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/newest"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -359,7 +360,7 @@ func (r *Runner) isLostAtDest(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	s := r.observeMigration(ctx)
-	return s.haveNoDomain(), s.err()
+	return s.New.Domain == newest.Absent && (s.Old.Domain == newest.Absent || r.isGivenUp(r.op.From)), s.err()
 }
 
 // lostDomainError says on which host a migration leaves the disks of a guest without a domain.

@@ -303,7 +303,9 @@ const UndoingStep = "undoing: "
 // go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
 // NICs may be back. The same goes for a snapshot with parts and for a replica, some of which may be gone.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
-	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
+	creates := r.op.Action == state.Create ||
+		slices.ContainsFunc(r.filledFiles(), func(f File) bool { return f.is(startsBlank) }) // an empty volume
+	if !creates && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
 		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate ||
 		r.op.Phase == state.Revoking || r.undoCause() != nil {
 		return nil

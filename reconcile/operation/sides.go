@@ -141,12 +141,13 @@ func (r *Runner) observeFiles(ctx context.Context, s *Side, token string, files 
 		if s.isReadable() && !same {
 			exists, s.Err = r.fileExists(ctx, at)
 		}
-		switch {
-		case same:
+		switch _, made := r.entryOf(at); {
+		case same && !made: // An undo may have moved an unchanged copy to the trash.
 		case !s.isReadable():
 			s.doubt()
-		case !exists || r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()):
+		case !same && !exists, r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()):
 			s.Missing = true
+		case same:
 		case disk.TraitsOf(at.Pool).WriteTimes && len(r.committedFingerprints(token)) > 0:
 			s.Written = newest.Yes
 		default:
