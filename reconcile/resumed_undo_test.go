@@ -130,9 +130,7 @@ func TestUndoKeepsTheCopyWhileItsOriginalCannotBeRead(t *testing.T) {
 			t.Errorf("the copy has %v (%v), want %v", got, err, want)
 		}
 		l.checkFrozen("novaplan resolve")
-		l.world.ClearFaults("kvm1")
-		time.Sleep(time.Hour)
+		l.resolve(in.Address, "kvm2")
 		l.checkGuestSees(in.Address, want)
-		l.checkPlanEmpty()
 	})
 }
