@@ -72,6 +72,8 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 
 func describeTrash(t *state.Trash) string {
 	switch {
+	case t.PoolLost:
+		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeld():
 		return "copy from a dead host"
 	case t.Volume != nil:

@@ -30,7 +30,7 @@ func (c *Controller) syncLabels(ctx context.Context) error {
 	var errs []error
 	pools := wantedLabels(st)
 	for _, key := range slices.Sorted(maps.Keys(pools)) {
-		if err := c.syncPoolLabels(ctx, st, pools[key]); err != nil {
+		if err := c.syncPoolLabels(ctx, st, pools[key]); err != nil && !st.HasLeftPool(pools[key].pool) {
 			errs = append(errs, fmt.Errorf("labels in %s: %w", pools[key].pool.Dir(), err))
 		}
 	}

@@ -57,7 +57,7 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
-			Parts: parts,
+			Parts: parts, PoolLost: op.Recovery.Relocates(d),
 		})
 	}
 }
@@ -122,7 +122,7 @@ func restoresWithIdentity(ops []Operation) bool {
 
 // recordRestore gives restored volumes their new files.
 func (t *transition) recordRestore(op *Operation) {
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && op.Kind == FromBackup {
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && (op.Kind == FromBackup || op.Recovery.LeavesPool()) {
 		t.recordAttachedVolumes(in)
 	}
 }

@@ -119,6 +119,9 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
+	if before != nil && found != nil && op.Recovery.LeavesPool() {
+		t.setInstance(op.Recovery.Relocate(before))
+	}
 	t.mergeInstance(op.Instance, found)
 	t.recordFirstBoot(op, found)
 	t.recordSnapshot(op, c.Snapshot)

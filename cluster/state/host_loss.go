@@ -6,6 +6,10 @@ import "github.com/novaplan/novaplan/spec"
 type Recovery struct {
 	// Blank holds the paths of the data disks that are created empty if their files are still missing.
 	Blank []string `json:"blank,omitempty"`
+	// Pools holds the new pool of each disk that leaves a lost one, by the disk's recorded path.
+	Pools map[string]Pool `json:"pools,omitempty"`
+	// Pool is the instance's new pool, if all its own disks leave.
+	Pool Pool `json:"pool,omitzero"`
 }
 
 // FormerURI returns the URI at which a host answered last if its block has another one now, and otherwise "".

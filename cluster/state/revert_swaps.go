@@ -163,7 +163,7 @@ func (t *transition) recordSwaps(op *Operation) {
 		trash, ok := t.Trash.Get(s.Trash)
 		if t.Trash = t.Trash.Without(s.Trash); ok && s.Copy {
 			left := *trash
-			left.ID, left.Was, left.Parts = trash.ID+".copied", nil, 0
+			left.ID, left.Was, left.Parts, left.PoolLost = trash.ID+".copied", nil, 0, false
 			t.Trash = t.Trash.With(left.ID, &left)
 		}
 	}

@@ -374,6 +374,8 @@ type Trash struct {
 	Identities []FileIdentity `json:"identities,omitempty"`
 	// Parts is the number of entries that the same restore or revert has made. It needs LevelIdentity.
 	Parts int `json:"parts,omitempty"`
+	// PoolLost is set if a recovery left the disk in a pool that couldn't be read. It needs LevelRealSize.
+	PoolLost bool `json:"pool_lost,omitempty"`
 }
 
 // Event is one line of the history.

@@ -13,6 +13,10 @@ func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 	if !ok || built == nil {
 		return
 	}
+	if op.Recovery.LeavesPool() {
+		t.trashLostDisks(op, in, built)
+		return
+	}
 	var old []Disk
 	for _, d := range in.Disks {
 		if d.Role != "config" && !slices.ContainsFunc(built.Disks, func(now Disk) bool { return now.Path == d.Path }) {

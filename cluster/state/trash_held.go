@@ -11,7 +11,7 @@ import (
 const heldSuffix = "+held"
 
 // IsHeld reports whether an entry never expires, and stays until a user purges it; see MayHaveOnlyCopies.
-func (trash *Trash) IsHeld() bool { return strings.HasSuffix(trash.ID, heldSuffix) }
+func (trash *Trash) IsHeld() bool { return trash.PoolLost || strings.HasSuffix(trash.ID, heldSuffix) }
 
 // MayHaveOnlyCopies reports whether the copies of a cold migration or of a move between pools may be all that is left
 // of its disks, because those are local to a fenced host and the copies are not.

@@ -71,7 +71,7 @@ func (t *transition) findRestorableTrash(uuid string) (*Trash, *Refusal) {
 	case trash.Purged != nil:
 		return nil, refuse(WrongPhase, "the disks of %s are being deleted: %s has said so",
 			trash.Instance, trash.Purged.By)
-	case !t.Time.Before(trash.Expires):
+	case trash.Over(t.Time):
 		return nil, refuse(WrongPhase, "the disks of %s were kept until %s",
 			trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
 	}

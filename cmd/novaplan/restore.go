@@ -39,7 +39,8 @@ to the trash, from where novaplan revert brings them back.
 
 With -snapshot, ADDRESS may also be that of a volume, attached or not.
 
-An instance whose host is fenced comes back on another host, with its UUID and addresses.
+An instance whose host is fenced comes back on another host, with its UUID and addresses. Disks whose pool is lost go
+into the pool that their block names, once that edit is applied.
 
 If the fleet has no instance of that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
 leaves it stopped. That also makes a copy beside the original, and brings a guest into a fleet that never knew it.`,
@@ -137,7 +138,8 @@ func (r *restoreCommand) isSubject(in wire.Instance) bool {
 // checkPlaceUnnamed refuses the flags that only a declared instance heeds.
 func (r *restoreCommand) checkPlaceUnnamed() error {
 	if r.at.Pool != "" || r.at.Network != "" {
-		return cli.UsageError(r.cmd, r.request.Instance+" exists: its block says where it is, not -pool or -network")
+		return cli.UsageError(r.cmd, r.request.Instance+" exists: its block says where it is, not -pool or -network; "+
+			"edit that, and run `novaplan apply` first")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -67,13 +68,13 @@ novaplan trash purge deletes them before their time.`,
 
 func newPurge(c *cli.Context, simulate *bool, host *string) *cobra.Command {
 	var all bool
-	var confirmed string
+	var confirmed, pool string
 	cmd := &cobra.Command{
 		Use:   "purge [ADDRESS|NAME]",
 		Short: "Delete what is in the trash now, after asking for its name",
 		Long: `Purge deletes what the trash has of one address, one thing in it by its name in novaplan trash, all that
-is on one host, or everything. Nothing brings it back. To confirm that, type the name of what goes: the address, the
-host, or the fleet. The history keeps who did.
+is on one host or in one pool, or everything. Nothing brings it back. To confirm that, type the name of what goes: the
+address, the host, or the fleet. The history keeps who did.
 
 Backing files that are in use are kept. What is on a host that doesn't answer is deleted as soon as it does.`,
 		Example: `  novaplan trash purge instance.db
@@ -82,7 +83,7 @@ Backing files that are in use are kept. What is on a host that doesn't answer is
 		Args: cli.MaxArgs(1, "an address or a name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chosen := len(args)
-			for _, given := range []bool{all, *host != ""} {
+			for _, given := range []bool{all, *host != "", pool != ""} {
 				if given {
 					chosen++
 				}
@@ -98,25 +99,30 @@ Backing files that are in use are kept. What is on a host that doesn't answer is
 				return err
 			}
 			defer s.Close()
-			if *host != "" { // A host is only free once the trash of all stacks has left it.
+			if *host+pool != "" { // A host or pool is only free once the trash of all stacks has left it.
 				s.WidenToFleet()
 			}
-			return runPurge(cmd.Context(), c, s, trashSelector{name: strings.Join(args, ""), host: *host}, confirmed)
+			return runPurge(cmd.Context(), c, s,
+				trashSelector{name: strings.Join(args, ""), host: *host, pool: pool}, confirmed)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet, or of one of several stacks")
+	cmd.Flags().StringVar(&pool, "pool", "", "everything in the pool at `PATH`, such as /srv/vms or rbd:vms")
 	cmd.Flags().StringVar(&confirmed, "confirm", "", "the `NAME` that confirms the deletion, instead of a prompt")
 	return cmd
 }
 
-// trashSelector selects entries of the trash by name or address, or by host. The zero value selects all.
-type trashSelector struct{ name, host string }
+// trashSelector selects entries of the trash by name or address, or by host or pool. The zero value selects all.
+type trashSelector struct{ name, host, pool string }
 
 // match returns the selected entries, and the name that the user must type to purge them.
 func (s trashSelector) match(session *connect.Session, all []wire.TrashItem) ([]wire.TrashItem, string) {
 	if s.name == "" && s.host == "" {
 		_, name := session.Scope()
-		return all, name
+		isInPool := func(file string) bool { return path.Dir(file) == path.Clean(s.pool) }
+		return slices.DeleteFunc(slices.Clone(all), func(one wire.TrashItem) bool {
+			return s.pool != "" && !slices.ContainsFunc(one.Files, isInPool)
+		}), name
 	}
 	name, address := "", session.Qualify(cli.RequoteKey(strings.TrimSuffix(s.name, "[*]")))
 	some := slices.DeleteFunc(slices.Clone(all), func(one wire.TrashItem) bool {

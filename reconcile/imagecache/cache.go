@@ -229,7 +229,8 @@ func (c *Cache) scanImages(
 	listings.SetLimit(c.Parallel)
 	for i, key := range slices.Sorted(maps.Keys(pools)) {
 		listings.Go(func() error {
-			if err := scan.listPool(ctx, key, pools[key], describe); err != nil {
+			// A pool that has left the spec may be gone for good.
+			if err := scan.listPool(ctx, key, pools[key], describe); err != nil && !st.HasLeftPool(pools[key].Pool) {
 				errs[i] = fmt.Errorf("images in %s: %w", pools[key].Pool.Dir(), err)
 			}
 			return nil

@@ -89,6 +89,7 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
+	before = r.op.Recovery.Relocate(before)
 	replaced, err := chain[0].Replacements(before, r.op.Backup.Disk)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -107,7 +108,7 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 		disks[one.To.Index].Path, disks[one.To.Index].Format = at.Path(), format
 	}
 	r.inst.Disks = disks
-	return nil
+	return r.remakeRelocated(ctx)
 }
 
 // layer is the n-th disk of a backup.
@@ -296,10 +297,14 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 		if !ok || old.Path == d.Path {
 			continue
 		}
-		v, pool := *old, disk.HostPool(old.Pool)
+		v, pool := *old, disk.HostPool(d.Volume.Pool)
 		v.Host, v.Path, v.Format = r.inst.Host, d.Path, d.Format
+		isLost := r.op.Recovery.Relocates(old.DiskFor(nil))
+		if isLost {
+			v.Pool = d.Volume.Pool
+		}
 		h, err := r.storageHostFor(ctx, r.inst.Host, pool)
-		if err == nil {
+		if err == nil && !isLost { // Otherwise housekeeping deletes it, should the pool come back.
 			err = r.deleteOldLabel(ctx, disk.At(r.inst.Host, old.Pool, old.Path))
 		}
 		if err == nil {

@@ -205,6 +205,7 @@ func (j *Journal) replacementFiles(token string) (files []File) {
 			files = append(files, f)
 		}
 	}
+	files = j.withRelocatedFiles(files, token, stage)
 	return slices.DeleteFunc(files, func(f File) bool { return stage > Intended && !j.isDisk(f.Ref) })
 }
 

@@ -140,7 +140,7 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 		if r.op.Action == state.Migrate {
 			return !r.isCopied(d) || d.IsVolume() || st.TrashesAtSource(&r.op, r.inst, d)
 		}
-		return d.Role != string(hypervisor.DiskConfig) || after == nil ||
+		return d.Role != string(hypervisor.DiskConfig) || after == nil || r.op.Recovery.Relocates(d) ||
 			slices.ContainsFunc(after.Disks, func(now state.Disk) bool { return now.Path == d.Path })
 	})
 	if r.oldSideErr == nil {

@@ -94,9 +94,9 @@ func createReplacements(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	r.inst.Disks = replaceDisks(before.Disks, fresh)
+	r.inst.Disks = replaceDisks(r.op.Recovery.Relocate(before).Disks, fresh)
 	r.noteFirstBoot()
-	return nil
+	return r.remakeRelocated(ctx)
 }
 
 // replaceDisks replaces each disk in have with the fresh disk of the same role. It drops a config drive that has no

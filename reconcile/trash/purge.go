@@ -32,6 +32,7 @@ type purge struct {
 	batch     *disk.Batch
 	left      map[string]error // why an entry stays, by ID
 	opened    map[hostPool]disk.Viewer
+	dead      map[hostPool]bool // pools that have left the spec, and that a host which answers can't open
 	held      map[string][]state.HeldSnapshot
 }
 
@@ -45,6 +46,7 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 	p := &purge{
 		bin: b, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
 		left: map[string]error{}, opened: map[hostPool]disk.Viewer{}, held: st.HeldSnapshots(),
+		dead: map[hostPool]bool{},
 	}
 	var all []*disk.Target
 	holder, returning := st.Holders(), st.ComesBack()
@@ -61,7 +63,7 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 		} else if trash.Doubted || trash.Pool.Shared && !reach.IsSurveyed(st) {
 			p.left[trash.ID] = fmt.Errorf("%w: it may have come back since the record was archived; "+
 				"`novaplan takeover` finds out", errKept)
-		} else if err := p.locateFiles(ctx, trash); err != nil && p.isAbandoned(trash) {
+		} else if err := p.locateFiles(ctx, trash); err != nil && (p.isAbandoned(trash) || p.isLost(trash)) {
 			p.abandoned = append(p.abandoned, trash.ID)
 		} else if err != nil {
 			p.left[trash.ID] = p.adviseOnSilence(trash, err)
@@ -80,8 +82,12 @@ func (p *purge) isAbandoned(trash *state.Trash) bool {
 		(p.st.IsRetired(trash.Host) || known && h.Gone && trash.Purged != nil)
 }
 
-// adviseOnSilence adds the way out to the error about an entry whose host doesn't answer.
+// adviseOnSilence adds the way out to the error about an entry whose host or pool doesn't answer.
 func (p *purge) adviseOnSilence(trash *state.Trash, err error) error {
+	if p.isInDeadPool(trash) {
+		return fmt.Errorf("%w; if that pool is lost for good, run %s", err,
+			advise.Command("trash purge -pool %s", trash.Pool.Dir()))
+	}
 	if trash.Pool.Shared || !errors.Is(err, hypervisor.ErrUnreachable) ||
 		hypervisor.SpeakerOf(err) == hypervisor.SpeakerLibvirt {
 		return err
@@ -150,7 +156,7 @@ func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
 	if !known {
 		v.Name = reach.HostName(p.st, at.host)
 		if v.Host, v.Err = p.bin.OpenClaimed(ctx, p.st, at.host); v.Err == nil {
-			_, v.Err = v.Host.EnsurePool(ctx, at.pool)
+			v.Err = p.ensurePool(ctx, v.Host, at)
 		}
 		p.opened[at] = v
 	}

@@ -75,11 +75,15 @@ func TestCancelMoveIntoFullCeph(t *testing.T) {
 
 	p := f.beginSlowMove(domain)
 	ceph.Run("ceph", "osd", "pool", "set-quota", ceph.Pool, "max_objects", "1")
+	f.until(func() bool { return strings.Contains(ceph.Run("ceph", "osd", "pool", "ls", "detail"), "full_quota") })
+	f.lab.Virsh("kvm1", "blockjob", domain, "vda", "--bandwidth", "0") // Its next writes hang.
 	p.says("`novaplan cancel ")
 	if out := f.follow(f.run("status"), "^cancel").ok().stdout; !strings.Contains(out, "undone") {
 		t.Errorf("cancel says %q", out)
 	}
-	t.Log(p.wait().stderr)
+	if out := p.wait().stderr; !strings.Contains(out, "goes to the trash") || !f.isMirroring(domain) {
+		t.Errorf("the mirror didn't hang:\n%s", out)
+	}
 	f.mark(guestDB, "1", 0)
 	f.hasMark(guestDB, "1", "vda")
 	f.edit("instances.np.hcl", "shared # instance", "local # instance")

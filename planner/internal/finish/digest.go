@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -141,6 +142,9 @@ func (w *hasher) operation(op *state.Operation) {
 	w.size(op.Size)
 	if op.Recovery != nil {
 		w.strings(op.Recovery.Blank)
+		for _, file := range slices.Sorted(maps.Keys(op.Recovery.Pools)) {
+			w.strings([]string{file, op.Recovery.Pools[file].Path})
+		}
 	}
 	if op.Action == state.Resize {
 		// Only resizes hash these, so that plans from before resizes existed keep their digests.

@@ -25,6 +25,8 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 		if admitted := l.admitDamaged(inst, loss); !admitted || inst.Domain == nil {
 			return admitted
 		}
+	} else if l.refuseLostPool(inst, l.given.AskFor(inst.Address()), loss) {
+		return false
 	}
 	if inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
 		l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),

@@ -20,21 +20,31 @@ type Loss struct {
 	given     *input.Given
 	in        *state.Instance
 	hasDomain bool
-	unmounted bool // the pool of one of them is most likely a mount point
+	unmounted bool           // the pool of one of them is most likely a mount point
+	leaving   state.Recovery // the pools that their blocks name instead
 }
 
-// FindLoss looks for the disks of an instance whose domain is d, or nil. An active guest has its files open.
+// FindLoss looks for the disks of an instance whose domain is d, or nil. An active guest has its files open, so
+// they count as lost only if their blocks name another pool.
 func FindLoss(given *input.Given, in *state.Instance, d *observed.Domain) Loss {
 	loss, seen := Loss{given: given, in: in, hasDomain: d != nil}, given.Observed.Hosts[in.Host]
-	if seen == nil || len(seen.Absent)+len(seen.Idle) == 0 || in.Phase != state.Active || d != nil && d.Power.Active() {
+	if seen == nil || in.Phase != state.Active || !mayLackDisks(seen, in) {
+		return loss
+	}
+	isActive := d != nil && d.Power.Active()
+	if loss.leaving = findNewPools(given, in); isActive && !loss.leaving.LeavesPool() {
 		return loss
 	}
 	for _, disk := range in.BackedUpDisks() {
+		if loss.leaving.Relocates(disk.Disk) {
+			loss.Disks = append(loss.Disks, disk)
+			continue
+		}
 		pool := in.PoolOf(disk.Disk)
 		problem := seen.PoolProblem(pool.Dir())
 		if unmounted := problem != nil && problem.Lost && pool.Traits().Files; unmounted || seen.Lacks(disk.Path) {
 			// A host that was reinstalled on a disk of another size looks the same, but has no domains either.
-			loss.unmounted = loss.unmounted || unmounted && (d != nil || pool.Shared)
+			loss.unmounted = loss.unmounted || unmounted && (d != nil || pool.Shared) && !isDropped(given, disk.Disk)
 			loss.Disks = append(loss.Disks, disk)
 		}
 	}
@@ -59,7 +69,10 @@ func (l Loss) Problem() string {
 // Advice returns the sentences that lead out.
 func (l Loss) Advice() []string {
 	if l.unmounted {
-		return []string{fmt.Sprintf("Mount %s on %s.", l.pool(), l.given.HostName(l.in.Host))}
+		return []string{fmt.Sprintf("Mount %s on %s.", l.pool(), l.given.HostName(l.in.Host)), otherPoolAdvice}
+	}
+	if l.leaving.LeavesPool() {
+		return []string{"If that pool can be mended, do so and apply again.", "If the data is lost, " + l.remedy() + "."}
 	}
 	return []string{"If that storage isn't mounted, mount it.", "If the data is lost, " + l.remedy() + "."}
 }
@@ -124,7 +137,7 @@ func (l Loss) findSource() (source *state.Backup, flags []any) {
 func (l Loss) includes(store state.BackupStore) bool {
 	seen := l.given.Observed.Hosts[l.in.Host]
 	return store.Folder == "" && (store.Pool.Shared || store.Host == l.in.Host) && store.Pool.Dir() == l.pool() &&
-		(!l.hasDomain || seen.Absent[l.pool()].Bare)
+		(!l.hasDomain || isUnreadable(seen, l.in, store.Pool) || seen.Absent[l.pool()].Bare)
 }
 
 // match returns the disks of a backup that stand for lost ones. ok is false if the guest couldn't boot with them.

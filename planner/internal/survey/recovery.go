@@ -22,6 +22,13 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 	switch {
 	case ask != nil && ask.Action == plan.AskRestore,
 		ask != nil && ask.Action == plan.AskRebuild && (isLost || mayLackFiles(inst)):
+		if inst.Domain != nil && l.refuseLostPool(inst, ask, loss) {
+			return false
+		}
+		if d := inst.Domain; d != nil && d.Power == observed.PowerPaused && loss.leaving.LeavesPool() {
+			inst.Domain = new(*d) // The loss has paused it, and it can't be resumed first.
+			inst.Domain.Power = observed.PowerRunning
+		}
 		return inst.Domain != nil || l.admitRecovery(inst, ask, loss)
 	case ask != nil && inst.Domain != nil && ask.Action != plan.AskStart: // A revert, for one, has other disks.
 		return true
@@ -30,6 +37,11 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 		return false
 	case ask != nil:
 		l.refuseAskOfMissing(inst, ask)
+		return false
+	case loss.leaving.LeavesPool() && !loss.isGivenUp(inst.Want):
+		if len(l.given.Options.Asks) == 0 {
+			l.draft.Warn(describeLoss(inst, loss, "be copied to another pool"))
+		}
 		return false
 	case isLost && !(canRecover && loss.isGivenUp(inst.Want)):
 		if len(l.given.Options.Asks) == 0 {
@@ -100,10 +112,11 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 			blank = append(blank, disk)
 		}
 	}
-	if len(loss.Disks) > 0 {
+	if len(loss.Disks) > 0 && !loss.leaving.LeavesPool() {
 		j.Change.Details = append(j.Change.Details, loss.Problem()+"; if that isn't mounted, mount it instead")
 	}
 	markRecovery(j, blank)
+	loss.markNewPools(j)
 }
 
 // findReplacement reports whether a rebuild or restore replaces a disk, and whether its source has that disk.
