@@ -140,6 +140,11 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 	if err := r.endSending(ctx); err != nil {
 		return err
 	}
+	if keep == 0 && r.op.Kind == state.Cold && r.inst.NeedsCopy() && r.hasCompleteCopy() && !r.isFenced(r.op.From) {
+		if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); isSilent(err) {
+			return err // If the source is dead, the copies are all that is left.
+		}
+	}
 	tokens := r.attempts()
 	return r.retire(ctx, r.filesWhere(func(f File) bool {
 		isOnLostSource := f.Ref.Host == r.op.From && (r.isFenced(r.op.From) || r.isGivenUp(r.op.From))
