@@ -39,7 +39,52 @@ func (m *machine) siteChange(stage SiteStage) Command {
 	return Command{SetSite: c}
 }
 
-// exerciseRecovery cancels and resolves migrations, gives up a dead host, and shuts the site down.
+// beginLeavingPool takes a rebuild of web0 in another pool as far as its new disk, and returns its result.
+func (m *machine) beginLeavingPool() *Instance {
+	in, _ := m.st.Instances.Get(string(web0))
+	op, pool := actionOp("leave", Rebuild, web0), Pool{Path: "/shared", Shared: true}
+	op.Build, op.Recovery = new(*in), &Recovery{Pool: pool, Pools: map[string]Pool{in.Disks[0].Path: pool}}
+	m.take(nil, op)
+	m.must(start(op.ID))
+	built := op.Recovery.Relocate(in)
+	built.Disks[0].Path = "/shared/new"
+	m.must(Command{Step: &Step{Operation: op.ID, Epoch: 1, Step: "disks", Build: built}})
+	return built
+}
+
+func machineLeavingPool(t *testing.T) (m *machine, built *Instance) {
+	m = machineWithSpec(t, fleet(2, 1))
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.runBuild(createOp("1", web0, h0))
+	return m, m.beginLeavingPool()
+}
+
+func TestResolveLeavesTheDiskInALostPoolHeld(t *testing.T) {
+	m, built := machineLeavingPool(t)
+	c := m.resolution(web0, false)
+	built.Generation = c.Resolve.Kept.Generation
+	c.Resolve.Kept, c.Resolve.Finishes, c.Resolve.Litter = *built, true, nil
+	m.must(c)
+	if trash, ok := m.st.Trash.Get(built.UUID + "-leave"); !ok || !trash.IsHeld() || m.st.Trash.Len() != 1 {
+		t.Errorf("%+v, among %d entries", trash, m.st.Trash.Len())
+	}
+}
+
+func TestAFencedRecoveryLeavesItsDiskInTheNewPool(t *testing.T) {
+	m, built := machineLeavingPool(t)
+	fenced := fleet(2, 1)
+	fenced.Hosts[0].Mode = spec.ModeFenced
+	m.take(fenced)
+	for _, left := range [][]Disk{nil, built.Disks} {
+		m := *m
+		m.must(Command{Finish: &Finish{Operation: "leave", Epoch: 1, Error: "its host is fenced", Left: left}})
+		if !m.st.HasInTrash(h0, built.Pool, built.Disks[0].Path) || m.st.Trash.Len() != 1 {
+			t.Errorf("with %v reported, the trash doesn't have it there alone", left)
+		}
+	}
+}
+
+// exerciseRecovery cancels and resolves migrations, gives up a pool and a host, and shuts the site down.
 func exerciseRecovery(t *testing.T) *machine {
 	m := machineWithSpec(t, fleet(3, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
@@ -70,6 +115,9 @@ func exerciseRecovery(t *testing.T) *machine {
 	restore := actionOp("5", RestoreDomain, web0)
 	restore.Recovery = &Recovery{Blank: []string{"/p/data"}}
 	m.runBuild(restore)
+	done := finish("leave", "")
+	done.Finish.Build = m.beginLeavingPool()
+	m.must(done)
 
 	m.must(Command{SetInventory: &SetInventory{
 		Host: h1, Name: "h1", Claimed: true, Inventory: hostOf(m.st, h1).Inventory, URI: "sim://new",

@@ -167,14 +167,21 @@ func (t *transition) renewLitter(c *Resolve) {
 	}
 }
 
-// trashDiscarded moves the files that were not kept to the trash, except those that anything in the record uses.
+// trashDiscarded moves the files that were not kept to the trash, except those that the record uses or holds.
 func (t *transition) trashDiscarded(c *Resolve, owner *Instance) {
-	holder, volumes, entries := t.Holders(), map[string]bool{}, 0
+	holder, spared, entries := t.Holders(), map[string]bool{}, 0
 	for _, v := range t.Volumes.All() {
-		volumes[HostedDisk{v.Host, v.Pool, Disk{Path: v.Path}}.Key()] = true
+		spared[HostedDisk{v.Host, v.Pool, Disk{Path: v.Path}}.Key()] = true
+	}
+	for _, trash := range t.Trash.All() {
+		for _, d := range trash.Disks {
+			if trash.IsHeld() {
+				spared[HostedDisk{trash.Host, trash.PoolOf(d), d}.Key()] = true
+			}
+		}
 	}
 	isUsed := func(f HostedDisk) bool {
-		return f.Disk.Borrowed || volumes[f.Key()] || holder(&Trash{Host: f.Host, Pool: f.Pool, Disks: []Disk{f.Disk}}) != ""
+		return f.Disk.Borrowed || spared[f.Key()] || holder(&Trash{Host: f.Host, Pool: f.Pool, Disks: []Disk{f.Disk}}) != ""
 	}
 	newName := func() *Operation {
 		entries++

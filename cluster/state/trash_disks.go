@@ -61,11 +61,11 @@ func (t *transition) trashPartialExchange(op *Operation) {
 			slices.DeleteFunc(slices.Clone(op.Build.Disks), func(d Disk) bool { return d.IsVolume() || !isNew(d) }))
 		return
 	}
-	built := *in
+	built := *op.Recovery.Relocate(in)
 	built.Disks = op.Build.Disks
 	made := slices.DeleteFunc(slices.Clone(built.Disks), func(d Disk) bool { return !isNew(d) })
 	t.trashByPool(op, &built, t.retentionOf(&built, made...), func(d Disk) bool {
-		return isNew(d) && !t.HasInTrash(in.Host, in.PoolOf(d), d.Path)
+		return isNew(d) && !t.HasInTrash(in.Host, built.PoolOf(d), d.Path)
 	})
 }
 
@@ -88,7 +88,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	if !ok || len(disks) == 0 {
 		return
 	}
-	there := *in
+	there := *op.Recovery.Relocate(in)
 	switch op.Action {
 	case Migrate, Replicate:
 		there.Host = op.To
