@@ -55,7 +55,8 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	// The old epoch must end even if the restore failed, or an operation of the old record could finish one of the new.
 	if raised := n.raiseTerm(st.Term); raised != nil {
 		n.opts.Logger.Warn("raise the term", "above", st.Term, "error", raised)
-		if n.TransferLeadership(context.WithoutCancel(ctx), "") != nil { // The next leader raises the term.
+		// The next leader raises the term.
+		if n.TransferLeadership(context.WithoutCancel(ctx), "") != nil && n.checkLeader() == nil {
 			n.stop(fmt.Errorf("%w: %w", ErrCannotLead, raised))
 		}
 	}
