@@ -45,7 +45,8 @@ const (
 	// adds logins through OpenID Connect, fencing, Ceph and LVM pools, boot volumes, TPMs and dedicated hardware.
 	LevelTeams uint32 = 11
 	// LevelRealSize adds what large and long-lived guests need: moves within a pool that is over-promised, settings for
-	// slow work, and a record of what each guest got at its first boot.
+	// slow work, and a record of what each guest got at its first boot. It also adds the ways out of mishaps: resolve,
+	// cancel, lost hosts and pools, and the shutdown of a site.
 	LevelRealSize uint32 = 12
 )
 
