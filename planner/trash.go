@@ -26,6 +26,8 @@ type PurgeRequest struct {
 type PurgeResult struct {
 	Deleted []string
 	Kept    map[string]string // the reason by ID: another disk is based on it, or it is unreachable
+	// Forgotten lists the entries that ended without a deletion, because their host or pool is gone.
+	Forgotten []string
 }
 
 // TrashItem is a trash entry, described for the user.

@@ -108,10 +108,12 @@ func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeR
 	if err != nil || len(chosen) == 0 {
 		return out, err
 	}
-	left := b.deleteTrash(ctx, b.Record.State(), chosen)
+	left, forgotten := b.deleteTrash(ctx, b.Record.State(), chosen)
 	for _, trash := range chosen {
 		if err := left[trash.ID]; err != nil {
 			out.Kept[trash.ID] = err.Error()
+		} else if forgotten[trash.ID] {
+			out.Forgotten = append(out.Forgotten, trash.ID)
 		} else {
 			out.Deleted = append(out.Deleted, trash.ID)
 		}
@@ -191,7 +193,8 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 		}
 	}
 	var errs []error
-	for _, err := range b.deleteTrash(ctx, st, due) {
+	left, _ := b.deleteTrash(ctx, st, due)
+	for _, err := range left {
 		if !errors.Is(err, errKept) {
 			errs = append(errs, err)
 		}
@@ -200,11 +203,18 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 }
 
 // deleteTrash deletes entries of the trash, and returns an error for each one that remains or leaves a file, by ID.
-func (b *Bin) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
+// forgotten has those that it only took out of the record, because their host or pool is gone.
+func (b *Bin) deleteTrash(
+	ctx context.Context, st state.State, due []*state.Trash,
+) (left map[string]error, forgotten map[string]bool) {
 	if len(due) == 0 {
-		return nil
+		return nil, nil
 	}
-	left := b.preparePurge(ctx, st, due).run(ctx)
+	p := b.preparePurge(ctx, st, due)
+	left, forgotten = p.run(ctx), map[string]bool{}
+	for _, id := range p.abandoned {
+		forgotten[id] = left[id] == nil
+	}
 	for _, trash := range due {
 		err := left[trash.ID]
 		// A discarded snapshot waits for the instances that it backs, and any file for a host that is down.
@@ -219,5 +229,5 @@ func (b *Bin) deleteTrash(ctx context.Context, st state.State, due []*state.Tras
 			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
 		}
 	}
-	return left
+	return left, forgotten
 }

@@ -36,6 +36,8 @@ type PurgeRequest struct {
 type Purged struct {
 	Deleted []string    `json:"deleted"` // ids
 	Kept    []KeptWaste `json:"kept"`
+	// Forgotten has the ids of items that ended without a deletion, because their host or pool is gone.
+	Forgotten []string `json:"forgotten,omitempty"`
 }
 
 // KeptWaste is an item that a purge didn't delete, with the reason.

@@ -82,7 +82,9 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 	if err != nil {
 		return nil, h.nameOldMembers(ctx, err)
 	}
-	answered := wire.Purged{Deleted: append([]string{}, done.Deleted...), Kept: []wire.KeptWaste{}}
+	answered := wire.Purged{
+		Deleted: append([]string{}, done.Deleted...), Kept: []wire.KeptWaste{}, Forgotten: done.Forgotten,
+	}
 	for _, id := range req.Body.Trash {
 		if reason := done.Kept[id]; reason != "" {
 			kept := wire.KeptWaste{ID: id, Why: c.scope.Redactor(h.Planner.State())(reason)}

@@ -119,6 +119,10 @@ func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries
 		freed += bytes[id]
 	}
 	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
+	if n := len(done.Forgotten); n > 0 {
+		c.Notef("%s forgotten, because the host or pool is gone. Any files that are left there were not deleted.",
+			render.Count(n, "thing"))
+	}
 	var reasons []string
 	for _, kept := range done.Kept {
 		reasons = append(reasons, kept.Address+": "+kept.Why)
