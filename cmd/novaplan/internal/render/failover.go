@@ -11,16 +11,29 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // maxFailoverLines limits the distinct obstacles that are listed, since each host's device may fail in its own words.
 const maxFailoverLines = 8
+
+// costsMajority reports whether the servers would have no majority without a host, so that nobody could fence it.
+func costsMajority(warnings []wire.Message, host string) bool {
+	return slices.ContainsFunc(warnings, func(m wire.Message) bool {
+		return m.Code == plan.CodeMajority && m.Address == host
+	})
+}
 
 // writeFailover sums up the hosts by cause.
 func (t *planText) writeFailover(all []wire.Failover) {
 	var total, back, unasked int
 	obstacles, causes, waiting := map[string][]string{}, map[string][]string{}, map[string]int{}
 	for _, f := range all {
+		if f.Back > 0 && costsMajority(t.p.Warnings, f.Host) {
+			const cause = "no majority of servers"
+			causes[cause], waiting[cause] = append(causes[cause], f.Name), waiting[cause]+f.Back
+			f.Back = 0
+		}
 		if total, back = total+f.Total, back+f.Back; len(f.Obstacles) == 0 {
 			unasked += f.Back
 		}
@@ -66,6 +79,9 @@ func HostFailover(w io.Writer, c *wire.Capacity) error {
 	if len(f.Obstacles) > 0 {
 		text = fmt.Sprintf("If %s died now, it would not be fenced automatically:\n  %s\n",
 			f.Name, strings.Join(f.Obstacles, "\n  "))
+	}
+	if costsMajority(c.Warnings, f.Host) {
+		text += "Nobody could fence it until a majority of the servers is back.\n"
 	}
 	text += fmt.Sprintf("Once it is fenced, %d of %s would come back.\n", f.Back, Count(f.Total, "guest"))
 	var table Table
