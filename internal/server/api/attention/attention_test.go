@@ -70,6 +70,13 @@ func (f *fleet) record(op state.Operation) {
 	f.State.Operations = f.State.Operations.With("1", &op)
 }
 
+func (f *fleet) stopForRoll(stage state.RollStage) {
+	f.host.Domains[0].Power, f.db.Stopped = planner.PowerOff, true
+	f.State.Roll = &state.Roll{
+		Hosts: []state.RollHost{{Host: state.HostRef{Name: "a"}, Stage: stage}}, Stops: []string{f.db.UUID},
+	}
+}
+
 func (f *fleet) strand(outcome string) {
 	f.Outlook = &attention.Outlook{
 		Failover: []planner.Failover{{Host: "host.a", Guests: []planner.GuestFailover{{Address: db, Outcome: outcome}}}},
@@ -94,6 +101,12 @@ func TestFind(t *testing.T) {
 		"started since it was seen": {func(f *fleet) {
 			f.host.Domains[0].Power, f.host.LastSeen = planner.PowerOff, f.Now.Add(-time.Second)
 			f.record(state.Operation{Phase: state.Done, Ended: f.Now})
+		}, ""},
+		"stopped by a roll":     {func(f *fleet) { f.stopForRoll(state.RollEmpty) }, "info guest_down instance.db"},
+		"left off after a roll": {func(f *fleet) { f.stopForRoll(state.RollBack) }, down},
+		"queued for the site's start": {func(f *fleet) {
+			f.host.Domains[0].Power = planner.PowerOff
+			f.record(state.Operation{Phase: state.Pending, Reason: state.Reason{Code: planner.ReasonSiteStart}})
 		}, ""},
 		"disk lost":                  {func(f *fleet) { delete(f.Seen.Written, "/nas/0") }, "critical disk_lost instance.db"},
 		"disk not in an old listing": {func(f *fleet) { f.Seen.Written, f.IsFresh = nil, false }, ""},

@@ -40,7 +40,7 @@ func (f *finder) addGuests() {
 		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d planner.Domain) bool {
 			return d.UUID == in.UUID && d.Power == planner.PowerRunning
 		}):
-			f.add(keyOf(GuestDown, a, ""), "it should run, but wasn't started", advise.Command("start %s", a))
+			f.addUnstarted(in)
 		}
 	}
 	for i := range st.Desired.Spec.Instances {
@@ -57,6 +57,17 @@ func (f *finder) addGuests() {
 	f.addDifferences(unsettled)
 }
 
+// addUnstarted lists a guest that should run, and that the record has as stopped.
+func (f *finder) addUnstarted(in *state.Instance) {
+	key, roll := keyOf(GuestDown, in.Address, ""), f.State.Roll
+	stage := roll.StageOf(f.State.Desired.Index.Hosts[in.Host])
+	if (stage == state.RollDraining || stage == state.RollEmpty) && slices.Contains(roll.Stops, in.UUID) {
+		f.add(key, "a roll has stopped it", "wait; the roll starts it once its host is back").Severity = info
+		return
+	}
+	f.add(key, "it should run, but wasn't started", advise.Command("start %s", in.Address))
+}
+
 // findLastWork returns when the last operation on each instance ended. That is after Now if one is running, or if one
 // waits that will bring the guest up.
 func (f *finder) findLastWork() map[spec.Address]time.Time {
@@ -64,7 +75,8 @@ func (f *finder) findLastWork() map[spec.Address]time.Time {
 	for _, op := range f.State.Operations.All() {
 		end := op.Ended
 		if !op.Phase.Final() {
-			if in, ok := f.State.Instances.Get(string(op.Instance)); op.Phase != state.Pending || !ok || in.Stopped {
+			in, ok := f.State.Instances.Get(string(op.Instance))
+			if op.Phase != state.Pending || !ok || in.Stopped || op.Reason.Code == planner.ReasonSiteStart {
 				end = f.Now.Add(time.Hour)
 			}
 		} else if end.After(f.Now) { // The record's clock is ahead of this one.

@@ -110,6 +110,8 @@ func DescribeEnd(st state.State, k Key) string {
 	switch {
 	case k.Kind == HostSilent && (st.Desired == nil || st.Desired.Index.Hosts[spec.Address(k.Subject)] == nil):
 		return "it has left the spec"
+	case k.Kind == Site && k.Detail != "":
+		return "no host is given time to boot any more"
 	case k.Kind == FenceDevice:
 		return k.Detail + " " + text
 	case k.Detail != "" && k.Kind != Certificate:
