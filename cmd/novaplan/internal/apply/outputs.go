@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -59,9 +60,11 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	for _, v := range values {
 		text := formatOutput(v)
 		if n := strings.Count(text, "\n") + 1; n > maxOutputLines && a.opts.Format != "wide" {
-			text = fmt.Sprintf("(%d lines: %s prints them)", n, advise.Command("output %s", v.Name))
+			fmt.Fprintf(a.c.Out, "  %s = (%d lines: %s prints them)\n", v.Name, n, advise.Command("output %s", v.Name))
+			continue
 		}
-		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, text)
+		// Out would add flags to a command in the user's text, as if that were advice.
+		fmt.Fprintln(escape.Raw(a.c.Out), escape.Text("  "+v.Name+" = "+text))
 	}
 	a.p.Logins.Write(a.c.Out, status.Instances, a.c.Tenant, a.otherFolder())
 	return nil
