@@ -62,3 +62,30 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 		}
 	})
 }
+
+// A failing disk pauses its guest soon after each resume, although its pool has room.
+func TestResumesOnAFailingDiskBackOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		defer l.startDriftController(driftcontrol.Options{})()
+		in, _ := l.vm(0)
+		resumes := 0
+		for range 6 * 60 {
+			synctest.Wait()
+			l.world.SetPoolFull("kvm1", "", true)
+			l.world.StallGuests("kvm1")
+			l.world.SetPoolFull("kvm1", "", false)
+			time.Sleep(time.Minute)
+			if synctest.Wait(); l.powerOf(in.UUID) == hypervisor.PowerRunning {
+				resumes++
+			}
+		}
+		if resumes < 10 || resumes > 12 {
+			t.Errorf("resumed %d times in six hours, want 6 in the first and then one an hour", resumes)
+		}
+	})
+}
