@@ -234,6 +234,53 @@ func TestSiteShutsServersDownLast(t *testing.T) {
 		go s.shutDown(inTime, "instance.vm[4] server", "instance.vm[3] forced")
 		s.runsAfter(80*time.Second, "34")
 		s.runsAfter(time.Minute, "")
+
+		in, _ := s.vm(4)
+		if got := s.rec.State().Site.Problems[0].Detail; !strings.Contains(got, "start "+in.Domain+"` on kvm5") {
+			s.t.Errorf("the shutdown doesn't say how the server comes back: %s", got)
+		}
+		s.resign()
+		s.set(sim.Down, siteHosts...)
+		s.set(sim.Up, siteHosts...)
+		s.must(s.world.OpenDirect("kvm5").StartDomain(s.t.Context(), in.UUID))
+		s.elect()
+		s.runsAfter(3*time.Minute, "01234")
+	})
+}
+
+func TestSiteBringsBackAMinorityOfServersInGuests(t *testing.T) {
+	withSite(t, func(s *siteLab) {
+		s.servers = planner.Servers{
+			{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"},
+			{Name: "b", Healthy: true, Host: "host.kvm1"}, {Name: "c", Healthy: true},
+		}
+		checks, err := s.c.Doctor(s.t.Context(), nil)
+		if err != nil || strings.Contains(fmt.Sprint(checks), "majority") {
+			s.t.Error(checks, err)
+		}
+		s.shutDown(inTime)
+		s.runsAfter(0, "")
+		s.set(sim.Down, siteHosts...)
+		s.set(sim.Up, siteHosts...)
+		s.runsAfter(3*time.Minute, "01234")
+	})
+}
+
+// The hold begins before anything has noticed the second copy and frozen the instance.
+func TestSiteShutdownResumesNeitherOfTwoCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &siteLab{lab: newLab(t, 2, true)}
+		s.startController()
+		defer s.kill()
+		s.wantInstances(1)
+		s.spec.Instances[0].Host = "host.kvm1"
+		s.apply()
+		ctx, own, other := t.Context(), s.world.OpenDirect("kvm1"), s.world.OpenDirect("kvm2")
+		twin := s.world.Truth().Domains[0].Definition
+		twin.Disks = nil
+		s.must(own.PauseDomain(ctx, twin.UUID))
+		s.must(errors.Join(other.DefineDomain(ctx, twin), other.StartDomain(ctx, twin.UUID)))
+		s.shutDown(inTime, "instance.vm[0] forced")
 	})
 }
 

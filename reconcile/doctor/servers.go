@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -28,7 +29,8 @@ func (c *checker) checkServers() (checks []planner.Check) {
 					"only a leader starts guests, and %s",
 					inGuests[0].Name, inGuests[0].Guest, healthy.DescribeLoss(stranded)),
 				fmt.Sprintf("run at least %d of the servers on the hosts themselves, or on machines that novaplan "+
-					"doesn't manage", len(healthy)/2+1)))
+					"doesn't manage; once a replacement has joined, %s takes this one out",
+					len(healthy)/2+1, advise.Command("operator raft remove-peer -id %s", inGuests[0].Name))))
 		case loss != "" && len(c.Servers) > 1:
 			checks = append(checks, newCheck(h, "servers", planner.CheckWarning, "if it died now, then "+loss,
 				"keep three healthy servers on different hosts; `novaplan operator raft list-peers` shows them"))

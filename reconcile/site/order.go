@@ -14,6 +14,7 @@ type node struct {
 	in            *state.Instance // nil for a set
 	before, after []*node         // those that go off before and after it
 	isServer      bool
+	copies        int // the hosts on which it was seen active
 	// share is the part of the whole time after which its power is cut. A chain of dependencies divides it evenly.
 	share float64
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -76,8 +77,9 @@ func (s *shutdown) finish(ctx context.Context, st state.State, v view) error {
 		p := newProblem(c.in.Address, state.SiteRunning, "it was not seen to go off on %s", c.host.name)
 		if c.isServer && s.endsCluster && !c.host.last.Load().isSilent() {
 			last, p = append(last, c), newProblem(c.in.Address, state.SiteServer,
-				"it is asked to shut down last; no leader is left to see it go off, or to start it again on %s",
-				c.host.name)
+				"it is asked to shut down last; no leader is left to see it go off or to start it, "+
+					"so after the outage run `virsh -c qemu:///system start %s` on %s",
+				advise.Quote(c.domain.Name), c.host.name)
 		}
 		v.problems = append(v.problems, p)
 	}

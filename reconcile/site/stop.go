@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
@@ -187,6 +188,7 @@ func (s *shutdown) survey(st state.State) view {
 			default:
 				if s.copies[key] == nil {
 					s.copies[key] = &guestCopy{node: n, host: h}
+					n.copies++
 				}
 				s.copies[key].domain = d
 				v.active, v.running[n] = append(v.active, s.copies[key]), v.running[n] || !r.isSilent()
@@ -211,7 +213,7 @@ func (s *shutdown) preparePress(ctx context.Context, st state.State, c *guestCop
 	in, _ := st.Instances.Get(string(c.in.Address))
 	mayResume := (d.PauseReason == "user" || d.PauseReason == planner.PausedByIOError) && !d.Migrating &&
 		in != nil && in.Phase == state.Active && in.Host == c.host.address && st.Busy(in.Address) == nil &&
-		st.HostFencing(in.Host).Stage == state.HostUp
+		c.copies == 1 && !observed.IsShutOut(st, in.Host)
 	return func() {
 		var err error
 		if mayResume {
