@@ -243,6 +243,9 @@ func (c *Controller) commitRevokedMove(
 	moved := *o.Moved
 	moved.Phase, moved.Why = state.Active, "" // Its location was verified.
 	reason := op.Error + "; it is on " + string(moved.Host) + " already"
+	if moved.Host != op.To {
+		reason = op.Error + "; an earlier migration has moved it to " + string(moved.Host)
+	}
 	if o.Err != nil {
 		reason += ", off: " + o.Err.Error()
 	}

@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -162,5 +164,75 @@ func TestANewMachineDoesNotCountAsTheReadingOfAHost(t *testing.T) {
 				t.Errorf("%s counts as read", h.Name)
 			}
 		}
+	})
+}
+
+func TestAdviceRecoversRescuedAndUnconfirmedGuests(t *testing.T) {
+	resize := func(l *lab) {
+		l.growRevertibly()
+		l.spec.Flavors[len(l.spec.Flavors)-1].Swap = 0 // The volume stays the second disk.
+	}
+	for _, c := range []struct {
+		name, advice string
+		enter        func(*lab)
+	}{
+		{"rescued", "restore", (*lab).rescue},
+		{"rescued", "rebuild", (*lab).rescue},
+		{"resized", "confirm restore", resize},
+		{"resized", "confirm rebuild", resize},
+		{"migrated", "restore revert", (*lab).migrateRevertibly},
+		{"migrated", "rebuild revert", (*lab).migrateRevertibly},
+	} {
+		t.Run(c.name+" "+c.advice, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.wantInstances(1)
+				l.volumes(1024, 0)
+				l.applyOnFirst()
+				want := make([]sim.Data, 2)
+				if strings.Contains(c.advice, "restore") {
+					l.keepBackups()
+					want = l.writeAll(1)
+					l.do(backUp)
+				}
+				if newest := l.writeAll(2); c.name == "migrated" {
+					want[0] = newest[0]
+				}
+				c.enter(l)
+				l.apply()
+				l.world.Reinstall(l.only().Host.Short())
+				l.world.Wipe(l.only().Host.Short())
+				l.apply()
+				var followed []string
+				said := fmt.Sprint(l.plan().Warnings)
+				for _, m := range regexp.MustCompile("`novaplan (\\w+)").FindAllStringSubmatch(said, -1) {
+					followed = append(followed, m[1])
+					l.do(map[string]planner.Ask{
+						"restore": restoreLatest, "confirm": confirmAll, "revert": revertAll,
+						"rebuild": {Action: planner.AskRebuild, Instance: "instance.vm"},
+					}[m[1]])
+				}
+				if strings.Join(followed, " ") != c.advice {
+					t.Errorf("the advice was %q", followed)
+				}
+				l.checkSees("after the advice", want)
+				l.apply()
+				l.checkPlanEmpty()
+				l.checkDisksKept()
+			})
+		})
+	}
+}
+
+func TestAdviceRevertsAResizeWhoseCopiesHaveSurvived(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.stoppedGuest()
+		l.growRevertibly()
+		l.apply()
+		l.must(l.openHost(1).DeleteVolume(t.Context(), disk.HostPool(in.Pool), disk.NameOf(in.Disks[0].Path)))
+		if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, "lost, `novaplan revert") {
+			t.Errorf("the advice is %s", said)
+		}
+		l.do(revertAll)
+		l.checkGuestSees(in.Address, want)
 	})
 }

@@ -142,6 +142,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.endOperation(*op, phase, c.Error)
 	t.recordSuccess(op)
 	if op.Action == Migrate && before != nil {
+		t.reclaimDisks(op.Instance)
 		t.recordKeptSource(op, before)
 		t.trashMigrationSource(op, before)
 	}

@@ -14,8 +14,11 @@ func (r *Recovery) LeavesPool() bool { return r != nil && len(r.Pools) > 0 }
 func (r *Recovery) Relocates(d Disk) bool { return r != nil && r.Pools[d.Path] != (Pool{}) }
 
 // Relocate returns a copy of a recorded instance with the pools and formats that it has after the recovery. The paths
-// are still the old ones.
+// are still the old ones. A recovery ends a rescue.
 func (r *Recovery) Relocate(in *Instance) *Instance {
+	if r != nil {
+		in = in.OnItsOwn()
+	}
 	next := new(*in)
 	if !r.LeavesPool() {
 		return next
@@ -38,8 +41,8 @@ func (r *Recovery) Relocate(in *Instance) *Instance {
 	return next
 }
 
-// trashLostDisks moves the disks that such a recovery has replaced to the trash. Those with data don't expire, because
-// their pool may come back with newer data than the backup's.
+// trashLostDisks moves the disks that a recovery has replaced to the trash. Those with data in a lost pool don't
+// expire, because it may come back with newer data than the backup's.
 func (t *transition) trashLostDisks(op *Operation, in, built *Instance) {
 	var data []Disk
 	for _, d := range in.BackedUpDisks() {
@@ -49,7 +52,8 @@ func (t *transition) trashLostDisks(op *Operation, in, built *Instance) {
 	}
 	t.trashRestoredOver(op, in, data)
 	for _, d := range in.Disks {
-		if id := in.UUID + "-" + op.ID + "." + d.Role; op.Recovery.Relocates(d) && !hasFile(data, d.Path) {
+		if d.Role == DiskRescue || op.Recovery.Relocates(d) && !hasFile(data, d.Path) {
+			id := in.UUID + "-" + op.ID + "." + d.Role
 			t.Trash = t.Trash.With(id, &Trash{
 				ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 				Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention),

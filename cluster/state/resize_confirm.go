@@ -77,8 +77,10 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 		return op.Action != Confirm && (op.Action != Revert || op.Kind == Rebuilt)
 	}
 	switch op.Action {
-	case Resize, Rebuild, Rescue, Shelve:
+	case Resize, Rescue, Shelve:
 		return false
+	case Rebuild: // The source may have the only data that is left, and a revert needs a guest to begin with.
+		return source != nil && op.Recovery != nil && !op.Recovery.LeavesPool()
 	case Revert:
 		return op.Kind != Rebuilt && source == nil
 	case MoveDisks:

@@ -77,6 +77,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 		}
 		t.recordAttachedVolumes(&in)
 		t.removeFromTrash(in.Host, in.Pool, in.Files())
+		t.reclaimDisks(in.Address)
 		t.raiseLives(&in)
 	}
 	if len(c.Instances) > 0 {

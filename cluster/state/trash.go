@@ -92,6 +92,21 @@ func (t *transition) removeFromTrash(host spec.Address, pool Pool, disks []Disk)
 	}
 }
 
+// reclaimDisks drops the entries with an instance's disks and volumes. An undo moves the files that it can't delete to
+// the trash, and a late migration may still arrive on them.
+func (t *transition) reclaimDisks(address spec.Address) {
+	in, ok := t.Instances.Get(string(address))
+	if !ok || t.Level < LevelRealSize {
+		return
+	}
+	for id, trash := range t.Trash.Prefix(in.UUID + "-") {
+		isTrashed := func(d Disk) bool { return trash.containsAny(in.Host, in.PoolOf(d), []Disk{d}) }
+		if slices.ContainsFunc(in.Disks, isTrashed) {
+			t.Trash = t.Trash.Without(id)
+		}
+	}
+}
+
 // markTrashSucceeded marks the trash entries at whose addresses ops create new instances or volumes. If such a create
 // fails, its retry needs no second approval.
 func (t *transition) markTrashSucceeded(ops []Operation) {

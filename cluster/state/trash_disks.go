@@ -13,7 +13,7 @@ func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 	if !ok || built == nil {
 		return
 	}
-	if op.Recovery.LeavesPool() {
+	if op.Recovery.LeavesPool() || op.Recovery != nil && in.Rescued() {
 		t.trashLostDisks(op, in, built)
 		return
 	}

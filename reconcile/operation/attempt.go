@@ -141,8 +141,12 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 		return err
 	}
 	if keep == 0 && r.op.Kind == state.Cold && r.inst.NeedsCopy() && r.hasCompleteCopy() && !r.isFenced(r.op.From) {
-		if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); isSilent(err) {
-			return err // If the source is dead, the copies are all that is left.
+		switch old := r.observeMigration(ctx, r.op.To).Old; { // The copies may be all that is left.
+		case old.IsInUse():
+		case old.Err != nil:
+			return old.Err
+		case old.Missing:
+			return r.freezeError(r.observeMigration(ctx))
 		}
 	}
 	tokens := r.attempts()

@@ -61,6 +61,9 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 	if f.HoldsData() && f.Stage >= Offered && r.env.Record.State().MayHaveOnlyCopies(&r.op) {
 		return r.trashFile(ctx, at, v, "its original is on a fenced host")
 	}
+	if r.lacksOriginal(ctx, f) {
+		return r.trashFile(ctx, at, v, "its original can't be read")
+	}
 	if disk.TraitsOf(at.Pool).InstantSnapshots && len(r.env.Record.State().HeldSnapshots()[at.Path()]) > 0 {
 		return r.trashFile(ctx, at, v, "it holds a snapshot")
 	}
@@ -72,6 +75,21 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 		return r.trashFile(ctx, at, v, err.Error())
 	}
 	return err
+}
+
+// lacksOriginal reports whether a shelve or a move between pools has made a complete copy of a disk that is now missing
+// or can't be read.
+func (r *Runner) lacksOriginal(ctx context.Context, f File) bool {
+	if r.op.Action == state.Shelve {
+		f.Of = slices.IndexFunc(r.inst.Disks, func(d state.Disk) bool { return d.Role == f.Disk.Role })
+	} else if r.op.Action != state.MoveDisks {
+		return false
+	}
+	if !f.Latest || f.Stage != Filled || !f.HoldsData() || f.Of < 0 {
+		return false
+	}
+	exists, err := r.fileExists(ctx, r.refOf(r.inst.Host, r.inst.Disks[f.Of]))
+	return err != nil || !exists
 }
 
 // isFence reports whether a file is the config drive at the destination of a live migration; see retire.

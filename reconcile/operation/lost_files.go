@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkExchangeStep is checkDomainStep for a rebuild or restore, which needs no domain if it is a recovery.
+// checkExchangeStep is checkDomainStep for an operation that needs no domain if it is a recovery.
 func checkExchangeStep() Step {
 	step := checkDomainStep()
 	hasDomain := step.Is

@@ -2,10 +2,12 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // revertibleResizeSteps are resizeSteps with copies of the disks, made before the disks are changed.
@@ -58,7 +60,7 @@ func (r *Runner) revertPoint() *state.Kept {
 // confirmSteps make a resize final. Finishing the operation moves the disk copies to the trash.
 func confirmSteps() []Step {
 	return []Step{
-		checkDomainStep(),
+		checkExchangeStep(),
 		{Name: "stamp", Does: "Remove the retained copies from the domain's stamp.", Do: restampConfirmed},
 	}
 }
@@ -66,7 +68,10 @@ func confirmSteps() []Step {
 func restampConfirmed(ctx context.Context, r *Runner) error {
 	after := *r
 	after.inst = r.inst.Confirmed()
-	return restamp(ctx, &after)
+	if err := restamp(ctx, &after); r.op.Recovery == nil || !errors.Is(err, hypervisor.ErrNotFound) {
+		return err
+	}
+	return nil
 }
 
 // revertSteps return an instance to the size and disk copies that a resize kept. Once it runs on those, the disks that

@@ -43,6 +43,11 @@ func (r *Runner) retire(ctx context.Context, files []File) error {
 		r.inst = loneVolume(r.op)
 		defer func() { r.inst = nil }()
 	}
+	if slices.ContainsFunc(files, r.isReusable) {
+		if err := r.commitUndoCause(ctx, r.undoing); err != nil {
+			return err
+		}
+	}
 	jobErr := r.endJobs(ctx, files)
 	if jobErr != nil && !errors.Is(jobErr, hypervisor.ErrCopyEnding) {
 		return jobErr
@@ -80,6 +85,11 @@ func (r *Runner) retire(ctx context.Context, files []File) error {
 		r.deleted = append(r.deleted, f.Ref)
 	}
 	return nil
+}
+
+// isReusable reports whether a later run could go forward with a file: a complete copy, or the target of a mirror.
+func (r *Runner) isReusable(f File) bool {
+	return f.Latest && (f.Stage >= Filled || r.op.Action == state.MoveDisks)
 }
 
 func deletionRank(f File) int {
@@ -157,10 +167,8 @@ func (r *Runner) trashUndeleted(ctx context.Context, f File, cause error) error 
 // abandonFile moves a file to the trash without a look at it. If the operation is being undone, it first commits the
 // cause of that, because a later run must not go forward with the file.
 func (r *Runner) abandonFile(ctx context.Context, f File, undoCause error, why string) error {
-	if undoCause != nil && r.undoCause() == nil && r.op.Phase != state.Revoking {
-		if err := r.commitStep(ctx, UndoingStep+undoCause.Error()); err != nil {
-			return err
-		}
+	if err := r.commitUndoCause(ctx, undoCause); err != nil {
+		return err
 	}
 	if !r.isProvenOurs(f) {
 		r.warn(fmt.Sprintf("an incomplete %s may be left on %s: %s", f.Disk.Path, r.hostName(f.Ref.Host), why))

@@ -295,7 +295,7 @@ func (r *Runner) keepsInstanceOnFailure() bool {
 	return recorded && !r.op.Brings()
 }
 
-// UndoingStep is the prefix of the step that is committed before a create, a resize or an exchange of disks is undone.
+// UndoingStep is the prefix of the step that is committed before an undo does what rules out going forward.
 // The cause follows the prefix.
 const UndoingStep = "undoing: "
 
@@ -306,14 +306,21 @@ func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 	creates := r.op.Action == state.Create ||
 		slices.ContainsFunc(r.filledFiles(), func(f File) bool { return f.is(startsBlank) }) // an empty volume
 	if !creates && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
-		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate ||
-		r.op.Phase == state.Revoking || r.undoCause() != nil {
+		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate {
+		return nil
+	}
+	return r.commitUndoCause(ctx, cause)
+}
+
+// commitUndoCause keeps later runs from going forward. It does nothing if cause is nil.
+func (r *Runner) commitUndoCause(ctx context.Context, cause error) error {
+	if cause == nil || r.op.Phase == state.Revoking || r.undoCause() != nil {
 		return nil
 	}
 	return r.commitStep(ctx, UndoingStep+cause.Error())
 }
 
-// undoCause returns the cause that commitUndoing committed, or nil if the operation is not being undone.
+// undoCause returns the cause that commitUndoCause committed, or nil if the operation is not being undone.
 func (j *Journal) undoCause() error {
 	if causes := j.stepsWith(UndoingStep); len(causes) > 0 {
 		return errors.New(causes[0])
@@ -375,6 +382,8 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 
 // undoStep reverses one step. If a file can't be deleted, it repeats that once, and leaves such files to the trash.
 func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
+	r.undoing = cause
+	defer func() { r.undoing = nil }()
 	err := r.retryUnanswered(ctx, func() error {
 		clear(r.claimChecked)
 		return s.Undo(ctx, r)
@@ -391,9 +400,9 @@ func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
 func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	r.log.Warn("it has arrived already and is finished instead")
 	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
-	// guest has moved before it deletes the source's disks.
-	if (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) &&
-		r.env.Record.State().Level >= state.LevelIdentity {
+	// guest has moved before it deletes the source's disks. Below LevelRealSize, the others end as revoked.
+	if level := r.env.Record.State().Level; level >= state.LevelRealSize ||
+		level >= state.LevelIdentity && (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) {
 		if err := r.stopRevoking(ctx); err != nil {
 			return Outcome{End: Lost, Err: err}
 		}

@@ -31,6 +31,7 @@ type Runner struct {
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
 	oldSideErr error         // why this run has given up the old side; see tryWithoutOldSide
+	undoing    error         // the cause of the undo whose step is running
 	undoErr    error         // the cause of an undo that is repeated for the last time; see undoStep
 	undeleted  deletionError // the last error of retire
 	deleted    []disk.Ref    // the files that this run has retired

@@ -23,6 +23,7 @@ type Instance struct {
 	MoveAsk    *plan.Ask    // the command that requests a migration, if any
 	Resize     *Resize      // nil if it keeps its size
 	Rebuilt    bool         // it gets a new root disk and config drive
+	Recovers   bool         // a command replaces its lost disks, despite a rescue or an unconfirmed migration
 	Restore    *Restore     // set if it is to leave a fenced host with the disks of a backup
 	EvacuateTo spec.Address // the host that an evacuation names for it, if any
 	// Shelved is set, and Host is nil, if the instance is shelved.

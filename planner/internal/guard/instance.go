@@ -115,6 +115,8 @@ func LockedError(inst *fleet.Instance, locked, action string) plan.Message {
 func RefuseRescued(out *draft.Draft, inst *fleet.Instance, action string) bool {
 	is := "rescued"
 	switch {
+	case inst.Recovers:
+		return false
 	case inst.Have.Rescued():
 	case inst.Want.State == spec.Rescued:
 		is = "to be rescued"
@@ -129,7 +131,7 @@ func RefuseRescued(out *draft.Draft, inst *fleet.Instance, action string) bool {
 
 // RefuseUnconfirmed refuses an action on an instance whose last resize or migration awaits confirmation.
 func RefuseUnconfirmed(out *draft.Draft, inst *fleet.Instance, action string) bool {
-	if inst.Have.Kept == nil {
+	if inst.Have.Kept == nil || inst.Recovers {
 		return false
 	}
 	if slices.ContainsFunc(out.JobsOf(inst.Address()), func(j *draft.Job) bool {

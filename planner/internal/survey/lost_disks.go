@@ -85,8 +85,36 @@ func (l Loss) Remedy() string {
 	return "mount that storage if it isn't mounted; if the data is lost, " + l.remedy()
 }
 
+// needsConfirmation reports whether an unconfirmed resize or migration keeps the disks from being replaced.
+func (l Loss) needsConfirmation() bool {
+	return l.in.Kept != nil && (l.in.KeptSource() == nil || l.leaving.LeavesPool())
+}
+
 // remedy names the way out that loses the least data.
 func (l Loss) remedy() string {
+	kept, seen := l.in.Kept, l.given.Observed.Hosts[l.in.Host]
+	if kept == nil {
+		return l.replacement()
+	}
+	revert := fmt.Sprintf("%s returns it to its disks from before its %s on %s",
+		advise.Command("revert %s", l.in.Address), kept.Noun(), phrase.Time(kept.At))
+	helps := !l.leaving.LeavesPool() &&
+		slices.ContainsFunc(l.Disks, func(d state.NamedDisk) bool { return !d.IsVolume() })
+	switch {
+	case helps && kept.Source != nil && len(kept.Source.Disks) > 0:
+		return l.replacement() + "; after that, " + revert + ", if you prefer those"
+	case helps && l.hasDomain && len(kept.Disks) > 0 &&
+		!slices.ContainsFunc(l.in.BeforeResize().Disks, func(d state.Disk) bool { return seen.Lacks(d.Path) }):
+		return revert
+	case l.needsConfirmation():
+		return fmt.Sprintf("end its %s with %s; then %s",
+			kept.Noun(), advise.Command("confirm %s", l.in.Address), l.replacement())
+	}
+	return l.replacement()
+}
+
+// replacement names the best source of new disks.
+func (l Loss) replacement() string {
 	address := l.in.Address
 	if source, flags := l.findSource(); source != nil {
 		return fmt.Sprintf("%s brings back that of %s",

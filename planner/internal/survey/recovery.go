@@ -29,9 +29,12 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 			inst.Domain = new(*d) // The loss has paused it, and it can't be resumed first.
 			inst.Domain.Power = observed.PowerRunning
 		}
+		inst.Recovers = canRecover && loss.MayBeFinal() && !loss.needsConfirmation()
 		return inst.Domain != nil || l.admitRecovery(inst, ask, loss)
 	case ask != nil && inst.Domain != nil && ask.Action != plan.AskStart: // A revert, for one, has other disks.
 		return true
+	case ask != nil && isLost && ask.Action == plan.AskConfirm:
+		return l.admitRecovery(inst, ask, loss)
 	case ask != nil && isLost && ask.Action != plan.AskUndelete:
 		l.draft.Fail(describeLoss(inst, loss, string(ask.Action)))
 		return false
@@ -69,7 +72,7 @@ func describeLoss(inst *fleet.Instance, loss Loss, verb string) plan.Message {
 		Summary: fmt.Sprintf("%s can't %s: %s", inst.Address(), verb, loss.Problem()), Detail: loss.Advice()}
 }
 
-// admitRecovery lets a restore or rebuild treat a missing domain as one that is off, if it can't be on another host.
+// admitRecovery lets a command treat a missing domain as one that is off, if it can't be on another host.
 func (l *Locator) admitRecovery(inst *fleet.Instance, ask *plan.Ask, loss Loss) bool {
 	m := plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s can't %s: it is missing on %s", inst.Address(), ask.Action, inst.Host.Name())}
@@ -88,11 +91,16 @@ func (l *Locator) admitRecovery(inst *fleet.Instance, ask *plan.Ask, loss Loss) 
 	return false
 }
 
-// CompleteRecovery has the requested restore or rebuild of an instance make up for its missing domain and files.
+// CompleteRecovery has a requested restore, rebuild or confirmation make up for a missing domain and files.
 func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 	jobs, d := l.draft.JobsOf(inst.Address()), inst.Domain
 	if d.UUID == "" { // See admitRecovery.
 		d = nil
+	}
+	for _, j := range jobs {
+		if j.Op.Action == state.Confirm && d == nil {
+			markRecovery(j, nil)
+		}
 	}
 	loss := FindLoss(l.given, inst.Have, d)
 	i := slices.IndexFunc(jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild })
@@ -114,6 +122,10 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 	}
 	if len(loss.Disks) > 0 && !loss.leaving.LeavesPool() {
 		j.Change.Details = append(j.Change.Details, loss.Problem()+"; if that isn't mounted, mount it instead")
+	}
+	if inst.Have.Rescued() {
+		j.Change.Details = append(j.Change.Details,
+			"it boots its own root disk; the next apply rescues it again if its block still says so")
 	}
 	markRecovery(j, blank)
 	loss.markNewPools(j)
