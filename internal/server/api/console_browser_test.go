@@ -143,7 +143,7 @@ func TestConsoleSocketExplainsFailures(t *testing.T) {
 	f := newConsoleFixture(t)
 	closed := f.awaitClose(f.dial(state.Operator, "vm[1]&kind=spice&viewer=a"))
 	whole := f.list("vm[1]&kind=spice&viewer=a")[0].Error
-	if !strings.Contains(closed.Reason, "without SPICE") || !strings.HasSuffix(whole, "reboot it") {
+	if !strings.Contains(closed.Reason, "without SPICE") || !strings.HasSuffix(whole, "reboot 'instance.vm[1]'`") {
 		t.Errorf("closed with %v; in full: %q", closed, whole)
 	}
 	refusals := map[string]string{"vm[0]": "reverse proxy", "gone": "runs nowhere", "vm[0]&kind=rdp": "vnc"}
