@@ -12,7 +12,7 @@ var modeUsers = map[string]string{
 	"ModeOf":           "it answers for all others",
 	"assume":           "it edits the spec for a what-if plan",
 	"showModeChange":   "it shows the edit of the attribute",
-	"lookAtFolder":     "it works without a record",
+	"targetsOf":        "it works without a record",
 	"IsDeclaredFenced": "it tells an operator's word from a recorded fencing, for a host that ModeOf calls fenced",
 }
 
