@@ -102,6 +102,10 @@ func (l Loss) remedy() string {
 		slices.ContainsFunc(l.Disks, func(d state.NamedDisk) bool { return !d.IsVolume() })
 	switch {
 	case helps && kept.Source != nil && len(kept.Source.Disks) > 0:
+		if source, _ := l.findSource(); source == nil && !l.hasImage() { // A revert needs disks to leave.
+			return fmt.Sprintf("%s still has its disk from before its %s: copy %s, and name the copy in an image block",
+				l.given.HostName(kept.Source.Host), kept.Noun(), kept.Source.Disks[0].Path)
+		}
 		return l.replacement() + "; after that, " + revert + ", if you prefer those"
 	case helps && l.hasDomain && len(kept.Disks) > 0 &&
 		!slices.ContainsFunc(l.in.BeforeResize().Disks, func(d state.Disk) bool { return seen.Lacks(d.Path) }):
@@ -124,11 +128,13 @@ func (l Loss) replacement() string {
 	switch {
 	case !slices.ContainsFunc(l.Disks, func(d state.NamedDisk) bool { return !d.IsVolume() || d.Boots() }):
 		return "remove its attach block for " + phrase.List(diskNames(l.Disks), 8) + " and apply: there is no backup"
-	case l.in.Found != nil || l.in.IsVolumeBacked() || l.in.Image == "":
+	case !l.hasImage():
 		return "remove its block and apply: it has neither a backup nor an image"
 	}
 	return advise.Command("rebuild %s", address) + " builds it anew from its image: there is no backup"
 }
+
+func (l Loss) hasImage() bool { return l.in.Found == nil && !l.in.IsVolumeBacked() && l.in.Image != "" }
 
 // findSource returns the newest backup or snapshot that has outlived the disks, and the flags that restore only those.
 func (l Loss) findSource() (source *state.Backup, flags []any) {
