@@ -136,8 +136,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
 	images.Precache(given, holds, hosts, out)
-	survey.WarnLostFiles(given, hosts, out)
-	survey.WarnLostPools(given, out)
+	survey.WarnLostStorage(given, hosts, out)
 	dropUnneededClaims(given, out)
 
 	// Order the jobs and complete the plan.

@@ -66,16 +66,29 @@ func TestShelvedGuestOutlivesItsHost(t *testing.T) {
 }
 
 func TestShelvedImagesStayIfTheirReplicaIsLost(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		want, hosts := l.shelveOnFirst(), l.spec.Hosts
-		s, _ := l.rec.State().Shelved.Get("instance.vm[0]")
-		file := s.Replica.Images[0].Disk.Path
-		l.must(l.openHost(2).DeleteVolume(t.Context(), l.poolOfFile(file), disk.NameOf(file)))
-		l.applyEach(removeFirst, func(l *lab) { l.passDays(2) })
-		l.checkFailedWith(state.Replicate, disk.NameOf(file))
-		l.spec.Hosts = hosts
-		l.setPower(spec.Running)
-		l.apply()
-		l.checkSees("when it is back", want)
-	})
+	for _, afterApproval := range []bool{false, true} {
+		inLab(t, func(t *testing.T, l *lab) {
+			want, hosts := l.shelveOnFirst(), l.spec.Hosts
+			s, _ := l.rec.State().Shelved.Get("instance.vm[0]")
+			file := s.Replica.Images[0].Disk.Path
+			removeFirst(l)
+			if afterApproval {
+				l.c.Halt()
+				l.approve()
+			}
+			l.must(l.openHost(2).DeleteVolume(t.Context(), l.poolOfFile(file), disk.NameOf(file)))
+			l.kill()
+			l.startController()
+			l.passDays(1)
+			l.apply()
+			l.passDays(2)
+			if afterApproval {
+				l.checkFailedWith(state.Replicate, disk.NameOf(file))
+			}
+			l.spec.Hosts = hosts
+			l.setPower(spec.Running)
+			l.apply()
+			l.checkSees("when it is back", want)
+		})
+	}
 }

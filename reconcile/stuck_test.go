@@ -88,7 +88,7 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 		l.approve()
 		time.Sleep(10 * time.Minute)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "strange on kvm1") {
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "unexpected state on kvm1") {
 			t.Errorf("it is %s: %q\n%s", in.Phase, in.Why, l.dump())
 		}
 		for _, d := range l.world.Truth().Domains {

@@ -72,7 +72,7 @@ func TestSharing(t *testing.T) {
 		for _, i := range c.running {
 			addGuest(fleet.Hosts[i], "g", hypervisor.PowerRunning, hypervisor.FoundDisk{Path: c.dir + "/d"})
 		}
-		fleet.surveyFolders(t.Context(), surveyors)
+		fleet.surveyFolders(t.Context(), surveyors, nil)
 		var storage []int
 		folder := fleet.FolderOf(c.dir + "/d")
 		for _, v := range folder.Views {
@@ -105,7 +105,7 @@ func TestRefusals(t *testing.T) {
 	managed.Found.Managers, want[managed] = []hypervisor.Manager{{Name: "oVirt", Forbids: true}}, "oVirt manages it"
 	lost.Found.Disks[0].Missing, want[lost] = true, "is missing"
 	fleet := &Fleet{Hosts: []*Host{a, b}}
-	fleet.listFolders()
+	fleet.listFolders(nil)
 	got := fleet.Refusals([]string{"/s"})
 	for _, g := range append(a.Guests, b.Guests...) {
 		if !strings.Contains(got[g], want[g]) || (got[g] == "") != (want[g] == "") {

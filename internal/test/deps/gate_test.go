@@ -21,8 +21,9 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/pools_access.go: probePermissions", // It deletes what it has just created.
 		"reconcile/hypervisor/libvirt/leases_probe.go: deleteProbeFiles", // It can name only a probe's own files.
 	},
+	"removeWithOwnSnapshots": {"reconcile/hypervisor/libvirt/ceph_volumes.go: deleteCephVolume"},
 	"removeImage": {
-		"reconcile/hypervisor/libvirt/ceph_volumes.go: deleteCephVolume",
+		"reconcile/hypervisor/libvirt/ceph_foreign.go: removeWithOwnSnapshots",
 		"reconcile/hypervisor/libvirt/ceph_pools.go: check", // It deletes its own test images.
 	},
 	"deleteCephVolume": {

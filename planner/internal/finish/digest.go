@@ -140,12 +140,7 @@ func (w *hasher) operation(op *state.Operation) {
 	w.text(string(op.Block))
 	w.strings(op.After)
 	w.size(op.Size)
-	if op.Recovery != nil {
-		w.strings(op.Recovery.Blank)
-		for _, file := range slices.Sorted(maps.Keys(op.Recovery.Pools)) {
-			w.strings([]string{file, op.Recovery.Pools[file].Path})
-		}
-	}
+	w.recovery(op.Recovery)
 	if op.Action == state.Resize {
 		// Only resizes hash these, so that plans from before resizes existed keep their digests.
 		w.text(string(op.Flavor))
@@ -271,5 +266,15 @@ func (w *hasher) setup(s *state.Setup) {
 	for _, d := range s.Drives {
 		w.count(d.Slot)
 		w.strings([]string{string(d.Medium.Image), d.Medium.Digest, d.Medium.Source, d.Medium.Checksum})
+	}
+}
+
+func (w *hasher) recovery(r *state.Recovery) {
+	if r == nil {
+		return
+	}
+	w.strings(r.Blank)
+	for _, file := range slices.Sorted(maps.Keys(r.Pools)) {
+		w.strings([]string{file, r.Pools[file].Path})
 	}
 }

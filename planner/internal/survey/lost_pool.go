@@ -126,8 +126,8 @@ func (l Loss) markNewPools(j *draft.Job) {
 	}
 }
 
-// WarnLostPools reports what the record still has in a lost pool whose block is gone.
-func WarnLostPools(given *input.Given, out *draft.Draft) {
+// warnLostPools reports what the record still has in a lost pool whose block is gone.
+func warnLostPools(given *input.Given, out *draft.Draft) {
 	if len(given.Options.Asks) > 0 || given.IsTenant() {
 		return
 	}

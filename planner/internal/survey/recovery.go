@@ -160,8 +160,14 @@ func markRecovery(j *draft.Job, blank []state.NamedDisk) {
 	}
 }
 
-// WarnLostFiles reports the snapshots, detached volumes and shelved instances whose files their hosts don't find.
-func WarnLostFiles(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+// WarnLostStorage reports the files and pools that are missing, apart from the disks of guests.
+func WarnLostStorage(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	warnLostFiles(given, hosts, out)
+	warnLostPools(given, out)
+}
+
+// warnLostFiles reports the snapshots, detached volumes and shelved instances whose files their hosts don't find.
+func warnLostFiles(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	if len(given.Options.Asks) > 0 ||
 		!slices.ContainsFunc(hosts.All, func(h *fleet.Host) bool { return h.Reachable && len(h.Observed.Absent) > 0 }) {
 		return
