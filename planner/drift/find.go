@@ -333,5 +333,5 @@ func (f *finder) reportWrongHost(in *state.Instance, d *planner.Domain) {
 		return
 	}
 	f.add(Elsewhere, in.Address, string(f.host),
-		fmt.Sprintf("it is %s here and recorded on %s", d.Power, in.Host.Short()))
+		fmt.Sprintf("it is %s on %s and recorded on %s", d.Power, f.host.Short(), in.Host.Short()))
 }

@@ -46,7 +46,8 @@ func (c *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservati
 		}
 		checks = append(checks,
 			newCheck(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
-				in.Address, dom.Power, c.hosts.Name(c.State, in.Host)), "novaplan takeover"))
+				in.Address, dom.Power, c.hosts.Name(c.State, in.Host)),
+				"novaplan resolve "+distro.Quote(string(in.Address))))
 	}
 	return checks
 }

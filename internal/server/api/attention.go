@@ -13,6 +13,7 @@ import (
 // AttentionInput returns what this controller knows of things that need attention. It contacts no host.
 func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attention.Input {
 	in := attention.Input{State: st, Seen: seen, Now: time.Now(), Stalls: h.findStalls(st)}
+	in.IsUnattended = h.Executor == nil
 	if h.DriftStatus != nil {
 		if s, ok := h.DriftStatus(); ok {
 			in.Drift = &s

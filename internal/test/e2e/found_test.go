@@ -60,10 +60,11 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 	// With --live, Debian 12's QEMU could corrupt the guest; see hypervisor.LosesWrites.
 	f.lab.Virsh(from, "migrate", "--p2p", "--unsafe", web.Domain, f.lab.Host(to).URI)
 	if in := f.instance("instance.web"); in.HostName != to || in.State != "running" ||
-		!strings.Contains(in.Note, "novaplan takeover") {
+		!strings.Contains(in.Note, "novaplan resolve instance.web") {
 		t.Errorf("status after a migration by hand: %s on %s: %s; it runs on %s", in.State, in.HostName, in.Note, to)
 	}
-	f.run("doctor").exits(1).says("recorded on "+from, "novaplan takeover")
+	f.run("doctor").exits(1).says("recorded on "+from, "novaplan resolve instance.web")
+	f.run("status", "-detailed-exitcode").exits(2).says("it is running on " + to + ", but recorded on " + from)
 	f.run("plan").exits(1).says("novaplan takeover")
 	f.run("takeover", "-auto-approve").ok()
 	if in := f.instance("instance.web"); in.HostName != to || in.Note != "" {

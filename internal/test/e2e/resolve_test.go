@@ -38,13 +38,15 @@ func TestResolve(t *testing.T) {
 	source := f.disksOf(db)["vda"]
 	f.mark(db, "0x41", 0)
 	f.killedIn("start", "migrate", "-cold", db)
+	f.run("status", "-detailed-exitcode").exits(2).says("no command is carrying it out", "running on kvm2")
 	write("kvm1", source, "0x42")
 	f.lab.Virsh("kvm1", "define", f.dir+"/source.xml")
 	f.lab.Virsh("kvm1", "start", domain)
+	f.follow(f.run("status").says("it is running on kvm1 and running on kvm2 at once"), "^resolve").says("-keep kvm1")
 	f.run("apply", "-auto-approve").exits(1).says("`novaplan resolve instance.db`")
 	kept := goOn(`(-keep kvm1)`, "0x42")
 	same(f, "domains", f.domains(), []string{"kvm1 running " + domain})
-	f.follow(kept, "^revert").ok()
+	f.follow(kept, "^revert").ok().says("revert its resolve")
 	f.hasMark(db, "0x41", "vda")
 
 	// A backup tool leaves two overlays, of a guest that runs and of one that is off.

@@ -98,10 +98,12 @@ func (u *Updater) describeSwaps(inst *fleet.Instance, entries []*state.Trash, sw
 		phrase.Plural(len(names), "that holds", "they hold"), phrase.Duration(inst.Have.TrashRetention))}, copies...)
 }
 
-// replacedBy names the action that put a disk into the trash: "rebuild", "restore" or "last revert".
+// replacedBy names the action that put a disk into the trash: "rebuild", "restore", "resolve" or "last revert".
 func (u *Updater) replacedBy(t *state.Trash) string {
 	op, known := u.given.State.Operations.Get(t.Operation)
 	switch {
+	case t.IsFromResolve():
+		return "resolve"
 	case known && op.Action == state.Revert:
 		return "last revert"
 	case known && op.Backup != nil, t.Parts > 0, !t.Replaced(): // The record forgets old operations.

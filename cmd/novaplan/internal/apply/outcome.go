@@ -38,8 +38,17 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 		return
 	}
 	text := fmt.Sprintf("%s done", render.Count(o.Result.Done, "operation"))
-	if len(failed) > 0 {
-		text += fmt.Sprintf(", %d failed", len(failed))
+	cancelled := 0
+	for _, op := range failed {
+		if op.Phase == string(state.Revoked) && strings.HasPrefix(op.Error, "cancelled by ") {
+			cancelled++
+		}
+	}
+	if len(failed) > cancelled {
+		text += fmt.Sprintf(", %d failed", len(failed)-cancelled)
+	}
+	if cancelled > 0 {
+		text += fmt.Sprintf(", %d cancelled", cancelled)
 	}
 	if len(left) > 0 {
 		text += fmt.Sprintf(", %d not done", len(left))

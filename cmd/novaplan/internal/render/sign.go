@@ -136,7 +136,7 @@ func isAboutMigration(c *wire.Change) bool {
 
 // revertedAction names the action that a revert-rebuild undoes. Its first detail says so, unless the server is older.
 func revertedAction(c *wire.Change) string {
-	for _, action := range []string{"restore", "last revert"} {
+	for _, action := range []string{"restore", "resolve", "last revert"} {
 		if len(c.Details) > 0 && strings.Contains(c.Details[0], ", before its "+action+";") {
 			return action
 		}

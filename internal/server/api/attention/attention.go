@@ -26,6 +26,8 @@ type Input struct {
 	Folder  *wire.Folder
 	// Stalls holds a clause for each operation that gets no further, by its ID.
 	Stalls map[string]string
+	// IsUnattended is set if no process carries out operations, as in a folder between two commands.
+	IsUnattended bool
 
 	// Only a server has these.
 	Members []Member
@@ -83,7 +85,8 @@ func (l List) IsUndecided(k Key) bool {
 type finder struct {
 	Input
 	List
-	byKey map[Key]*Item
+	byKey  map[Key]*Item
+	active map[string][]activeDomain // by UUID
 }
 
 // Find returns what needs attention under the spec in force.
@@ -94,13 +97,16 @@ func Find(in Input) List {
 		f.addHold()
 		return f.List
 	}
+	f.active = f.findActiveDomains()
 	f.addSiteStart()
 	f.addServers()
 	f.addController()
 	if in.State.Desired != nil {
 		f.addHosts()
 		f.addPools()
+		f.addMisplaced()
 		f.addGuests()
+		f.addUnattended()
 		f.addStalls()
 		f.addHeldCopies()
 		f.addBackups()

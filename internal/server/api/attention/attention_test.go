@@ -138,6 +138,52 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestAGuestOnAnotherHost(t *testing.T) {
+	const twice, interrupted = "critical frozen instance.db", "warning stalled instance.db"
+	on, off := planner.Domain{Power: planner.PowerRunning}, planner.Domain{Power: planner.PowerOff}
+	sending := planner.Domain{Power: planner.PowerRunning, Migrating: true}
+	sent := planner.Domain{Power: planner.PowerPaused, PauseReason: "migration"}
+	incoming := planner.Domain{Power: planner.PowerIncoming}
+	for name, c := range map[string]struct {
+		source, destination planner.Domain
+		migration           state.Phase
+		isUnattended        bool
+		want                string
+	}{
+		"started twice":                {on, on, "", false, twice},
+		"moved by hand":                {off, on, "", true, twice},
+		"being moved by hand":          {sending, incoming, "", true, ""},
+		"migrating":                    {sending, incoming, state.Running, false, ""},
+		"read before and after a move": {on, on, state.Running, false, ""},
+		"read before a move ended":     {on, on, state.Done, false, ""},
+		"never begun":                  {on, incoming, state.Pending, true, "warning stalled fleet"},
+		"twice before it began":        {on, on, state.Pending, true, twice},
+		"killed while switching":       {sent, on, state.Running, true, interrupted},
+		"killed after the move":        {off, on, state.Running, true, interrupted},
+		"killed while it is off":       {off, off, state.Running, true, "critical stalled instance.db"},
+		"killed and started twice":     {on, on, state.Running, true, twice},
+	} {
+		f := newFleet()
+		other := f.Seen.Hosts["host.b"]
+		other.Domains = append(other.Domains, f.host.Domains[0])
+		other.Domains[0].Power = c.destination.Power
+		d := &f.host.Domains[0]
+		d.Power, d.PauseReason, d.Migrating = c.source.Power, c.source.PauseReason, c.source.Migrating
+		f.IsUnattended, f.Now = c.isUnattended, f.Now.Add(time.Second)
+		op := state.Operation{ID: "1", Action: state.Migrate, From: "host.a", To: "host.b", Phase: c.migration}
+		if c.migration == state.Done {
+			op.Ended = f.Now
+		}
+		if c.migration != "" {
+			f.record(op)
+			f.State = f.State.Reindex()
+		}
+		if got := f.shownTo(scope.Scope{}); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestATenantSeesTheEffectAndAnOperatorTheCause(t *testing.T) {
 	f := newFleet()
 	*f.host = planner.HostObservation{}

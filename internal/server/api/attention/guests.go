@@ -2,6 +2,7 @@ package attention
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,7 +25,8 @@ func (f *finder) addGuests() {
 	for key, in := range st.Instances.All() {
 		a, o := spec.Address(key), f.Seen.Hosts[in.Host]
 		if in.Phase == state.Frozen {
-			f.add(keyOf(Frozen, a, ""), "frozen: "+in.Why, advise.Command("resolve %s", a)+" shows its copies")
+			why := strings.ReplaceAll(in.Why, "; "+advise.Resolve(a), "")
+			f.add(keyOf(Frozen, a, ""), "frozen: "+why, advise.Command("resolve %s", a)+" shows its copies")
 		}
 		wanted := shouldRun(st.Desired.Index.Instances[a])
 		switch {
@@ -32,7 +34,8 @@ func (f *finder) addGuests() {
 			f.add(keyOf(GuestDown, a, ""), "its host doesn't answer, so it may be down",
 				"ask the fleet's operators").Audience = TenantOnly
 			fallthrough
-		case o == nil, !o.Reachable, in.Phase != state.Active, worked[a].After(o.LastSeen):
+		case o == nil, !o.Reachable, in.Phase != state.Active, worked[a].After(o.LastSeen),
+			f.byKey[keyOf(Frozen, a, "")] != nil:
 			unsettled[a] = true
 			f.leaveUndecided(a, GuestDown, DiskLost, Drift)
 		case losses[a].Problem != "":
@@ -145,6 +148,8 @@ func (f *finder) addDifference(d drift.Finding) {
 	case d.Kind == drift.Disk && d.What == "other":
 		f.add(keyOf(Frozen, d.Address, ""), "frozen: its domain has other disks than recorded",
 			advise.Command("resolve %s", d.Address)+" shows them")
+	case d.Kind == drift.Elsewhere:
+		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, advise.Resolve(d.Address))
 	case d.Kind == drift.Disk:
 		f.add(keyOf(DiskLost, d.Address, ""), d.Message, advisePlan)
 	case d.Kind == drift.Missing && shouldRun(f.State.Desired.Index.Instances[d.Address]):
@@ -175,6 +180,9 @@ func (f *finder) addGuestDown(d drift.Finding) {
 	switch {
 	case d.Kind == drift.Missing:
 		item.Remedy = advisePlan
+	case f.State.Site.Restarts(in.UUID) && (d.Kind == drift.Stopped || d.Kind == drift.Autostart):
+		item.Problem = "it was shut down with the site, and hasn't started yet"
+		item.Remedy = "`novaplan site start` starts the guests in order, and says what they wait for"
 	case d.Kind == drift.IOError, d.Kind == drift.Crashed, policy == state.DriftMend:
 	case isOwnedByAPI, drift.PolicyOf(f.State.Settings, d.Kind) == state.DriftIgnore:
 		item.Severity = info

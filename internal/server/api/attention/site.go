@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/drift"
 )
 
 // addHold lists a shutdown of the site. Guests, hosts and servers are then meant to be off, and raise no items.
@@ -33,6 +34,16 @@ func (f *finder) addHold() {
 	f.add(keyOf(Site, "fleet", ""), problem, remedy)
 }
 
+// siteAwaitsGuest reports whether a guest that was shut down with the site isn't seen to be back.
+func (f *finder) siteAwaitsGuest() bool {
+	for _, in := range f.State.Instances.All() {
+		if f.State.Site.Restarts(in.UUID) && drift.ShouldBeOn(f.State, in) && len(f.active[in.UUID]) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // addSiteStart lists the hosts that are late after an outage, and the guests that only a command brings back.
 func (f *finder) addSiteStart() {
 	s := f.State.Site
@@ -46,7 +57,7 @@ func (f *finder) addSiteStart() {
 		}
 	}
 	switch key := keyOf(Site, "fleet", "start"); {
-	case len(s.Guests) > 0 && len(f.Members) == 0 && f.Drift == nil:
+	case len(f.Members) == 0 && f.Drift == nil && f.siteAwaitsGuest():
 		f.add(key, "the start of the site is unfinished", "`novaplan site start` goes on with it")
 	case len(late) > 0:
 		f.add(key, listSome(late)+" may still be booting after an outage of the site",

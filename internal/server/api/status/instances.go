@@ -215,13 +215,12 @@ func (v *fleetView) showActualHost(out *wire.Instance, have *state.Instance) {
 			names = append(names, v.hostName(h))
 		}
 		slices.Sort(names)
-		out.Note = fmt.Sprintf("it runs on %s at once: stop all but one of them, then `novaplan takeover`",
-			strings.Join(names, " and on "))
+		out.Note = fmt.Sprintf("it runs on %s at once; %s", strings.Join(names, " and on "), advise.Resolve(have.Address))
 		return
 	}
 	if seen.host != have.Host && rankDomain(seen.domain) == rankLive && !v.isSameMachine(seen.host, have.Host) {
 		out.Host, out.HostName = string(seen.host), v.hostName(seen.host)
-		out.Note = fmt.Sprintf("recorded on %s: `novaplan takeover` records where it is", v.hostName(have.Host))
+		out.Note = fmt.Sprintf("recorded on %s; %s", v.hostName(have.Host), advise.Resolve(have.Address))
 	}
 }
 

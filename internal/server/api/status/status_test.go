@@ -42,7 +42,7 @@ func TestStatusTellsWhereAGuestRuns(t *testing.T) {
 		"as recorded": {map[spec.Address]planner.Power{"host.kvm1": run}, "kvm1", "running", ""},
 		"as recorded, an old copy": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": off},
 			"kvm1", "running", ""},
-		"migrated by hand": {map[spec.Address]planner.Power{"host.kvm2": run}, "kvm2", "running", "takeover"},
+		"migrated by hand": {map[spec.Address]planner.Power{"host.kvm2": run}, "kvm2", "running", "novaplan resolve"},
 		"and its definition is left": {map[spec.Address]planner.Power{"host.kvm1": off, "host.kvm2": run},
 			"kvm2", "running", "recorded on kvm1"},
 		"twice": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": run},
