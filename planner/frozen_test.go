@@ -28,6 +28,7 @@ func TestFrozenSaysWhatEndsIt(t *testing.T) {
 			t.Fatalf("busy %t: %+v", busy, p.Warnings)
 		}
 		if detail := strings.Join(p.Warnings[i].Detail, " "); strings.Contains(detail, "novaplan takeover") == busy ||
+			!strings.Contains(detail, "`novaplan resolve ") ||
 			strings.Contains(detail, "stop continues") != busy ||
 			strings.Contains(detail, `mode = "fenced"`) != busy {
 			t.Errorf("busy %t: %s", busy, detail)

@@ -169,6 +169,41 @@ func TestCancelHangingMove(t *testing.T) {
 	})
 }
 
+// The directory fills up during the mirror, so the undo can write nothing there.
+func TestCancelMoveIntoAFullDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "", []string{"own", "nfs"})
+		l.startController()
+		defer l.kill()
+		l.settle("create")
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
+		l.spec.Instances[0].Pool = "pool.other"
+		ids := l.approve()
+		time.Sleep(time.Minute)
+		hasCopy := func() bool {
+			return slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
+				return strings.HasPrefix(d.Path, "/srv/nfs/np-"+l.only().UUID)
+			})
+		}
+		if !hasCopy() {
+			t.Fatal(l.dump())
+		}
+		l.world.SetPoolFull("kvm1", "/srv/nfs", true)
+		l.cancelOpen()
+		time.Sleep(time.Minute)
+		if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || hasCopy() || l.runningTotal() != 1 {
+			t.Errorf("it is not undone\n%s", l.dump())
+		}
+		l.checkSees("after the cancellation", l.data)
+		l.world.ClearFaults("*")
+		l.world.SetPoolFull("kvm1", "/srv/nfs", false)
+		l.apply()
+		if l.checkSees("after the move", l.data); l.only().Pool.Path != "/srv/nfs" {
+			t.Error(l.dump())
+		}
+	})
+}
+
 // A label that Ceph keeps for somebody's snapshot holds nothing open, and no longer describes its file.
 func TestUndeletableLabel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
@@ -34,6 +35,9 @@ func (l *lab) keep(all *wire.Copies, name string) (*wire.Copies, error) {
 // resolve keeps the named copy. Without a name it keeps the newest, or else the first that can be kept.
 func (l *lab) resolve(address spec.Address, name string) *wire.Copies {
 	l.t.Helper()
+	if in, _ := l.rec.State().Instances.Get(string(address)); in.Phase == state.Frozen {
+		l.checkPlanNamesResolve(address)
+	}
 	all := l.copiesOf(address)
 	at := slices.IndexFunc(all.Copies, func(c wire.Copy) bool { return c.Newest })
 	if at < 0 {
@@ -47,6 +51,14 @@ func (l *lab) resolve(address spec.Address, name string) *wire.Copies {
 		l.t.Fatalf("keep %s: %v\n%+v\n%s", name, err, all, l.dump())
 	}
 	return done
+}
+
+func (l *lab) checkPlanNamesResolve(address spec.Address) {
+	l.t.Helper()
+	p := l.plan()
+	if text := fmt.Sprint(p.Errors, p.Warnings); !strings.Contains(text, advise.Command("resolve %s", address)) {
+		l.t.Errorf("the plan doesn't name resolve: %s", text)
+	}
 }
 
 func (l *lab) contentOf(c wire.Copy) sim.Data {
@@ -161,10 +173,7 @@ func inFreezes(t *testing.T, test func(l *lab, all *wire.Copies, chosen wire.Cop
 				inLab(t, func(t *testing.T, l *lab) {
 					f.cause(l)
 					time.Sleep(10 * time.Minute)
-					p := l.plan()
-					if text := fmt.Sprint(p.Errors, p.Warnings); !strings.Contains(text, "`novaplan resolve 'instance.vm[0]'`") {
-						t.Errorf("the plan doesn't name resolve: %s", text)
-					}
+					l.checkPlanNamesResolve(l.only().Address)
 					all := l.copiesOf(l.only().Address)
 					if !slices.EqualFunc(all.Copies, strings.Fields(f.copies), func(c wire.Copy, want string) bool {
 						return c.Integrity == want

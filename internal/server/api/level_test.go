@@ -78,3 +78,26 @@ func TestOldMembersAreNamed(t *testing.T) {
 		})
 	}
 }
+
+func TestCancelAndResolveNeedTheirLevel(t *testing.T) {
+	h := newFixture(t)
+	wanted := fleet(1, "")
+	h.apply(h.as(state.Admin), h.encoded(wanted), "first")
+	st := h.rec.State()
+	st.Level = state.LevelTeams
+	h.ports.Record = cluster.NewMemoryFrom(st, time.Now)
+	h.server = h.serve(h.ports)
+	c, req := h.as(state.Admin), wire.ResolveRequest{Address: string(wanted.Instances[0].Address)}
+	all, err := c.Resolve(t.Context(), req) // The copies are shown at any level.
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Keep, req.Digest = all.Copies[0].Name, all.Digest
+	_, resolveErr := c.Resolve(t.Context(), req)
+	_, cancelErr := c.CancelOperations(t.Context(), wire.CancelOperationsRequest{All: true})
+	for what, err := range map[string]error{"resolve": resolveErr, "cancel": cancelErr} {
+		if e, ok := errors.AsType[*wire.Error](err); !ok || e.Code != api.CodeOldMember {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
