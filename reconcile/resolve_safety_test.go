@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -121,4 +122,47 @@ func TestAnOverlayThatIsWrittenDuringItsMergeIsPurged(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestResolveStartsNoGuestWhileTheSiteIsDown(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in := l.runningGuest()
+		l.must(l.openHost(1).SaveDomain(t.Context(), l.snapshotByHand(in).uuid))
+		l.mustCommit(state.Command{SetSite: &state.SetSite{Site: &state.Site{Stage: state.SiteDown}}})
+		all := l.copiesOf(in.Address)
+		l.checkKeepRefused(all, all.Copies[1].Name, "`novaplan site start`")
+		if l.runningTotal() > 0 || !all.Copies[1].Newest {
+			t.Errorf("guests run on %v: %+v", l.runningByHost(), all)
+		}
+	})
+}
+
+// A migration deletes its source, and then the leader changes.
+func TestResolveKnowsOfAnEarlierLeadersDeletion(t *testing.T) {
+	for kind, effect := range map[sim.FaultKind]string{sim.Late: "copied into a new disk", sim.Delay: "asked to delete"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			in := l.runningGuest()
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address})(l)
+			l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "DeleteVolume", Times: 1}) // the config drive
+			l.world.Inject(sim.Fault{Kind: kind, Host: "kvm1", Method: "DeleteVolume", After: 5 * time.Minute})
+			l.approve()
+			time.Sleep(10 * time.Second)
+			l.kill()
+			l.world.ClearFaults("*")
+			var want sim.Data
+			l.withoutLoop(func() {
+				source := l.copiesOf(in.Address).Find("kvm1")
+				if source == nil {
+					t.Fatal(l.dump())
+				}
+				if want = l.contentOf(*source); !strings.Contains(strings.Join(source.Effects, " "), effect) {
+					t.Errorf("%s: %q", kind, source.Effects)
+				}
+				l.resolve(in.Address, "kvm1")
+			})
+			if kind == sim.Late {
+				l.checkResolved(want, 0)
+			}
+		})
+	}
 }

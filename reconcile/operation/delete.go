@@ -123,7 +123,7 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 	}
 	err = batch.Delete(ctx, f)
 	if err != nil && isUnanswered(err) && r.op.Action == state.Migrate {
-		r.env.deleting.Store(operationFile{r.op.ID, at}, true)
+		r.noteUnansweredDeletion(ctx, at)
 	}
 	return err
 }

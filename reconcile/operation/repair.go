@@ -21,6 +21,42 @@ type Prospect struct {
 	Files  []File
 	// Doomed are the files whose deletion went unanswered, and may still take effect.
 	Doomed []disk.Ref
+	// GivenUp are the files that the operation had come to delete, whether or not it has sent the call.
+	GivenUp []disk.Ref
+}
+
+// unansweredStep is the step that tells later leaders of an unanswered deletion.
+func unansweredStep(at disk.Ref) string {
+	return "unanswered deletion " + string(at.Host) + " " + at.Path()
+}
+
+// noteUnansweredDeletion remembers that a file may vanish at any time.
+func (r *Runner) noteUnansweredDeletion(ctx context.Context, at disk.Ref) {
+	r.env.deleting.Store(operationFile{r.op.ID, at}, true)
+	if step := unansweredStep(at); r.env.Record.State().Level >= state.LevelRealSize && !r.isCommitted(step) {
+		_ = r.commitStep(ctx, step) // Without the step, the file still counts as given up.
+	}
+}
+
+// addDeletions sets Doomed and GivenUp.
+func (p *Prospect) addDeletions(r *Runner) {
+	add := func(at disk.Ref, isGivenUp bool) {
+		if _, sent := r.env.deleting.Load(operationFile{r.op.ID, at}); sent || r.isCommitted(unansweredStep(at)) {
+			p.Doomed = append(p.Doomed, at)
+		} else if isGivenUp {
+			p.GivenUp = append(p.GivenUp, at)
+		}
+	}
+	for _, f := range p.Files {
+		add(f.Ref, f.Stage != Current && (r.undoCause() != nil || r.op.Phase == state.Revoking))
+	}
+	if r.op.Action != state.Migrate || r.op.Kind.FromDead() {
+		return
+	}
+	for _, d := range r.inst.Disks {
+		add(r.refOf(r.op.From, d),
+			r.isCommitted(state.StepMoved) && r.isCopied(d) && !r.env.Record.State().TrashesAtSource(&r.op, r.inst, d))
+	}
 }
 
 // ProspectOf reads the committed steps of an operation.
@@ -30,11 +66,7 @@ func ProspectOf(env *Env, op state.Operation) (p Prospect, err error) {
 		return p, err
 	}
 	p.Files, p.Filled = r.Files(), true
-	for key := range env.deleting.Range {
-		if sent := key.(operationFile); sent.operation == op.ID {
-			p.Doomed = append(p.Doomed, sent.file)
-		}
-	}
+	p.addDeletions(r)
 	switch {
 	case op.Action == state.Migrate && (len(r.attempts()) > 0 || !r.inst.NeedsCopy() || r.isCommitted("define")):
 		p.Result = new(r.migratedInstance())

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/newest"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -88,6 +89,9 @@ func (s *survey) describe() *wire.Copies {
 			out.Domain = string(c.domain.Power)
 		} else if s.unread[c.in.Host] != nil {
 			out.Domain = "unknown"
+		}
+		if out.Refusal == "" && s.st.Site.Holds() && s.startsToMerge(c) {
+			out.Refusal = "its guest must run while its disks are copied, and " + state.SiteHeld
 		}
 		if out.Refusal == "" {
 			out.Effects = s.effectsOf(c)
@@ -210,6 +214,7 @@ func (s *survey) effectsOf(c *guestCopy) (all []string) {
 	if s.startsToMerge(c) {
 		add("The guest is started for that.")
 	}
+	all = append(all, s.deletionWarnings(c)...)
 	for _, f := range slices.Concat(s.unkeptFiles(c), s.mergedFiles(c)) {
 		if holdsData(f.Disk) {
 			add("%s on %s goes to the trash.", f.Disk.Path, s.hostName(f.Host))
@@ -237,6 +242,18 @@ func (s *survey) effectsOf(c *guestCopy) (all []string) {
 		add("The guest stays off until %s is back, or until it is evacuated or restored.", s.hostName(c.in.Host))
 	default:
 		all = append(all, s.firmwareEffects(c)...)
+	}
+	return all
+}
+
+// deletionWarnings names the disks of a copy that a deletion may still hit, if its sender died before the answer.
+func (s *survey) deletionWarnings(c *guestCopy) (all []string) {
+	for i, d := range c.in.Disks {
+		if _, isCopied := c.merges[i]; !isCopied && holdsData(d) && c.id != wire.NoCopy &&
+			slices.Contains(s.prospect.GivenUp, disk.At(c.in.Host, c.in.PoolOf(d), d.Path)) {
+			all = append(all, fmt.Sprintf("%s may have been asked to delete %s. If its storage hung, restart libvirt "+
+				"there first, which ends such a call.", s.hostName(c.in.Host), d.Path))
+		}
 	}
 	return all
 }
