@@ -7,11 +7,21 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// LeavesPool reports whether a recovery, which may be nil, puts disks into other pools than the recorded ones.
+// LeavesPool reports whether a recovery, which may be nil, gives up the recorded files of the disks in Pools.
 func (r *Recovery) LeavesPool() bool { return r != nil && len(r.Pools) > 0 }
 
 // Relocates reports whether a recorded disk is one of those.
 func (r *Recovery) Relocates(d Disk) bool { return r != nil && r.Pools[d.Path] != (Pool{}) }
+
+// LeavingDisks returns the relocated disks that take room in another pool. A lost logical volume may stay in its own.
+func (r *Recovery) LeavingDisks(in *Instance) (all []Disk) {
+	for _, d := range in.Disks {
+		if r.Relocates(d) && d.Role != "config" && r.Pools[d.Path].Dir() != in.PoolOf(d).Dir() {
+			all = append(all, d)
+		}
+	}
+	return all
+}
 
 // Relocate returns a copy of a recorded instance with the pools and formats that it has after the recovery. The paths
 // are still the old ones. A recovery ends a rescue.

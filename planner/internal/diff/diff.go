@@ -176,6 +176,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 	if ask := c.given.AskFor(inst.Address()); ask != nil {
 		oneoff.Answer(c.given, c.hosts, c.updater, c.draft, inst, ask)
 		c.locator.CompleteRecovery(inst)
+		c.updater.ReserveNewPools(inst)
 		if inst.MoveAsk != nil {
 			c.result.Moves = append(c.result.Moves, inst)
 		}

@@ -136,6 +136,29 @@ func (u *Updater) reserveOldRoot(inst *fleet.Instance) bool {
 	return true
 }
 
+// ReserveNewPools reserves space for the disks that a restore or rebuild puts into other pools. If there is none, it
+// replaces the job by an error.
+func (u *Updater) ReserveNewPools(inst *fleet.Instance) {
+	h := u.future.Hosts[inst.Host.Ordinal]
+	for _, j := range u.draft.JobsOf(inst.Address()) {
+		for _, d := range j.Op.Recovery.LeavingDisks(inst.Have) {
+			pool := j.Op.Recovery.Pools[d.Path]
+			p := h.Pool(pool)
+			if left := p.AllowedMiB - p.Used(); d.MiB() > left {
+				u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
+					Summary: fmt.Sprintf("%s can't %s: there is no room in %s: %s takes %d MiB, and %s has %d left",
+						inst.Address(), j.Noun(), pool.Dir(), cmp.Or(string(d.Volume.Address), d.Role), d.MiB(),
+						inst.Host.Name(), max(0, left)),
+					Detail: []string{"Name another pool in its block, or free some room" + p.Room.Advice() + "."},
+					Blocks: true})
+				u.draft.RemoveJobs(func(other *draft.Job) bool { return other == j })
+				return
+			}
+			u.future.Hold(inst.Host.Ordinal, pool, d.MiB())
+		}
+	}
+}
+
 // propertyChanges lists the edited properties of an instance's image. A rebuild defines the domain with them.
 func (u *Updater) propertyChanges(want *spec.Instance) []plan.AttributeChange {
 	old, now := u.given.Base().Index.Images[u.given.BaseAddress(want.Image)], u.given.Index.Images[want.Image]

@@ -103,7 +103,12 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 
 // applyOutcome changes the future fleet to how it will be once the job is done.
 func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job, address spec.Address) {
-	_, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	in, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	if recorded && j.From >= 0 {
+		for _, d := range j.Op.Recovery.LeavingDisks(in) {
+			future.Hold(j.From, j.Op.Recovery.Pools[d.Path], d.MiB())
+		}
+	}
 	if j.Op.Action == state.MoveDisks && j.Op.Phase == state.Pending {
 		holdRoomForDisks(given, future, j)
 	}

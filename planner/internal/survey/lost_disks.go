@@ -127,7 +127,8 @@ func (l Loss) replacement() string {
 	}
 	switch {
 	case !slices.ContainsFunc(l.Disks, func(d state.NamedDisk) bool { return !d.IsVolume() || d.Boots() }):
-		return "remove its attach block for " + phrase.List(diskNames(l.Disks), 8) + " and apply: there is no backup"
+		return "remove the volume and attach blocks of " + phrase.List(diskNames(l.Disks), 8) +
+			", and apply: there is no backup"
 	case !l.hasImage():
 		return "remove its block and apply: it has neither a backup nor an image"
 	}
@@ -196,9 +197,11 @@ func nameInBackup(b *state.Backup, in *state.Instance, d state.NamedDisk) string
 	return ""
 }
 
-// isGivenUp reports whether all lost disks are volumes that a block no longer attaches.
+// isGivenUp reports whether all lost disks are volumes that a block no longer attaches. A missing domain
+// needs empty files in their place, which must never pass for the volumes, so a user must be deleting those too.
 func (l Loss) isGivenUp(want *spec.Instance) bool {
 	return !l.unmounted && want != nil && !slices.ContainsFunc(l.Disks, func(d state.NamedDisk) bool {
-		return !d.IsVolume() || d.Boots() || want.Attaches(d.Volume.Address)
+		return !d.IsVolume() || d.Boots() || want.Attaches(d.Volume.Address) ||
+			!l.hasDomain && (l.given.Options.Unasked || !isDropped(l.given, d.Disk))
 	})
 }

@@ -129,6 +129,27 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 	}
 	markRecovery(j, blank)
 	loss.markNewPools(j)
+	loss.renameLogicalVolumes(j)
+}
+
+// renameLogicalVolumes gives new names to the logical volumes that come back empty. They must be zeroed, and under its
+// recorded name a new one couldn't be told from the lost one, should that return.
+func (l Loss) renameLogicalVolumes(j *draft.Job) {
+	r := j.Op.Recovery
+	for _, d := range l.in.Disks {
+		isBlank, pool := slices.Contains(r.Blank, d.Path), l.in.PoolOf(d)
+		isLostSwap := d.Role == "swap" && l.given.Observed.Hosts[l.in.Host].Lacks(d.Path)
+		if !isBlank && !isLostSwap || pool.Traits().Thin || r.Relocates(d) {
+			continue
+		}
+		if r.Pools == nil {
+			r.Pools = map[string]state.Pool{}
+		}
+		if r.Pools[d.Path] = pool; isBlank {
+			j.Change.Details = append(j.Change.Details,
+				d.Path+" stays in the trash until you purge it, in case it comes back")
+		}
+	}
 }
 
 // findReplacement reports whether a rebuild or restore replaces a disk, and whether its source has that disk.
