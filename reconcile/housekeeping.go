@@ -25,7 +25,8 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 	// The next calls read the trash, so they come before it is emptied.
 	noted := errors.Join(c.trash.IdentifyOlder(ctx), c.images.RecordUse(ctx))
 	labels := c.syncLabels(ctx)
-	return errors.Join(err, noted, labels, c.trash.PurgeDue(ctx), c.images.Evict(ctx))
+	_, returns := c.site.NoteReturns(ctx) // An apply may have finished the start of the site.
+	return errors.Join(err, noted, labels, returns, c.trash.PurgeDue(ctx), c.images.Evict(ctx))
 }
 
 // sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy.

@@ -149,6 +149,25 @@ func TestSiteStartsWhatItStoppedWhateverThePolicy(t *testing.T) {
 	})
 }
 
+func TestSiteDoesNotWaitForAHostThatLeftTheSpec(t *testing.T) {
+	withSite(t, func(s *siteLab) {
+		s.spec.Pools = append(s.spec.Pools, spec.Pool{Address: "pool.own", Name: "own", Type: spec.PoolDir, Path: "/own"})
+		s.spec.Instances[4].Pool = "pool.own"
+		s.apply()
+		s.spec.Instances, s.spec.Hosts = s.spec.Instances[:4], s.spec.Hosts[:4]
+		s.apply()
+		if h, ok := s.rec.State().Hosts.Get("host.kvm5"); !ok || !h.Claimed {
+			s.t.Fatal("its trash doesn't keep kvm5 claimed")
+		}
+		s.shutDown(inTime)
+		s.set(sim.Down, siteHosts[:4]...)
+		s.set(sim.Up, siteHosts[:4]...)
+		if time.Sleep(time.Minute); s.rec.State().Site.Holds() {
+			s.t.Error("the site is still held")
+		}
+	})
+}
+
 func TestSiteStaysOffForPlannedWork(t *testing.T) {
 	withSite(t, func(s *siteLab) {
 		s.set(sim.Cut, "kvm1")

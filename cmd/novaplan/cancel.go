@@ -236,7 +236,7 @@ func (x *canceller) showStillWanted(ctx context.Context) {
 	}
 	x.c.Notef("\nThe spec still asks for:")
 	for _, ch := range changes[:min(len(changes), cancelRows)] {
-		x.c.Notef("  %s %s%s", ch.Action, ch.Address, strings.TrimSuffix(" ("+escape.Line(ch.Reason.Message)+")", " ()"))
+		x.c.Notef("  %s %s%s", ch.Action, ch.Address, strings.TrimSuffix(": "+escape.Line(ch.Reason.Message), ": "))
 	}
 	if len(changes) > cancelRows {
 		x.c.Notef("  and %d more", len(changes)-cancelRows)

@@ -148,14 +148,19 @@ func (s trashSelector) match(session *connect.Session, all []wire.TrashItem) ([]
 func trashHosts(all []wire.TrashItem) []string {
 	var names []string
 	for i := range all {
-		names = append(names, all[i].HostName)
+		if all[i].Shared {
+			names = append(names, "shared storage")
+		} else {
+			names = append(names, all[i].HostName)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
+// isOnHost is false for an entry in a shared pool, whose host is only the last one that used it.
 func isOnHost(w *wire.TrashItem, host string) bool {
-	return w.HostName == host || w.Host == cli.RequoteKey(host)
+	return !w.Shared && (w.HostName == host || w.Host == cli.RequoteKey(host))
 }
 
 // runPurge lists the selected entries, asks for their name and deletes them.

@@ -51,7 +51,7 @@ type Baseline struct {
 
 // At returns the differences on one host, in a deterministic order.
 func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Finding {
-	if b.State.Site.Holds() {
+	if b.State.Site.Holds() || !seen.Reachable && b.State.IsRetired(address) {
 		return nil // Guests and hosts are meant to be off.
 	}
 	f := &finder{Baseline: b, host: address, seen: seen}

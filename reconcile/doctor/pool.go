@@ -20,6 +20,9 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	info, err := observe.PeekPool(ctx, h, disk.HostPool(state.NewPool(*p)))
 	info = observe.UsableSpace(p, info)
 	free := fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30)
+	if info.Capacity < 10<<30 {
+		free = fmt.Sprintf("%d of %d MiB free", info.Available>>20, info.Capacity>>20)
+	}
 	if p.Ceph != nil {
 		free += fmt.Sprintf(" with replicas = %g", p.Ceph.Copies())
 	}

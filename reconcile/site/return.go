@@ -57,7 +57,8 @@ type census struct {
 // advanceHold takes the next step of a hold for which there is evidence. A new request makes its commands stale.
 func (m *Manager) advanceHold(ctx context.Context, st state.State, last *census) error {
 	marked := slices.DeleteFunc(hostsOf(st), func(a spec.Address) bool {
-		return !slices.Contains(st.Site.Marked, reach.HostName(st, a))
+		hasLeft := st.Desired != nil && st.Desired.Index.Hosts[a] == nil // It is only claimed for its trash.
+		return hasLeft || !slices.Contains(st.Site.Marked, reach.HostName(st, a))
 	})
 	asking := ctx
 	if st.Site.Stage == state.SiteStopping && time.Now().Before(st.Site.Deadline) {

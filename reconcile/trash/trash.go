@@ -44,7 +44,11 @@ func (b *Bin) List(ctx context.Context) []planner.TrashItem {
 			case d.Pool.Path != "": // Its pool wasn't listed.
 				sum += d.Bytes
 			default:
-				sum += files[path.Base(d.Path)]
+				size, isListed := files[path.Base(d.Path)]
+				sum += size
+				if known && !isListed && w.Back != "" && w.Revertible() && path.Dir(d.Path) == w.Pool.Dir() {
+					w.Back, w.Why = "", "its file isn't found in "+w.Pool.Dir()
+				}
 			}
 		}
 		if known {

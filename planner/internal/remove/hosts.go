@@ -115,19 +115,19 @@ func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host, he
 		out.Warn(plan.Message{Code: plan.CodeHoldsSnapshots, Address: h.Address(),
 			Summary: fmt.Sprintf("%s stays claimed: it has %s, which %s instances",
 				h.Name(), phrase.List(held, 8), phrase.Plural(len(held), "outlives", "outlive")),
-			Detail: append(adviseOnImages(given, held), "Destroy again after that.")})
+			Detail: append(adviseOnImages(given, h, held), "Destroy again after that.")})
 	case len(held) > 0:
 		out.Fail(plan.Message{
 			Code: plan.CodeHoldsSnapshots, Address: h.Address(), Blocks: given.Base().Index.Hosts[h.Address()] != nil,
 			Summary: fmt.Sprintf("%s left the spec and still holds images of %s", h.Name(), phrase.List(held, 8)),
-			Detail:  adviseOnImages(given, held),
+			Detail:  adviseOnImages(given, h, held),
 		})
 	}
 	return len(held) > 0
 }
 
 // adviseOnImages says how to free a host of the first few snapshots and shelved instances.
-func adviseOnImages(given *input.Given, held []string) (advice []string) {
+func adviseOnImages(given *input.Given, h *fleet.Host, held []string) (advice []string) {
 	for _, name := range held[:min(len(held), phrase.MaxNames)] {
 		switch s, isSnapshot := given.State.Snapshots.Get(name); {
 		case !isSnapshot:
@@ -143,6 +143,9 @@ func adviseOnImages(given *input.Given, held []string) (advice []string) {
 		!given.Options.Destroy {
 		advice = slices.Insert(advice, 0, fmt.Sprintf(`To keep a snapshot's data, first put the host back with `+
 			`mode = "drain", and apply a volume with snapshot = %s.`, held[i]))
+	}
+	if isSilent(h) {
+		advice = slices.Insert(advice, 0, h.Name()+" doesn't answer, and nothing can be saved from it until it does.")
 	}
 	return slices.Compact(advice)
 }
@@ -183,8 +186,12 @@ func warnTrash(
 		if isSilent(h) {
 			m.Detail = append(m.Detail, adviseGone(h))
 		} else if !given.Options.Destroy {
+			purge := advise.Command("trash purge -host %s", h.Name())
+			if len(given.Spec.Hosts) == 0 { // The last hosts also stay for the trash in shared pools.
+				purge = "`novaplan trash purge -all`"
+			}
 			m.Detail = append(m.Detail, fmt.Sprintf("To release %s now, delete its trash with %s, and apply again.",
-				h.Name(), advise.Command("trash purge -host %s", h.Name())))
+				h.Name(), purge))
 		}
 	}
 	if len(kept) == 1 {

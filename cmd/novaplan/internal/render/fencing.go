@@ -103,6 +103,10 @@ func (t *planText) fateOf(in *wire.Instance, loss *wire.Plan) string {
 	}
 	for _, u := range loss.Unplaced {
 		if u.Address == in.Address {
+			if p := u.Placement; p != nil && p.Nearest != nil && p.Nearest.Host != in.Host {
+				return "STAYS DOWN: it fits on no host; nearest: " + t.fleet.name(p.Nearest.Host) + ", " +
+					p.Nearest.Message
+			}
 			return "STAYS DOWN: " + u.Reason.Message
 		}
 	}

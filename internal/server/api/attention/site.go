@@ -18,7 +18,7 @@ func (f *finder) addHold() {
 	problem += ", and nothing is applied, repaired, fenced or backed up"
 	remedy := "`novaplan site start` starts the guests"
 	if !s.StayOff && (len(f.Members) > 0 || f.Drift != nil) {
-		remedy += "; so does a reboot of the hosts"
+		remedy += "; so does a reboot of all hosts"
 	}
 	var troubled []string
 	for _, p := range s.Problems {
