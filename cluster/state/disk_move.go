@@ -106,8 +106,8 @@ func (t *transition) reservationsOf(op *Operation) (all []PoolReservation) {
 	if op.Action == MoveDisks {
 		return []PoolReservation{{op.Pool, in.MiBOutside(op.Pool)}}
 	}
-	for _, d := range in.AttachedVolumes() {
-		if !in.Travels(d) {
+	for _, d := range op.Recovery.Relocate(in).AttachedVolumes() {
+		if !in.Travels(d) && !op.Recovery.Relocates(d) {
 			continue
 		}
 		if i := slices.IndexFunc(all, func(c PoolReservation) bool { return c.Pool == d.Volume.Pool }); i >= 0 {

@@ -125,7 +125,12 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 	}
 	err = ob.checkPoolMounted(ctx, address, v.conn, &seen)
 	if seen.doubt == "" && seen.info.ReadOnly {
-		seen = faultyPool(p, hypervisor.PoolReadOnly, advice)
+		if err == nil && len(seen.recordedFiles) > 0 { // It can still show which disks are missing.
+			err = listFiles(ctx, v.conn, &seen, nil)
+		}
+		faulty := faultyPool(p, hypervisor.PoolReadOnly, advice)
+		faulty.absent = seen.absent
+		return faulty, err
 	}
 	return seen, err
 }
@@ -217,6 +222,9 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 			o.Idle = append(o.Idle, *s.idle)
 		}
 		if s.doubt != "" {
+			if s.doubt == string(hypervisor.PoolReadOnly) {
+				ob.noteAbsent(s, o)
+			}
 			if before != nil {
 				o.Inventory.Pools = append(o.Inventory.Pools, withoutFreeSpace(*before))
 			}

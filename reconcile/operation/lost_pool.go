@@ -2,6 +2,8 @@ package operation
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -53,4 +55,16 @@ func (r *Runner) remakeRelocated(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// advisingOtherPool wraps a step that makes the files of a restore or rebuild, and adds the way out of a faulty pool.
+func advisingOtherPool(do func(context.Context, *Runner) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		err := do(ctx, r)
+		if _, isFaulty := errors.AsType[*hypervisor.PoolError](err); isFaulty {
+			return fmt.Errorf("%w; if it is lost for good, name another pool in the blocks of the instance and its "+
+				"volumes, remove the pool's block, apply, and repeat this command", err)
+		}
+		return err
+	}
 }

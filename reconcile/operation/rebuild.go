@@ -17,9 +17,9 @@ func rebuildSteps() []Step {
 	return []Step{
 		checkExchangeStep(),
 		{Name: "image", Does: "Upload the image unless it is cached. The guest keeps running.", Is: hasReplacements,
-			Do: ensureRebuildImage},
+			Do: advisingOtherPool(ensureRebuildImage)},
 		{Name: "disks", Does: "Create a root overlay and a config drive under new names.",
-			Is: hasReplacements, Do: createReplacements, Undo: retireFiles, Committed: true},
+			Is: hasReplacements, Do: advisingOtherPool(createReplacements), Undo: retireFiles, Committed: true},
 		lostFilesStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -21,7 +22,7 @@ func restoreElsewhereSteps() []Step {
 			Is: orMoved(canEvacuate), Do: doNothing},
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
 			"destination. Create swap and a config drive.",
-			Is: orMoved(areDisksFetched), Do: fetchDisksToDest, Undo: deleteDestFiles},
+			Is: orMoved(areDisksFetched), Do: advisingOtherPool(fetchDisksToDest), Undo: deleteDestFiles},
 		{Name: "tpm", Does: "Give the guest's TPM the state of the backup.",
 			Is: orMoved(hasNoTPMToRestore), Do: restoreTPM, Undo: endTPMWrites},
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
@@ -61,9 +62,9 @@ func atDest(do func(context.Context, *Runner) error) func(context.Context, *Runn
 }
 
 // withRestoredFormats returns the working copy for a restore on another host. Its disks have their old paths, and the
-// formats of their new files.
+// pools and formats of their new files.
 func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
-	c := *recorded.OnItsOwn().Confirmed()
+	c := *op.Recovery.Relocate(recorded).OnItsOwn().Confirmed()
 	for _, i := range op.Backup.Into {
 		c.Disks[i].Format = c.PoolOf(c.Disks[i]).Traits().Format
 	}
@@ -75,8 +76,12 @@ func (j *Journal) isRestoredElsewhere(d state.Disk) bool {
 	if j.op.Kind != state.RestoreElsewhere {
 		return false
 	}
-	for _, i := range j.op.Backup.Into {
-		if j.inst.Disks[i].Path == d.Path || slices.ContainsFunc(j.attempts(), func(token string) bool {
+	restored := slices.Collect(maps.Values(j.op.Backup.Into))
+	for i, old := range j.inst.Disks {
+		if !slices.Contains(restored, i) && !j.op.Recovery.Relocates(old) {
+			continue
+		}
+		if old.Path == d.Path || slices.ContainsFunc(j.attempts(), func(token string) bool {
 			return disk.NameOf(d.Path) == j.newName(i, token)
 		}) {
 			return true

@@ -27,6 +27,11 @@ type Writers interface {
 func (r *Runner) shutOut(ctx context.Context, host spec.Address) error {
 	in := *r.inst
 	if recorded, err := r.recordedInstance(); err == nil {
+		if r.op.Action == state.Migrate && r.op.Recovery.LeavesPool() { // The working copy has old paths in new pools.
+			if in = *recorded; host == r.op.To {
+				in = r.migratedInstance()
+			}
+		}
 		for _, d := range recorded.Disks {
 			if !slices.ContainsFunc(in.Disks, func(has state.Disk) bool { return has.Path == d.Path }) {
 				d.Pool = recorded.PoolOf(d)

@@ -91,3 +91,50 @@ func TestForeignRBDSnapshots(t *testing.T) {
 		t.Errorf("%d images had a snapshot:\n%s", len(images), list)
 	}
 }
+
+// TestLostPoolIsReadOnly empties a pool and makes it read-only. Its guest is restored into another.
+func TestLostPoolIsReadOnly(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 1, fmt.Sprintf(guestWithVolume, "shared"))
+	f.lab.Exec("kvm1", "mount", "-t", "tmpfs", "-o", "size=8g", "none", f.lab.Shared.Inside)
+	f.apply()
+	f.mark(guestDB, "1", 0, 4)
+	f.run("backup", guestDB).ok()
+	f.lab.Virsh("kvm1", "destroy", f.instance(guestDB).Domain)
+	f.lab.Exec("kvm1", "sh", "-c", `rm "$0"/np-* && mount -o remount,ro "$0"`, f.lab.Shared.Inside)
+
+	f.follow(f.run("status"), "^restore").says("name another pool")
+	f.editSpecPools("shared", "local")
+	f.follow(f.apply(), "^restore").ok()
+	f.hasMarkOnBoth("1")
+	f.ticks(guestDB)
+}
+
+// TestPoolIsLostWithTheHost restores a guest on another host and into another pool. Then the old pool comes back.
+func TestPoolIsLostWithTheHost(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 2, fmt.Sprintf(guestWithVolume, "shared"))
+	f.apply()
+	f.run("migrate", "-auto-approve", guestDB).ok() // A host lists only the shared pools that it has used.
+	f.mark(guestDB, "1", 0, 4)
+	f.run("backup", guestDB).ok()
+	f.mark(guestDB, "2", 0, 4)
+	dead := f.instance(guestDB).HostName
+	alive := map[string]string{"kvm1": "kvm2", "kvm2": "kvm1"}[dead]
+	f.lab.Virsh(dead, "destroy", f.instance(guestDB).Domain) // This flushes the marks.
+	f.hurry()
+	f.lab.KillHost(dead)
+	f.lab.Exec(alive, "mount", "-t", "tmpfs", "-o", "size=8m", "none", f.lab.Shared.Inside)
+	f.edit("hosts.np.hcl", `contains(var.drain, each.key) ? "drain"`, `"kvm${each.key}" == "`+dead+`" ? "fenced"`)
+
+	f.run("plan").says("name another pool")
+	f.editSpecPools("shared", "local")
+	f.edit("hosts.np.hcl", "pool \"shared\" {\n  path   = \"/srv/shared\"\n  shared = true\n}\n", "")
+	f.follow(f.run("apply", "-auto-approve").ok(), "^restore").ok()
+	f.hasMarkOnBoth("1")
+	f.lab.Exec(alive, "umount", f.lab.Shared.Inside)
+	f.run("revert", "-auto-approve", guestDB).ok()
+	f.hasMarkOnBoth("2")
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/oneoff"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -44,7 +45,7 @@ func (c *comparison) sortFenced(inst *fleet.Instance) {
 	case !certain:
 	case inst.Domain != nil && (inst.Domain.Power.Active() || inst.Domain.Held):
 		c.result.alive[inst.Host.Ordinal] = append(c.result.alive[inst.Host.Ordinal], inst)
-	case c.waitsForHost(inst):
+	case survey.WarnUnusableDisks(c.given, c.hosts, c.draft, inst), c.waitsForHost(inst):
 	case !c.mayRunUnobserved(inst):
 		c.result.Lost = append(c.result.Lost, inst)
 	}
@@ -82,8 +83,14 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeMissing, "it may run on one that doesn't answer", "See the warning about that host.")
 	case ask.Action == plan.AskRevert:
 		c.updater.ConfirmOrRevert(inst, ask)
-	case oneoff.RestoreLost(c.given, c.draft, inst, ask):
-		c.result.Lost = append(c.result.Lost, inst)
+	default:
+		if inst.NewPools = survey.FindPoolsElsewhere(c.given, c.hosts, inst.Have); inst.NewPools == nil {
+			survey.WarnUnusableDisks(c.given, c.hosts, c.draft, inst)
+		}
+		if oneoff.RestoreLost(c.given, c.draft, inst, ask) {
+			inst.Restore.Details = append(inst.Restore.Details, survey.DescribeNewPools(inst.Have, inst.NewPools)...)
+			c.result.Lost = append(c.result.Lost, inst)
+		}
 	}
 }
 

@@ -28,6 +28,8 @@ type Instance struct {
 	EvacuateTo spec.Address // the host that an evacuation names for it, if any
 	// Shelved is set, and Host is nil, if the instance is shelved.
 	Shelved *state.Shelved
+
+	NewPools *state.Recovery // set if its restore on another host puts disks into other pools
 }
 
 // Restore is the decision about the disks of an instance that is restored on another host.

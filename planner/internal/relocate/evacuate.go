@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -38,7 +39,11 @@ func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 		return false
 	}
 	m.placement = r.picker.ExplainChoice(q, m.to)
-	r.future.Put(m.to, r.occupant(inst))
+	o := r.occupant(inst)
+	if inst.NewPools != nil {
+		o.Pool, o.Luggage = q.Pool, &placement.CarriedVolumes{Volumes: q.Volumes}
+	}
+	r.future.Put(m.to, o)
 	r.planEvacuation(m)
 	return true
 }
@@ -66,7 +71,7 @@ func (r *relocator) planRestore(m *move) {
 	r.planMove(m, fencedReason(m.inst.Host))
 	jobs := r.draft.JobsOf(m.inst.Address())
 	j := jobs[len(jobs)-1]
-	j.Op.Backup, j.Change.Action = m.inst.Restore.Job, plan.ActRestoreBackup
+	j.Op.Backup, j.Op.Recovery, j.Change.Action = m.inst.Restore.Job, m.inst.NewPools, plan.ActRestoreBackup
 	j.Change.Details = append(slices.Clip(m.inst.Restore.Details), j.Change.Details...)
 	r.draft.ReplacedDisks += m.inst.Restore.Disks - 1
 }

@@ -37,3 +37,19 @@ func roundUp(mib int64) int64 {
 	step := int64(1) << max(0, bits.Len64(uint64(mib))-4)
 	return (mib + step - 1) / step * step
 }
+
+// askForNewPools has a move ask for room in the pools into which a recovery, which may be nil, puts disks.
+func askForNewPools(q *placement.Request, in *state.Instance, r *state.Recovery) {
+	if !r.LeavesPool() {
+		return
+	}
+	if r.Pool != (state.Pool{}) {
+		q.Pool, q.InPlace = r.Pool, false
+	}
+	for _, d := range in.AttachedVolumes() {
+		if a := d.Volume.Address; r.Relocates(d) {
+			q.Volumes = append(slices.DeleteFunc(q.Volumes, func(v placement.Volume) bool { return v.Address == a }),
+				placement.Volume{Address: a, Pool: r.Pools[d.Path], MiB: d.MiB()})
+		}
+	}
+}

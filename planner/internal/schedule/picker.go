@@ -121,6 +121,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		}
 		if recorded {
 			pk.askForMove(q, have)
+			askForNewPools(q, have, op.Recovery)
 		}
 	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.
 		q.Built = pk.BuiltAs(op.Build)

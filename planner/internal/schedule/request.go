@@ -116,6 +116,7 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	}
 	if inst.Shelved == nil {
 		pk.askForMove(q, inst.Have)
+		askForNewPools(q, inst.Have, inst.NewPools)
 	}
 	for _, n := range inst.Have.NICs { // Its block may name other networks, and ignore that.
 		if n.SegmentationID != 0 && pk.given.Index.Networks[n.Network] != nil {

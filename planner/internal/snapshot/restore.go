@@ -68,7 +68,7 @@ func (r *restorer) restoreLost() bool {
 	var empty, unmatched []string
 	for _, d := range have.BackedUpDisks() {
 		if slices.ContainsFunc(r.replaced, func(one state.Replacement) bool { return one.To.Index == d.Index }) ||
-			!have.Travels(d.Disk) {
+			!have.Travels(d.Disk) && !inst.NewPools.Relocates(d.Disk) {
 			continue
 		}
 		if !r.mayComeEmpty(have, d) {
@@ -86,9 +86,11 @@ func (r *restorer) restoreLost() bool {
 		details = append(details, "EMPTY, because the backup lacks it: "+phrase.List(empty, 8))
 	}
 	disks := len(r.replaced) + len(empty) + len(unmatched)
-	inst.Restore = &fleet.Restore{Job: &r.job, At: r.source.At, Disks: disks, Details: append(details,
-		fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash for %s",
-			inst.Host.Name(), phrase.Duration(have.TrashRetention)))}
+	leaves := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", inst.Host.Name())
+	if inst.NewPools == nil {
+		leaves += " for " + phrase.Duration(have.TrashRetention)
+	}
+	inst.Restore = &fleet.Restore{Job: &r.job, At: r.source.At, Disks: disks, Details: append(details, leaves)}
 	return true
 }
 
@@ -96,6 +98,9 @@ func (r *restorer) restoreLost() bool {
 // not. The backup must lack the disk, and the user must have named the disks to restore.
 func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
 	why := fmt.Sprintf("%s is on %s", d.Name, r.inst.Host.Name())
+	if !have.Travels(d.Disk) {
+		why = fmt.Sprintf("%s is in %s", d.Name, have.PoolOf(d.Disk).Dir())
+	}
 	if findDisk(r.source, have, d) >= 0 || d.Boots() {
 		return r.refuse(plan.CodeTransition, why+", so it must be restored too", "Name it with -disk as well.")
 	}

@@ -28,11 +28,11 @@ type Loss struct {
 // they count as lost only if their blocks name another pool.
 func FindLoss(given *input.Given, in *state.Instance, d *observed.Domain) Loss {
 	loss, seen := Loss{given: given, in: in, hasDomain: d != nil}, given.Observed.Hosts[in.Host]
-	if seen == nil || in.Phase != state.Active || !mayLackDisks(seen, in) {
+	if seen == nil || in.Phase != state.Active || !mayLackDisks(seen, in) && given.AskFor(in.Address) == nil {
 		return loss
 	}
 	isActive := d != nil && d.Power.Active()
-	if loss.leaving = findNewPools(given, in); isActive && !loss.leaving.LeavesPool() {
+	if loss.leaving = findNewPools(given, in, seen); isActive && !loss.leaving.LeavesPool() {
 		return loss
 	}
 	for _, disk := range in.BackedUpDisks() {

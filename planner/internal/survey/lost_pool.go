@@ -46,17 +46,102 @@ func isDropped(given *input.Given, d state.Disk) bool {
 	return d.IsVolume() && given.Index.Volumes[d.Volume.Address] == nil
 }
 
-// findNewPools returns the pools that the spec names for those disks of an instance that can't be copied there.
-func findNewPools(given *input.Given, in *state.Instance) state.Recovery {
-	seen, want := given.Observed.Hosts[in.Host], given.Index.Instances[in.Address]
+// isToBeReplaced reports whether a requested restore or rebuild replaces a disk, so that its data needn't be copied.
+func isToBeReplaced(given *input.Given, in *state.Instance, d state.Disk) bool {
+	ask := given.AskFor(in.Address)
+	if ask == nil || ask.Action != plan.AskRestore {
+		return ask != nil && ask.Action == plan.AskRebuild && d.Role == "root"
+	}
+	source, _ := given.State.Backups.Get(ask.Name)
+	if ask.Snapshot != "" {
+		if s, _ := given.State.SnapshotIn(in.Address.Tenant(), ask.Snapshot); s != nil {
+			source = s.AsBackup()
+		}
+	} else if all := given.BackupsOf(in); source == nil && len(all) > 0 {
+		source = all[0]
+	}
+	if source == nil {
+		return false
+	}
+	pairs, _ := source.Replacements(in, ask.Disk) // The restore reports the error.
+	return slices.ContainsFunc(pairs, func(p state.Replacement) bool { return p.To.Path == d.Path })
+}
+
+// findNewPools returns the pools that the spec names for those disks of an instance that can't be copied there, or
+// that are to be replaced while their own pool is faulty.
+func findNewPools(given *input.Given, in *state.Instance, seen *observed.Host) state.Recovery {
+	return choosePools(given, in, isUnreadable(seen, in, in.Pool), func(d state.Disk) bool {
+		return isUnreadable(seen, in, in.PoolOf(d)) || seen.Lacks(d.Path) ||
+			seen.PoolProblem(in.PoolOf(d).Dir()) != nil && isToBeReplaced(given, in, d)
+	})
+}
+
+// FindPoolsElsewhere is findNewPools for an instance on a fenced host, or returns nil. Its shared disks are lost if
+// no host that answers can use them.
+func FindPoolsElsewhere(given *input.Given, hosts *fleet.Hosts, in *state.Instance) *state.Recovery {
+	isLost := func(d state.Disk) bool { return isLostToAll(hosts, in, d) }
+	if found := choosePools(given, in, isLost(state.Disk{}), isLost); found.LeavesPool() {
+		return &found
+	}
+	return nil
+}
+
+func isLostToAll(hosts *fleet.Hosts, in *state.Instance, d state.Disk) (isLost bool) {
+	pool := in.PoolOf(d)
+	if !pool.Shared {
+		return false
+	}
+	for _, h := range hosts.All {
+		if !h.Reachable || h.Mode() == spec.ModeFenced {
+			continue
+		}
+		seen := h.Observed
+		if isLost = seen.PoolProblem(pool.Dir()) != nil || isUnreadable(seen, in, pool) || seen.Lacks(d.Path); !isLost {
+			break
+		}
+	}
+	return isLost
+}
+
+// WarnUnusableDisks warns if no other host can use a shared disk of an instance on a fenced host. It reports whether
+// the spec names another pool already, so that the instance waits for a restore and isn't evacuated.
+func WarnUnusableDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *fleet.Instance) (waits bool) {
+	in, disks := inst.Have, inst.Have.BackedUpDisks()
+	i := slices.IndexFunc(disks, func(d state.NamedDisk) bool { return isLostToAll(hosts, in, d.Disk) })
+	if i < 0 || !given.HasLevel(state.LevelRealSize) {
+		return false
+	}
+	advice := otherPoolAdvice
+	if waits = FindPoolsElsewhere(given, hosts, in) != nil; len(given.BackupsOf(in)) == 0 {
+		advice = "If the data is lost, remove its block and apply: there is no backup."
+	} else if waits {
+		advice = "If the data is lost, " + advise.Command("restore %s", in.Address) + " brings back a backup."
+	}
+	out.Warn(plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Source: inst.Source(),
+		Summary: fmt.Sprintf("%s can't be evacuated: no host that answers can use its disk %s in %s",
+			in.Address, disks[i].Name, in.PoolOf(disks[i].Disk).Dir()),
+		Detail: []string{"If that pool can be mended or mounted, do so and apply again.", advice}})
+	return waits
+}
+
+// choosePools returns the pools that the spec names for the unusable disks of an instance, and for those that are to
+// be replaced in a pool that has left the spec.
+func choosePools(
+	given *input.Given, in *state.Instance, isPoolLost bool, isUnusable func(state.Disk) bool,
+) state.Recovery {
+	want := given.Index.Instances[in.Address]
 	if want == nil || !given.HasLevel(state.LevelRealSize) {
 		return state.Recovery{}
 	}
 	found := state.Recovery{Pools: map[string]state.Pool{}}
-	isLost := func(d state.Disk) bool { return isUnreadable(seen, in, in.PoolOf(d)) || seen.Lacks(d.Path) }
+	isLost := func(d state.Disk) bool {
+		pool := in.PoolOf(d)
+		return isUnusable(d) ||
+			!d.Found && pool.Dir() != state.DefaultPool && given.PoolAddress(pool) == "" && isToBeReplaced(given, in, d)
+	}
 	if pool := given.PoolOf(want); pool.Path != "" && !want.Ignores("pool") && (in.Found == nil || want.Pool != "") &&
 		!given.KeepsDefaultPool(want.Pool, in.Pool) {
-		addOwnDisks(&found, in, pool, isLost, isUnreadable(seen, in, in.Pool))
+		addOwnDisks(&found, in, pool, isLost, isPoolLost)
 	}
 	for _, d := range in.AttachedVolumes() {
 		pool := found.Pool // A dropped volume needs an empty file until it is detached.
@@ -118,12 +203,18 @@ func (l Loss) markNewPools(j *draft.Job) {
 		return
 	}
 	j.Op.Recovery.Pools, j.Op.Recovery.Pool = l.leaving.Pools, l.leaving.Pool
-	for _, d := range l.Disks {
-		if pool, ok := l.leaving.Pools[d.Path]; ok {
-			j.Change.Details = append(j.Change.Details, fmt.Sprintf("%s goes into %s; its disk in %s can't be read, and "+
-				"stays in the trash until you purge it", d.Name, pool.Dir(), l.in.PoolOf(d.Disk).Dir()))
+	j.Change.Details = append(j.Change.Details, DescribeNewPools(l.in, &l.leaving)...)
+}
+
+// DescribeNewPools returns a line of the plan for each data disk that a recovery, which may be nil, relocates.
+func DescribeNewPools(in *state.Instance, r *state.Recovery) (lines []string) {
+	for _, d := range in.BackedUpDisks() {
+		if r.Relocates(d.Disk) {
+			lines = append(lines, fmt.Sprintf("%s goes into %s; its disk in %s stays in the trash until you purge it",
+				d.Name, r.Pools[d.Path].Dir(), in.PoolOf(d.Disk).Dir()))
 		}
 	}
+	return lines
 }
 
 // warnLostPools reports what the record still has in a lost pool whose block is gone.
