@@ -215,7 +215,8 @@ func (v *fleetView) showActualHost(out *wire.Instance, have *state.Instance) {
 			names = append(names, v.hostName(h))
 		}
 		slices.Sort(names)
-		out.Note = fmt.Sprintf("it runs on %s at once; %s", strings.Join(names, " and on "), advise.Resolve(have.Address))
+		out.Note = fmt.Sprintf("it runs on %s at once; %s",
+			strings.Join(names, " and on "), advise.Resolve(have.Address))
 		return
 	}
 	if seen.host != have.Host && rankDomain(seen.domain) == rankLive && !v.isSameMachine(seen.host, have.Host) {
