@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,8 +47,10 @@ func renameWhileFound(t *testing.T, killed, found string) {
 		l.kill()
 		arrived, renamed := make(chan struct{}), make(chan struct{})
 		var once sync.Once
+		var wasRevoking atomic.Bool // A move that has arrived is running again at its last steps.
 		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
-			if op.Action == state.Migrate && op.Phase == state.Revoking && step == found && when == operation.After {
+			wasRevoking.CompareAndSwap(false, op.Phase == state.Revoking)
+			if op.Action == state.Migrate && wasRevoking.Load() && step == found && when == operation.After {
 				once.Do(func() { close(arrived); <-renamed })
 			}
 		}
