@@ -66,9 +66,9 @@ func (tr *trial) checkCancelled() {
 
 // TestCancelAfterCrash kills the controller before each step of each scenario. The next one runs only what is cancelled.
 func TestCancelAfterCrash(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.Test)
+	tier.Of(t, tier.Quick, tier.All)
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.Test) && i%13 != 0 {
+		if tier.Samples(t, tier.All) && i%13 != 0 {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {

@@ -37,7 +37,7 @@ func atLevel(s scenario, level uint32) scenario {
 // has it. A sample takes every seventh scenario.
 func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.Test) && i%7 != 0 {
+		if tier.Samples(t, tier.All) && i%7 != 0 {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -102,7 +102,7 @@ func (tr *trial) checkSettles() {
 }
 
 func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.Test)
+	tier.Of(t, tier.Quick, tier.All)
 	for _, level := range []uint32{state.LevelTeams, state.Level} {
 		t.Run(fmt.Sprint("at ", level), func(t *testing.T) {
 			forEachJournal(t, state.LevelTeams, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
@@ -134,7 +134,7 @@ func (tr *trial) revoke() []operation.File {
 }
 
 func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.Test)
+	tier.Of(t, tier.Quick, tier.All)
 	all := []string{"DeleteVolume", "GetVolume", "SelectVolumes", "EnsurePool", "StatFiles"}
 	hasUnusedFiles := func(p point) bool {
 		return !p.pastFinal && !slices.Contains(p.op.Steps, "define") && !slices.Contains(p.op.Steps, "landed") &&
