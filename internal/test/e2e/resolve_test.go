@@ -31,7 +31,9 @@ func TestResolve(t *testing.T) {
 		f.settled()
 		return kept
 	}
-	write := func(host, file, pattern string) { f.lab.Exec(host, "qemu-io", "-c", "write -P "+pattern+" 15M 64k", file) }
+	write := func(host, file, pattern string) {
+		f.lab.Exec(host, "qemu-io", "-c", "write -P "+pattern+" 15M 64k", file)
+	}
 
 	// In the middle of a cold migration, somebody starts the guest on both hosts.
 	f.write("source.xml", f.lab.Virsh("kvm1", "dumpxml", "--inactive", domain))
