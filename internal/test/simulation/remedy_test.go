@@ -80,7 +80,18 @@ func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) string {
 	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) }).Name
 }
 
-// takeOverRestamped runs the takeover that a plan asks for if a guest that was given back has a stamp again.
+// hasFailedAdoption reports whether an adoption has ended without success. A fenced host then keeps its stamp.
+func hasFailedAdoption(st state.State, address spec.Address) bool {
+	for _, op := range st.Operations.All() {
+		if op.Action == state.Adopt && op.Instance == address && op.Phase.Final() && op.Phase != state.Done {
+			return true
+		}
+	}
+	return false
+}
+
+// takeOverRestamped runs the takeover that a plan asks for if a guest has a stamp although it was given back, or its
+// adoption failed.
 func (s *simulation) takeOverRestamped() {
 	_, c := s.pickController()
 	if c == nil {
@@ -88,8 +99,10 @@ func (s *simulation) takeOverRestamped() {
 	}
 	st, needed := s.newestRecord(), false
 	for _, d := range s.world.Truth().Domains {
-		if _, recorded := st.Instances.Get(string(spec.NewAddress("instance", d.Name))); !recorded && s.isRestamped(d) {
-			s.noteRemedy(remedy{d.UUID, d.Name, "it was given back, and has a stamp again", string(planner.RemedyTakeover)})
+		address := spec.NewAddress("instance", d.Name)
+		_, recorded := st.Instances.Get(string(address))
+		if !recorded && (s.isRestamped(d) || d.Stamp != nil && hasFailedAdoption(st, address)) {
+			s.noteRemedy(remedy{d.UUID, d.Name, "it has a stamp, but isn't recorded", string(planner.RemedyTakeover)})
 			needed = true
 		}
 	}
