@@ -31,6 +31,7 @@ type guestCopy struct {
 	id, origin, integrity     string
 	finishes, stamped, newest bool // see state.Resolve and wire.Copy
 	filled                    bool // it is complete, or was when its host last answered
+	guessed                   bool // its files may be somebody else's, so they never go to the trash
 }
 
 func isConfigDrive(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
@@ -94,6 +95,7 @@ func (s *survey) collectCopies(ctx context.Context) {
 		}
 		s.add(s.copyWith(d, d.nextDisks()))
 	}
+	s.addCommitted(ctx)
 	if len(s.domains) == 0 && s.unread[s.in.Host] == nil {
 		s.addOverlays(ctx)
 	}
@@ -187,6 +189,8 @@ func (s *survey) integrityOf(c *guestCopy) string {
 	switch source := s.domainOn(s.op.From); {
 	case len(c.in.Disks) == 0 && c.in.Found == nil, slices.ContainsFunc(data, isMissing):
 		return wire.CopyIncomplete
+	case c.guessed:
+		return wire.CopyUnknown
 	case !isUnproven, c.domain != nil && !c.domain.isHalfWay(): // A host gets a definition only for complete disks.
 	case s.op.Kind == state.Live && (source == nil || source.isHalfWay() || !source.isActive() && isUnseen(data[0])):
 		return wire.CopyUnknown

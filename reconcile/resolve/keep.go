@@ -139,7 +139,9 @@ func (s *survey) filesOf(c *guestCopy) (all []state.HostedDisk) {
 func (s *survey) unkeptFiles(c *guestCopy) (all []state.HostedDisk) {
 	var files, needed []state.HostedDisk
 	for _, other := range s.copies {
-		files = append(files, s.filesOf(other)...)
+		if !other.guessed {
+			files = append(files, s.filesOf(other)...)
+		}
 	}
 	if c.id != wire.NoCopy || s.op.Action != state.Create && !s.in.Abandoned || s.in.Found != nil {
 		needed = s.filesOf(c)

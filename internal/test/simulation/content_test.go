@@ -21,7 +21,8 @@ type contents struct {
 	permits   map[string]*permit  // by operation ID
 	tpms      map[string]tpmState // by UUID
 	checked   time.Time
-	givenBack map[string]bool // guests that were once forgotten, whose files need only exist
+	committed map[string]string // the file into which an outsider has committed each overlay, which is then gone
+	givenBack map[string]bool   // guests that were once forgotten, whose files need only exist
 	// These are kept because the record may drop them before they are needed.
 	backups map[string]*state.Backup     // as first seen, by ID
 	trashed map[string]map[sim.Data]bool // the content of the files that an operation put in the trash, by its ID
@@ -32,7 +33,7 @@ type contents struct {
 func newContents() contents {
 	return contents{
 		disks: map[diskID]*guestDisk{}, permits: map[string]*permit{}, backups: map[string]*state.Backup{},
-		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{},
+		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{}, committed: map[string]string{},
 		takes: map[string]*state.Operation{}, filled: map[string]bool{}, tpms: map[string]tpmState{},
 	}
 }
@@ -234,9 +235,21 @@ func (s *simulation) isCurrent(guest string, views []sim.DiskView) bool {
 	return true
 }
 
+// recordedDisks returns an instance's disks. The record of an adopted guest may still name an overlay that an outsider
+// has committed and deleted while its host was out of reach; the data is then in the file below.
+func (s *simulation) recordedDisks(in *state.Instance) []state.Disk {
+	disks := slices.Clone(in.Disks)
+	for i, d := range disks {
+		if base := s.content.committed[d.Path]; base != "" {
+			disks[i].Path = base
+		}
+	}
+	return disks
+}
+
 // viewRecordedDisks reads the files that the record calls an instance's disks.
 func (s *simulation) viewRecordedDisks(in *state.Instance) (views []sim.DiskView) {
-	for _, d := range in.Disks {
+	for _, d := range s.recordedDisks(in) {
 		if role := hypervisor.DiskRole(d.Role); role != hypervisor.DiskConfig && !d.CDROM {
 			data, err := s.world.ReadFile(in.Host.Short(), d.Path)
 			views = append(views, sim.DiskView{
@@ -314,7 +327,7 @@ func (s *simulation) dataInUse(truth sim.Truth, st state.State) map[sim.Data]boo
 		}
 	}
 	for _, in := range st.Instances.All() {
-		s.readFiles(used, in.Host.Short(), in.Disks...)
+		s.readFiles(used, in.Host.Short(), s.recordedDisks(in)...)
 		if in.Kept != nil { // The guest writes to these in a revert, which may then be undone.
 			s.readFiles(used, in.Host.Short(), in.Kept.Disks...)
 		}

@@ -145,7 +145,13 @@ func (s *simulation) commitSnapshots() {
 		}
 		for _, view := range d.Sees {
 			if ok && st.Busy(in.Address) == nil && s.isOverlayOfOutsider(view) {
-				s.log("somebody commits %s on %s: %v", view.Path, d.Host, s.world.CommitDisk(d.Host, d.UUID, view.Path))
+				err := s.world.CommitDisk(d.Host, d.UUID, view.Path)
+				s.log("somebody commits %s on %s: %v", view.Path, d.Host, err)
+				for _, f := range truth.Disks {
+					if err == nil && f.Path == view.Path && (f.Host == "" || f.Host == d.Host) {
+						s.content.committed[f.Path] = f.BackingPath
+					}
+				}
 			}
 		}
 	}
