@@ -142,7 +142,9 @@ func (t *transition) recordKept(c *Resolve) {
 func (t *transition) takeOutOfTrash(file HostedDisk) {
 	for id, old := range t.Trash.All() {
 		at := slices.IndexFunc(old.Disks, func(d Disk) bool {
-			return d.Path == file.Disk.Path && HostedDisk{old.Host, old.PoolOf(d), d}.Key() == file.Key()
+			// Its pool may have become shared since it was given up.
+			return d.Path == file.Disk.Path &&
+				(old.Host == file.Host || HostedDisk{old.Host, old.PoolOf(d), d}.Key() == file.Key())
 		})
 		if at >= 0 && len(old.Disks) == 1 {
 			t.Trash = t.Trash.Without(id)
@@ -181,7 +183,8 @@ func (t *transition) trashDiscarded(c *Resolve, owner *Instance) {
 		}
 	}
 	isUsed := func(f HostedDisk) bool {
-		return f.Disk.Borrowed || spared[f.Key()] || holder(&Trash{Host: f.Host, Pool: f.Pool, Disks: []Disk{f.Disk}}) != ""
+		return f.Disk.Borrowed || spared[f.Key()] ||
+			holder(&Trash{Host: f.Host, Pool: f.Pool, Disks: []Disk{f.Disk}}) != ""
 	}
 	newName := func() *Operation {
 		entries++
