@@ -2,12 +2,15 @@ package reconcile_test
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -162,6 +165,35 @@ func TestResolveKnowsOfAnEarlierLeadersDeletion(t *testing.T) {
 			})
 			if kind == sim.Late {
 				l.checkResolved(want, 0)
+			}
+		})
+	}
+}
+
+// The record has an adopted guest's overlays, which somebody commits, and a late definition names its former root.
+func TestResolveOffersTheFileBelowACommittedOverlay(t *testing.T) {
+	for _, origin := range []string{"below its missing overlays", "as its domain there has it"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			adoptedAndBackedUp(l)
+			l.apply()
+			former := l.only().Disks[0].Path
+			l.do(restoreLatest)
+			in, h := l.only(), l.world.OpenDirect("kvm1")
+			base, snapshot := in.Disks[0].Path, l.snapshotByHand(in)
+			l.must(l.c.Housekeeping(t.Context()))
+			l.commitByHand(snapshot)
+			l.must(h.DestroyDomain(t.Context(), in.UUID))
+			l.must(h.RepointDisks(t.Context(), in.UUID, []hypervisor.DiskRename{{From: base, To: former}}))
+			all := l.copiesOf(in.Address).Copies
+			at := slices.IndexFunc(all, func(c wire.Copy) bool { return strings.Contains(c.Origin, origin) })
+			if at < 0 {
+				t.Fatalf("no copy is %s: %+v", origin, all)
+			}
+			if l.resolve(in.Address, all[at].Name); slices.Contains(l.trashedFiles(), base) {
+				t.Errorf("%s is in the trash, although only its name suggests that it is the guest's", base)
+			}
+			if l.apply(); all[at].Files[0].Path != former {
+				l.checkGuestSees(in.Address, snapshot.written)
 			}
 		})
 	}
