@@ -20,9 +20,9 @@ var mishaps = []struct {
 	want   class
 	happen func(*simulation, *state.Instance) error
 }{
-	{"the takeover works", remedied, func(*simulation, *state.Instance) error { return nil }},
-	{"the takeover fails", stuck, func(s *simulation, in *state.Instance) error {
-		s.world.Inject(sim.Fault{Kind: sim.Fail, Host: in.Host.Short(), Method: "ListDomains"})
+	{"resolve works", remedied, func(*simulation, *state.Instance) error { return nil }},
+	{"resolve fails", stuck, func(s *simulation, in *state.Instance) error {
+		s.world.Inject(sim.Fault{Kind: sim.Fail, Host: in.Host.Short(), Method: "GetDomain"})
 		return nil
 	}},
 	{"its disk is lost", safety, func(s *simulation, in *state.Instance) error {
