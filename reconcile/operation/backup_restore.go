@@ -1,18 +1,13 @@
 package operation
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -140,154 +135,7 @@ func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state
 			return r.copyPart(ctx, s, p, to, one.To.Bytes)
 		}
 	}
-	layers, err := layersOf(chain, one.From)
-	if err != nil {
-		return err
-	}
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err != nil {
-		return err
-	}
-	if err := checkRoomForLayers(ctx, h, at, layers); err != nil {
-		return err
-	}
-	if len(layers) == 1 && areFiles(at.Pool) {
-		err = r.uploadLayer(ctx, h, layers[0], at)
-	} else {
-		err = r.mergeLayers(ctx, h, layers, to, one.To.Bytes)
-	}
-	if err == nil && one.To.Bytes > one.From.Bytes {
-		err = at.Grow(ctx, h, one.To.Bytes)
-	}
-	return err
-}
-
-func checkRoomForLayers(ctx context.Context, h hypervisor.Host, at disk.Ref, layers []layer) error {
-	pool := layerRef(at, 0).Pool
-	var needed int64
-	for _, l := range layers {
-		needed += l.Disks[l.n].FileBytes
-	}
-	if len(layers) > 1 && pool == at.Pool {
-		needed += min(needed, layers[0].Disks[layers[0].n].Bytes)
-	}
-	info, err := h.EnsurePool(ctx, pool)
-	if err == nil && needed > info.Available {
-		err = fmt.Errorf("%w: %w: restoring it takes up to %d MiB, pool %s has %d left",
-			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, pool.Path, info.Available/mib)
-	}
-	return err
-}
-
-// mergeLayers creates a volume from layers. One that can't grow afterwards gets its final size at once.
-func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []layer, to content, final int64) error {
-	at, size := to.Ref, layers[0].Disks[layers[0].n].Bytes
-	if !disk.TraitsOf(at.Pool).Grows {
-		size = max(size, final)
-	}
-	var files []string
-	for n, l := range layers {
-		if err := r.uploadLayer(ctx, h, l, layerRef(at, n)); err != nil {
-			return err
-		}
-		files = append(files, layerRef(at, n).Path())
-	}
-	if err := r.createEmpty(ctx, at, to.format, size); err != nil {
-		return err
-	}
-	err := h.MergeCopies(ctx, r.inst.UUID, files, at.Path(), func(now hypervisor.JobProgress) {
-		r.reportBytes("merging", now)
-	})
-	for n := 0; n < len(layers) && err == nil; n++ {
-		err = r.deleteFile(ctx, layerRef(at, n))
-	}
-	return err
-}
-
-// uploadLayer decompresses a file of a backup into a new volume. Damage in its recorded store is noted, so that the
-// next restore chooses another backup.
-func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at disk.Ref) error {
-	d := l.Disks[l.n]
-	if err := r.createEmpty(ctx, at, disk.CopyFormat, d.Bytes); err != nil {
-		return err
-	}
-	if s := r.op.Backup.Snapshot; s != nil {
-		return r.uploadSnapshot(ctx, h, s, s.AllParts()[l.n], at)
-	}
-	where := l.StoreNear(r.op.Backup.Store)
-	store, err := r.openStore(ctx, where, false)
-	if err != nil {
-		return err
-	}
-	progress := r.transferProgress("restoring " + d.Name)
-	err = backup.LoadDisk(ctx, store, backup.DiskFile(l.ID, l.n), d, func(content io.Reader) error {
-		return at.Upload(ctx, h, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
-	})
-	if !errors.Is(err, backup.ErrDamaged) {
-		return err
-	}
-	if where.Same(l.Store) {
-		err = errors.Join(err, r.noteDamage(ctx, l.ID, err))
-	}
-	return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
-}
-
-// stepWritingFirmware is committed before a restore makes the file of firmware variables, which is then its own.
-const stepWritingFirmware = "writing firmware"
-
-// restoresFirmware reports whether the restore brings back the root disk of a backup, which its variables go with.
-func (r *Runner) restoresFirmware() bool {
-	chosen := state.ParseDiskChoices(r.op.Backup.Disk)
-	boots := func(c state.DiskChoice) bool {
-		return c.From == "root" || cmp.Or(c.To, c.From) == string(r.inst.BootVolume().Local())
-	}
-	return r.op.Backup.Snapshot == nil &&
-		(chosen == nil || slices.ContainsFunc(chosen, boots))
-}
-
-// restoreFirmware never replaces variables, because they have no place in the trash.
-func restoreFirmware(ctx context.Context, r *Runner) error {
-	d, err := r.requireDomain(ctx)
-	if err != nil || d.NVRAM == "" || d.Power.Active() || !r.restoresFirmware() {
-		return err
-	}
-	at := disk.FileAt(r.inst.Host, d.NVRAM)
-	exists, err := r.fileExists(ctx, at)
-	if err != nil || exists && !r.isCommitted(stepWritingFirmware) {
-		return err
-	}
-	m, err := r.restoredManifest(ctx)
-	if err != nil || len(m.Firmware) == 0 {
-		return err
-	}
-	nvram := m.Firmware
-	if !disk.FitsNVRAM(at.Name, nvram) {
-		r.warn("its UEFI variables are not restored: this host keeps them in another format")
-		return nil
-	}
-	if err := r.commitStep(ctx, stepWritingFirmware); err != nil {
-		return err
-	}
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err == nil && !exists {
-		_, err = at.Create(ctx, h, disk.FileFormat, int64(len(nvram)))
-	}
-	if err != nil {
-		return err
-	}
-	return at.Upload(ctx, h, bytes.NewReader(nvram), int64(len(nvram)), nil)
-}
-
-func (r *Runner) restoredManifest(ctx context.Context) (*backup.Manifest, error) {
-	chain, err := r.restoredChain()
-	if err != nil {
-		return nil, err
-	}
-	store, err := r.openStore(ctx, chain[0].StoreNear(r.op.Backup.Store), false)
-	if err != nil {
-		return nil, err
-	}
-	return backup.ReadManifest(ctx, store, chain[0].ID)
+	return r.loadDisk(ctx, chain, one, to)
 }
 
 func relabelVolumes(ctx context.Context, r *Runner) error {
