@@ -20,12 +20,21 @@ const (
 	ScanBackups    Kind = "scan" // record the backups that a store has
 )
 
-// BackupStore is where backups are kept: a folder on the controller, or else a pool.
+// BackupStore is where backups are kept: a folder on the controller, a bucket, or else a pool.
 type BackupStore struct {
 	Folder string       `json:"folder,omitempty"` // if it is relative, then to the controller's folder for backups
 	Pool   Pool         `json:"pool,omitzero"`
 	Host   spec.Address `json:"host,omitempty"` // that has the pool; any host for a shared one
+	// Bucket is a spec.Bucket.URL. It and the fields below need LevelRealSize.
+	Bucket string `json:"bucket,omitempty"`
+	// Key is the public key to which a backup's files in the store are encrypted, or "".
+	Key string `json:"key,omitempty"`
+	// Managed marks a copy that copy_to has made. It is deleted with its backup.
+	Managed bool `json:"managed,omitempty"`
 }
+
+// InPool reports whether the store is reached through a host.
+func (s BackupStore) InPool() bool { return s.Folder == "" && s.Bucket == "" }
 
 // FolderStore returns the store of a folder that spec.CheckBackupFolder accepts. Each tenant has its own tree.
 func FolderStore(folder, tenant string) BackupStore {
@@ -37,7 +46,8 @@ func FolderStore(folder, tenant string) BackupStore {
 
 // Same reports whether two stores hold the same files.
 func (s BackupStore) Same(o BackupStore) bool {
-	return s.Folder == o.Folder && (s.Folder != "" || PoolKey(s.Host, s.Pool) == PoolKey(o.Host, o.Pool))
+	return s.Folder == o.Folder && s.Bucket == o.Bucket &&
+		(!s.InPool() || PoolKey(s.Host, s.Pool) == PoolKey(o.Host, o.Pool))
 }
 
 // String describes the store for people.
@@ -45,6 +55,8 @@ func (s BackupStore) String() string {
 	switch {
 	case s.Folder != "":
 		return "folder " + s.Folder
+	case s.Bucket != "":
+		return "bucket " + s.Bucket
 	case s.Pool.Shared:
 		return "pool " + s.Pool.Dir()
 	}
@@ -109,6 +121,8 @@ type BackupJob struct {
 	Disk    string       `json:"disk,omitempty"`    // the only disks to restore; see ParseDiskChoices
 	Store   BackupStore  `json:"store,omitzero"`    // to write to, to scan, or to prefer in a restore
 	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
+	// CopyTo is the bucket that gets a copy of the new backup, if any. It needs LevelRealSize.
+	CopyTo BackupStore `json:"copy_to,omitzero"`
 	// Snapshot is what a restore brings back instead of a backup. It needs LevelIdentity.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
