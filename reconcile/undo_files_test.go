@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -120,6 +121,7 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 					c.begin(l)
 					l.approve()
 					time.Sleep(10 * time.Minute)
+					synctest.Wait()
 					f := files[slices.IndexFunc(files, operation.File.HoldsData)]
 					if got, err := l.world.ReadFile(f.Ref.Host.Short(), f.Ref.Path()); got != want {
 						t.Fatalf("the copy has %v (%v), want %v", got, err, want)
