@@ -34,15 +34,7 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
 		return h.failRead(action, err)
 	}
-	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
-		// libvirtd closes its connection to the peer after it has set the probe's error. If it reads the end of ssh's
-		// output meanwhile, that replaces the error, and looks like a failed login.
-		err := migrateProbe(s, dom, peerURI)
-		for try := 1; try < probeTries(err) && ctx.Err() == nil; try++ {
-			err = migrateProbe(s, dom, peerURI)
-		}
-		return err
-	})
+	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error { return probeLogin(s, dom, peerURI) })
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.CallTimeout)
 	defer cancel()
 	undefineErr := h.do(cleanup, func(rpc *golibvirt.Libvirt) error { return rpc.DomainUndefineFlags(dom, 0) })
@@ -52,15 +44,32 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	return h.failRead(action, err)
 }
 
-// probeTries returns how often a probe with this result is made. Nearly half of the results can be overwritten.
-func probeTries(err error) int {
-	switch answer, _ := reply.From(err); {
-	case answer.Domain != reply.FromRPC || answer.Errno != reply.EIO:
-		return 1
-	case strings.Contains(answer.Message, ": : "): // ssh has printed nothing, so it has hardly been refused.
-		return 16
+// probeLogin returns nil if the host of a session can log in to a peer.
+func probeLogin(s *session, dom golibvirt.Domain, peerURI string) error {
+	return judgeLogin(func() error { return migrateProbe(s, dom, peerURI) })
+}
+
+// probeTries stays below the five failed logins after which fail2ban blocks an address.
+const probeTries = 4
+
+// judgeLogin repeats a probe whose result may have been overwritten. libvirtd closes its connection to the peer after
+// it has set the probe's error. If it reads the end of ssh's output meanwhile, EIO replaces that error. On a busy host
+// this can happen every time.
+//
+// An ssh that is refused leaves the request unread, which gives ECONNRESET, and a command that fails on the peer says
+// why. An ssh that reads all requests and ends without a word in every try has therefore logged in.
+func judgeLogin(probe func() error) (complaint error) {
+	for range probeTries {
+		err := probe()
+		answer, _ := reply.From(err)
+		if answer.Domain != reply.FromRPC || answer.Errno != reply.EIO {
+			return err
+		}
+		if !strings.Contains(answer.Message, ": : ") {
+			complaint = err
+		}
 	}
-	return 4 // fail2ban blocks an address after five failed logins.
+	return complaint
 }
 
 // migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens

@@ -56,7 +56,7 @@ func (s *sending) startReceiver(dom golibvirt.Domain, text string) (export domai
 	}
 	tls := tlsFlag(s.Encryption, peer)
 	if tls == 0 { // Only hosts that were set up for live migrations have a network that is trusted with plain disks.
-		if err := migrateProbe(s.source, dom, peerURIOf(s.Dest)); err != nil {
+		if err := probeLogin(s.source, dom, peerURIOf(s.Dest)); err != nil {
 			return export, err
 		}
 	}
