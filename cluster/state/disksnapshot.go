@@ -34,6 +34,9 @@ type DiskSnapshot struct {
 	// BackupOf is set for backups, which are rotated. It is the instance's UUID, because addresses are reused.
 	BackupOf string `json:"backup_of,omitempty"`
 
+	// Checksum, if set, is that of the file, and Digest only names it in caches; see PieceDigestPrefix.
+	Checksum string `json:"checksum,omitempty"`
+
 	// The remaining fields need LevelTeams.
 	AllDisks bool           `json:"all_disks,omitempty"`
 	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty

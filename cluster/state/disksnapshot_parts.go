@@ -56,7 +56,7 @@ func (s *DiskSnapshot) AllParts() []SnapshotPart {
 		return s.Parts
 	}
 	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, Image: newVolumeImage(s.Image()), Of: BackupDisk{
-		Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: s.Digest,
+		Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: cmp.Or(s.Checksum, s.Digest),
 	}}}
 }
 

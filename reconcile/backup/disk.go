@@ -47,6 +47,9 @@ func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, re
 // LoadDisk passes the qcow2 file of a disk to use, which must read all of it. The data can be trusted only once
 // LoadDisk has succeeded. Then it has its checksum, and names no other file.
 func LoadDisk(ctx context.Context, s Store, name string, d state.BackupDisk, use func(io.Reader) error) error {
+	if d.IsPlain() {
+		return loadPlain(ctx, s, name, d, use)
+	}
 	return pipe(func(w io.Writer) error {
 		sum, head := sha256.New(), &disk.HeaderWriter{}
 		err := pipe(func(packed io.Writer) error { return s.Get(ctx, name, io.MultiWriter(sum, packed)) },
@@ -95,10 +98,7 @@ func unpack(name string, packed io.Reader, w io.Writer, size int64) error {
 func Verify(ctx context.Context, s Store, b *state.Backup) error {
 	_, err := ReadManifest(ctx, s, b.ID)
 	for n := 0; n < len(b.Disks) && err == nil; n++ {
-		err = LoadDisk(ctx, s, DiskFile(b.ID, n), b.Disks[n], func(r io.Reader) error {
-			_, err := io.Copy(io.Discard, r)
-			return err
-		})
+		err = VerifyDisk(ctx, s, b, n)
 	}
 	return err
 }
@@ -106,7 +106,7 @@ func Verify(ctx context.Context, s Store, b *state.Backup) error {
 // IsListed reports whether a result of Store.List has all files of a backup, with their lengths.
 func IsListed(files map[string]int64, b *state.Backup) bool {
 	for n, d := range b.Disks {
-		if files[DiskFile(b.ID, n)] != d.StoredBytes {
+		if files[FileOf(b, n)] != d.StoredBytes {
 			return false
 		}
 	}
@@ -119,7 +119,7 @@ func HasManifest(files map[string]int64, id string) bool { return files[manifest
 // HasAny reports whether a result of Store.List has any file of a backup, as it has after half a deletion.
 func HasAny(files map[string]int64, b *state.Backup) bool {
 	for n := range b.Disks {
-		if _, ok := files[DiskFile(b.ID, n)]; ok {
+		if _, ok := files[FileOf(b, n)]; ok {
 			return true
 		}
 	}
@@ -130,7 +130,9 @@ func HasAny(files map[string]int64, b *state.Backup) bool {
 func Delete(ctx context.Context, s Store, id string, disks int) error {
 	err := s.Delete(ctx, manifestFile(id))
 	for n := 0; n < disks && err == nil; n++ {
-		err = s.Delete(ctx, DiskFile(id, n))
+		if err = s.Delete(ctx, DiskFile(id, n)); err == nil {
+			err = s.Delete(ctx, PlainFile(id, n))
+		}
 	}
 	return err
 }

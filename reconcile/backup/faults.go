@@ -79,7 +79,7 @@ func (f Folders) lacks(b *state.Backup) bool {
 	dir, _, _ := f.locate(b.Store.Folder) // checkWritable has located it.
 	names := []string{manifestFile(b.ID)}
 	for n := range b.Disks {
-		names = append(names, DiskFile(b.ID, n))
+		names = append(names, FileOf(b, n))
 	}
 	for _, name := range names {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {

@@ -11,7 +11,7 @@ import (
 // all files only if one has changed since the backup was last checked, and reports whether it did.
 func Inspect(ctx context.Context, s Store, files map[string]int64, b *state.Backup) (verified bool, err error) {
 	for n, d := range b.Disks {
-		name := DiskFile(b.ID, n)
+		name := FileOf(b, n)
 		length, listed := files[name]
 		if !listed {
 			return false, missing(name)

@@ -19,6 +19,8 @@ import (
 const (
 	prefix = "np-backup-" // of all files
 	format = 1
+	// plainFormat is that of a backup with plain files, which a release that knows only format 1 would call missing.
+	plainFormat = 2
 	// maxManifest leaves room for the largest UEFI variable store, that of Arm with 64 MiB.
 	maxManifest = 96 << 20
 	// maxEntry limits the JSON of the part that the record keeps.
@@ -67,7 +69,11 @@ func WriteManifest(ctx context.Context, s Store, m Manifest) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(envelope{format, fmt.Sprintf("%x", sha256.Sum256(body)), body}, "", "  ")
+	e := envelope{format, fmt.Sprintf("%x", sha256.Sum256(body)), body}
+	if m.Backup.IsPlain() {
+		e.Format = plainFormat
+	}
+	text, err := json.MarshalIndent(e, "", "  ")
 	if err != nil {
 		return err
 	}
@@ -107,8 +113,8 @@ func parseManifest(text []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, err
 	}
-	if e.Format != format {
-		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, format)
+	if e.Format < format || e.Format > plainFormat {
+		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, plainFormat)
 	}
 	var body bytes.Buffer
 	if json.Compact(&body, e.Manifest) != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {

@@ -18,7 +18,7 @@ type verifyingStore struct {
 // Get implements backup.Store.
 func (s verifyingStore) Get(ctx context.Context, name string, w io.Writer) error {
 	for n, d := range s.b.Disks {
-		if name == backup.DiskFile(s.b.ID, n) {
+		if name == backup.FileOf(s.b, n) {
 			progress := s.r.transferProgress("verifying " + d.Name + " of " + s.b.ID)
 			w = io.MultiWriter(w, &progressWriter{total: d.StoredBytes, progress: progress})
 		}
