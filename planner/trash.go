@@ -77,7 +77,7 @@ func describeTrash(t *state.Trash) string {
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeld():
-		return "copy from a dead host"
+		return "copy of an unreadable disk"
 	case t.Volume != nil:
 		return "deleted volume"
 	case t.Instance.Kind() == "snapshot":

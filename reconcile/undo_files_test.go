@@ -122,6 +122,9 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 					l.approve()
 					time.Sleep(10 * time.Minute)
 					synctest.Wait()
+					if loss == "missing" {
+						l.passDays(8) // The only copy outlasts the trash's retention.
+					}
 					f := files[slices.IndexFunc(files, operation.File.HoldsData)]
 					if got, err := l.world.ReadFile(f.Ref.Host.Short(), f.Ref.Path()); got != want {
 						t.Fatalf("the copy has %v (%v), want %v", got, err, want)

@@ -102,7 +102,8 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 		Operation: op.ID, At: t.Time, Expires: t.Time.Add(retention),
 	}
 	suffix := ""
-	if t.Level >= LevelRealSize && c.Disk.Role != "config" && host == op.To && t.MayHaveOnlyCopies(op) {
+	mayBeOnly := c.Why == OriginalUnread || host == op.To && t.MayHaveOnlyCopies(op)
+	if t.Level >= LevelRealSize && c.Disk.Role != "config" && mayBeOnly {
 		suffix = heldSuffix
 	}
 	for n, taken := 1, true; taken; n++ {

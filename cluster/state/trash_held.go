@@ -10,6 +10,9 @@ import (
 
 const heldSuffix = "+held"
 
+// OriginalUnread is the TrashFile.Why of a complete copy whose original is missing or unreadable. Its entry is held.
+const OriginalUnread = "its original can't be read"
+
 // IsHeld reports whether an entry never expires, and stays until a user purges it; see MayHaveOnlyCopies.
 func (trash *Trash) IsHeld() bool { return trash.PoolLost || strings.HasSuffix(trash.ID, heldSuffix) }
 

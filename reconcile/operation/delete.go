@@ -62,7 +62,7 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 		return r.trashFile(ctx, at, v, "its original is on a fenced host")
 	}
 	if r.lacksOriginal(ctx, f) {
-		return r.trashFile(ctx, at, v, "its original can't be read")
+		return r.trashFile(ctx, at, v, state.OriginalUnread)
 	}
 	if disk.TraitsOf(at.Pool).InstantSnapshots && len(r.env.Record.State().HeldSnapshots()[at.Path()]) > 0 {
 		return r.trashFile(ctx, at, v, "it holds a snapshot")

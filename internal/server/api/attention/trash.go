@@ -14,7 +14,7 @@ func (f *finder) addHeldCopies() {
 			f.addLostOriginal(trash)
 		case trash.IsHeld():
 			f.add(keyOf(CopyHeld, trash.Instance, trash.ID),
-				"its host died during a move, so the trash keeps the copy "+trash.Disks[0].Path+
+				"its disk could no longer be read during a move, so the trash keeps the copy "+trash.Disks[0].Path+
 					", which may be incomplete",
 				"once the original is back or no longer needed, run "+advise.Command("trash purge %s", trash.ID))
 		}
