@@ -123,6 +123,8 @@ type BackupJob struct {
 	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
 	// CopyTo is the bucket that gets a copy of the new backup, if any. It needs LevelRealSize.
 	CopyTo BackupStore `json:"copy_to,omitzero"`
+	// Full ends the chain early, to spread full copies over the nights. It needs LevelRealSize.
+	Full bool `json:"full,omitempty"`
 	// Snapshot is what a restore brings back instead of a backup. It needs LevelIdentity.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
