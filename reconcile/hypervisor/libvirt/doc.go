@@ -6,6 +6,7 @@
 //
 //   - Package dial parses URIs and opens a net.Conn to a libvirtd.
 //   - Package rpcconn guards that connection: it checks and orders packets, and remembers why the connection ended.
+//   - Package nbd reads and writes the disks that a QEMU serves, through the tunnel of tunnel.go.
 //   - A session is one logged-in connection. session.do runs a call with a context and a deadline. An abandoned call
 //     continues in the background until its reply arrives or the session ends.
 //   - A supervisor keeps one session to a host alive, with heartbeats and redialling. It also replaces a session that

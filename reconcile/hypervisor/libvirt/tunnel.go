@@ -1,0 +1,148 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// tunnel connects to a unix socket of the domain id, inside a connection to libvirt. It copies what arrives to received,
+// until the server hangs up or send returns.
+//
+// libvirt's own calls for sockets pass a file descriptor, which no network carries. It does stream the socket of a
+// channel, so a paused connector domain names the socket as its channel. libvirtd itself connects to it, and the stream
+// outlives the connector, which is destroyed at once.
+func (h *host) tunnel(ctx context.Context, id, socket string, received *streamWriter, send func(*session) error) error {
+	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
+		connector, err := h.startConnector(ctx, s, id, socket)
+		if err != nil {
+			return err
+		}
+		received.onError = func(err error) { s.close(err) }
+		ended := make(chan error, 2)
+		go func() {
+			ended <- s.stream(func(rpc *golibvirt.Libvirt) error {
+				return rpc.DomainOpenChannel(connector, golibvirt.OptString{domainxml.ConnectorChannel}, received, 0)
+			})
+		}()
+		select {
+		case err := <-ended:
+			return err
+		case <-s.conn.StreamOpened():
+		}
+		go func() { ended <- send(s) }() // QEMU allows a handshake only ten seconds.
+		// A client that doesn't read would hold up the answer on the stream's own connection.
+		if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainDestroy(connector) }); err != nil {
+			return err
+		}
+		<-ended // libvirt reports a server that hangs up as an error.
+		return nil
+	})
+}
+
+// startConnector waits for its turn, because libvirt locks a socket for one connector at a time. All connectors of a
+// guest have one name, which also leaves only one log file.
+func (h *host) startConnector(ctx context.Context, s *session, id, socket string) (golibvirt.Domain, error) {
+	platform, err := readProbePlatform(s.rpc)
+	if err != nil {
+		return golibvirt.Domain{}, err
+	}
+	text := domainxml.ConnectorXML("np-display-"+id[:8], socket, platform.Arch, platform.Security)
+	for deadline := time.Now().Add(h.opts.CallTimeout); ; {
+		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
+		taken := reply.HasCode(err, golibvirt.ErrOperationFailed, golibvirt.ErrOperationInvalid)
+		if !taken || time.Now().After(deadline) || !pause(ctx, progressInterval/5) {
+			return dom, err
+		}
+	}
+}
+
+// privateSocket returns a path in an active domain's private folder. Its QEMU may listen there under every security
+// policy, and the folder is deleted when the domain stops.
+func (h *host) privateSocket(ctx context.Context, dom golibvirt.Domain, name string) (string, error) {
+	var chardevs []struct{ Label, Filename string }
+	if err := h.monitor(ctx, dom).Execute(`{"execute":"query-chardev"}`, &chardevs); err != nil {
+		return "", err
+	}
+	for _, c := range chardevs {
+		if file, ok := strings.CutPrefix(c.Filename, "unix:"); ok && c.Label == "charmonitor" {
+			return path.Join(path.Dir(file), name), nil
+		}
+	}
+	return "", fmt.Errorf("%w: QEMU names no folder for its sockets", hypervisor.ErrAborted)
+}
+
+// withExport calls fn with a disk that the QEMU of the domain id serves on a unix socket. The client's calls fail once
+// ctx ends, the host is lost, or QEMU has long been silent. fn itself may take any time.
+func (h *host) withExport(
+	ctx context.Context, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
+) error {
+	shared, err := h.supervisor.session(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	near, far := net.Pipe()
+	received, closed := newStreamWriter(far, nil), make(chan struct{})
+	var used atomic.Pointer[session]
+	go func() {
+		defer close(closed)
+		defer far.Close()
+		err := h.tunnel(ctx, id, socket, received, func(s *session) error {
+			used.Store(s)
+			go s.endWith(shared)
+			return s.conn.SendToStream(far)
+		})
+		if s := used.Load(); err == nil && s != nil && !errors.Is(s.conn.Err(), errClosed) {
+			err = &lostError{s.conn.Err()}
+		}
+		if err != nil {
+			cancel(err)
+		}
+	}()
+	defer func() { _, _ = near.Close(), <-closed }()
+	var opened atomic.Pointer[nbd.Client]
+	go h.watchExport(ctx, cancel, &opened, received)
+	client, err := nbd.Open(near, export, contexts...)
+	if err == nil {
+		opened.Store(client)
+		err = fn(client)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, nbd.ErrNoSpace):
+		return fmt.Errorf("%w: %w", hypervisor.ErrNoSpace, err)
+	case errors.Is(err, nbd.ErrFailed):
+		return fmt.Errorf("%w: %w", hypervisor.ErrAborted, err)
+	}
+	return err
+}
+
+// watchExport cancels ctx if QEMU owes an answer, and sends nothing for as long as a flush may take.
+func (h *host) watchExport(
+	ctx context.Context, cancel context.CancelCauseFunc, opened *atomic.Pointer[nbd.Client], received *streamWriter,
+) {
+	var silence time.Duration
+	for last := int64(0); pause(ctx, h.opts.TransferIdle); silence += h.opts.TransferIdle {
+		if c, now := opened.Load(), received.transferred(); now != last || c != nil && !c.IsWaiting() {
+			last, silence = now, 0
+		}
+		if silence >= h.opts.stretch(flushPatience) {
+			cancel(fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage", hypervisor.ErrAborted, silence))
+		}
+	}
+}
