@@ -14,7 +14,7 @@ import (
 const DefaultFullEvery = 7
 
 // Backup is the schedule of an instance's backups. With a Pool or a Folder they hold all its disks and are kept there.
-// Otherwise they are snapshots of its root disk, and only Interval and Keep apply.
+// Otherwise they are snapshots of its root disk, and FullEvery and the periods don't apply.
 type Backup struct {
 	Interval time.Duration `json:"interval"` // time between two backups
 	Keep     int           `json:"keep"`     // the newest ones
@@ -26,6 +26,54 @@ type Backup struct {
 	KeepDaily   int `json:"keep_daily,omitempty"`
 	KeepWeekly  int `json:"keep_weekly,omitempty"`
 	KeepMonthly int `json:"keep_monthly,omitempty"`
+
+	// At is the time of day at which backups are due, in the layout TimeOfDay. With "", they are due one Interval after
+	// the last. See BackupSchedule.
+	At             string        `json:"at,omitempty"`
+	StartWithin    time.Duration `json:"window,omitempty"`    // how long after At one may begin; 0: at any time
+	TimeZone       string        `json:"time_zone,omitempty"` // see the function TimeZone; "": UTC
+	BandwidthMiBps int           `json:"bandwidth,omitempty"` // of each backup; 0: no limit
+}
+
+// TimeOfDay is the layout of Backup.At.
+const TimeOfDay = "15:04"
+
+// DefaultBackupsAtOnce is the default of BackupLimits.ParallelTotal.
+const DefaultBackupsAtOnce = 10
+
+// BackupLimits holds the parts of the host stack's backup block that bind all stacks.
+type BackupLimits struct {
+	ParallelPerHost int    `json:"parallel_per_host,omitempty"` // 0: 1
+	ParallelTotal   int    `json:"parallel_total,omitempty"`    // 0: DefaultBackupsAtOnce
+	BandwidthMiBps  int    `json:"bandwidth,omitempty"`         // the most for a backup of a tenant; 0: no limit
+	Source          Source `json:"source,omitzero"`
+}
+
+// WithDefaults returns the limits with their defaults filled in.
+func (l BackupLimits) WithDefaults() BackupLimits {
+	l.ParallelPerHost, l.ParallelTotal = cmp.Or(l.ParallelPerHost, 1), cmp.Or(l.ParallelTotal, DefaultBackupsAtOnce)
+	return l
+}
+
+// BandwidthOf returns the MiB/s that a backup of a block may use, or 0 for no limit. rules may be nil.
+func (l BackupLimits) BandwidthOf(block Address, rules *Backup) int {
+	switch {
+	case rules == nil:
+		return l.BandwidthMiBps
+	case block.Tenant() == "" || l.BandwidthMiBps == 0:
+		return rules.BandwidthMiBps
+	}
+	return min(cmp.Or(rules.BandwidthMiBps, l.BandwidthMiBps), l.BandwidthMiBps)
+}
+
+// HasBackupPolicy reports whether the spec sets times of day or limits for backups.
+func (s *Spec) HasBackupPolicy() bool {
+	for i := range s.Instances {
+		if b := s.Instances[i].Backup; b != nil && (b.At != "" || b.TimeZone != "" || b.BandwidthMiBps != 0) {
+			return true
+		}
+	}
+	return s.Backup != BackupLimits{}
 }
 
 // Elsewhere reports whether the backups have a place of their own. b may be nil.

@@ -39,6 +39,7 @@ type Spec struct {
 	Scheduler      Scheduler       `json:"scheduler"`
 	Migration      Migration       `json:"migration"`
 	Fencing        Fencing         `json:"fencing,omitzero"`
+	Backup         BackupLimits    `json:"backup,omitzero"`
 	Outputs        []Output        `json:"outputs,omitempty"`
 }
 

@@ -16,16 +16,42 @@ func (o *Operation) MakesBackup() bool {
 // backsUp is MakesBackup, and also true of a backup that a command wants.
 func (o *Operation) backsUp() bool { return o.MakesBackup() || o.Kind == Elsewhere }
 
-// checkBackupLimit allows one backup at a time on each host.
+// BackupRules returns the backup block that applies to an address, or nil.
+func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
+	if in := d.Index.Instances[a]; in != nil {
+		return in.Backup
+	}
+	return nil
+}
+
+// BackupHost returns the host against whose limit of backups an operation counts, or "" if it makes none.
+func (st State) BackupHost(op *Operation) spec.Address {
+	if !op.backsUp() {
+		return ""
+	}
+	if in, ok := st.Instances.Get(string(op.Instance)); ok {
+		return in.Host
+	}
+	return op.From
+}
+
+// checkBackupLimit limits the running backups on each host.
 func (t *transition) checkBackupLimit(op *Operation) *Refusal {
-	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || !op.backsUp() {
+	host := t.BackupHost(op)
+	if host == "" {
 		return nil
 	}
+	running, most := 0, t.Whole().Backup.WithDefaults().ParallelPerHost
 	for _, other := range t.Running() {
-		if of, ok := t.Instances.Get(string(other.Instance)); ok && other.backsUp() && of.Host == in.Host {
-			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", of.Address, in.Host)
+		if t.BackupHost(other) != host {
+			continue
 		}
+		if running++; most == 1 {
+			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", other.Subject(), host)
+		}
+	}
+	if running >= most {
+		return refuse(LimitReached, "%d backups are under way on %s, the most is %d", running, host, most)
 	}
 	return nil
 }

@@ -49,9 +49,10 @@ func (b *Backup) CompetesWith(made *Backup) bool {
 		b.Store.Pool.Path == made.Store.Pool.Path
 }
 
-// keptBy applies each rule by itself to backups, which are the newest first. Periods are those of UTC.
+// keptBy applies each rule by itself to backups, which are the newest first.
 func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
 	kept := slices.Clone(backups[:min(len(backups), max(1, rules.Keep))])
+	schedule := rules.Schedule()
 	for _, rule := range []struct {
 		count  int
 		period func(time.Time) (year, n int)
@@ -62,7 +63,7 @@ func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
 	} {
 		seen := map[[2]int]bool{}
 		for _, b := range backups {
-			if year, n := rule.period(b.At.UTC()); !seen[[2]int{year, n}] && len(seen) < rule.count {
+			if year, n := rule.period(schedule.Day(b.At)); !seen[[2]int{year, n}] && len(seen) < rule.count {
 				seen[[2]int{year, n}], kept = true, append(kept, b)
 			}
 		}

@@ -1,6 +1,7 @@
 package attribute
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -90,7 +91,20 @@ func describeBackup(in *block) any {
 	if b == nil {
 		return ""
 	}
-	text := fmt.Sprintf("every %s, %d kept", Format(b.Interval), b.Keep)
+	text := "every " + Format(b.Interval)
+	if b.At != "" {
+		text += " at " + b.At
+	}
+	if b.At != "" || b.TimeZone != "" {
+		text += " " + cmp.Or(b.TimeZone, "UTC")
+	}
+	if b.StartWithin != 0 {
+		text += " within " + Format(b.StartWithin)
+	}
+	if b.BandwidthMiBps != 0 {
+		text += fmt.Sprintf(", %d MiB/s", b.BandwidthMiBps)
+	}
+	text += fmt.Sprintf(", %d kept", b.Keep)
 	if b.Elsewhere() {
 		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s, one of %d full",
 			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool, b.Folder, b.ChainLength())

@@ -39,6 +39,8 @@ func comparedBody(block any) []item {
 		return nil
 	case *spec.Check:
 		return checkBody(b)
+	case *spec.BackupLimits:
+		block = b.WithDefaults()
 	case *spec.Quota:
 		return quotaBody(b)
 	}

@@ -108,6 +108,7 @@ func (w *writer) writeStack(s *spec.Spec, only spec.Address) {
 		w.writeUnlabelled("scheduler", reflect.ValueOf(s.Scheduler))
 		w.writeUnlabelled("migration", reflect.ValueOf(s.Migration))
 		w.writeUnlabelled("fencing", reflect.ValueOf(s.Fencing))
+		w.writeUnlabelled("backup", reflect.ValueOf(s.Backup))
 	}
 	for field, list := range reflect.ValueOf(s).Elem().Fields() {
 		switch {

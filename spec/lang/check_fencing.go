@@ -115,7 +115,7 @@ func (ev *evaluator) fenceRange(h *spec.Host, n int, field string) hcl.Range {
 
 // checkRestorable requires backups that outlive the host, if the instance is to be restored from them.
 func (c *checker) checkRestorable(i *spec.Instance) {
-	if i.OnHostLoss != spec.LossRestore {
+	if i.OnHostLoss != spec.LossRestore || c.ev.defaultBackup().failed {
 		return
 	}
 	const summary = "No backup to restore from"

@@ -14,7 +14,7 @@ import (
 type topLevelBlocks struct {
 	novaplan, scheduler, migration     []*block
 	variables, outputs, moved, removed []*block
-	quotas, checks, fencing            []*block
+	quotas, checks, fencing, backup    []*block
 }
 
 // allKinds returns the kinds of blocks that have addresses, in evaluation order: a kind comes before the kinds that
@@ -38,13 +38,12 @@ var foreignBlocks = map[string]string{
 	"provider":  "There are no providers here: hosts are reached by the uri in their host blocks. Remove the block.",
 	"terraform": "There is no terraform block here: fleet and required_version are written in a novaplan block.",
 	"fence":     "A fence block belongs into its host block. The settings for all hosts are in a fencing block.",
-	"backup":    "What is backed up has its backup block inside: write it into the instance block.",
 }
 
 // unlabelledBlocks are the blocks that take no label.
 var unlabelledBlocks = map[string]bool{
 	"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true,
-	"fencing": true,
+	"fencing": true, "backup": true,
 }
 
 // namedBlocks are the blocks that take a label and aren't among allKinds.
@@ -133,6 +132,10 @@ func (c *topLevelBlocks) collectBlock(
 	switch {
 	case ev.refuseInModule(typ, def):
 		return
+	case typ == "backup" && len(labels) > 0:
+		ev.errorf(labelRanges[0], "Too many labels", "A backup block takes no label: here it is for all instances. "+
+			"For one of them, write it into the instance block.")
+		return
 	case noLabel && len(labels) > 0:
 		ev.errorf(labelRanges[0], "Too many labels", "A %s block takes no label.", typ)
 		return
@@ -164,6 +167,9 @@ func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.
 	case "fencing":
 		read(fencingTable.sch)
 		c.fencing = append(c.fencing, b)
+	case "backup":
+		read(defaultBackupTable.sch)
+		c.backup = append(c.backup, b)
 	case "moved":
 		read(movedTable.sch)
 		c.moved = append(c.moved, b)

@@ -55,6 +55,9 @@ type session struct {
 	// makeInstance is evaluator.instantiate. Calling that directly would make the tables of blocks, which it reads,
 	// depend on themselves for their initialisation.
 	makeInstance func(*evaluator, *moduleCall)
+	// decodeBackup is evaluator.decodeDefaultBackup, for the same reason. backup is its result.
+	decodeBackup func(*evaluator) backupBlock
+	backup       *backupBlock
 	// These count towards the limits.
 	moduleCount, moduleElements int
 	moduleBytes                 int64

@@ -148,6 +148,7 @@ func (ev *evaluator) decodeSettings(c *topLevelBlocks, s *spec.Spec) {
 		s.Fencing.Source = b.source()
 		decodeOne(ev, b, fencingTable, &s.Fencing)
 	}
+	s.Backup = ev.defaultBackup().limits
 	ev.warnFencingOff(c.fencing, s)
 }
 

@@ -1,8 +1,12 @@
 package lang
 
 import (
+	"cmp"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -10,57 +14,153 @@ import (
 // minBackupInterval is the shortest sensible interval, given that a backup may be a full copy.
 const minBackupInterval = time.Minute
 
-var backupTable = newBodyTable("backup block",
-	durationField("interval", func(b *spec.Backup) *time.Duration { return &b.Interval }).
-		mandatory().withDoc("how old the last one may be before the next is made; at least 1m").
-		withCheck(func(a *arg, b *spec.Backup) {
+const oneDay = 24 * time.Hour
+
+// backupBlock is a backup block as it is written, at the top of the folder or in another block.
+type backupBlock struct {
+	spec.Backup
+	limits   spec.BackupLimits
+	disabled bool
+	failed   bool // its mistakes are reported
+}
+
+var backupTable = newBodyTable("backup block", backupFields...)
+
+var backupFields = []field[backupBlock]{
+	newField("enabled", "bool", func(a *arg, b *backupBlock) {
+		if enabled, ok := a.boolean(); ok {
+			b.disabled = !enabled
+		}
+	}).withDefaultDoc("true").withDoc("whether backups are made"),
+	textField("at", func(b *backupBlock) *string { return &b.At }).withCheck(checkTimeOfDay).
+		withDoc("time of day at which backups are due, such as \"01:30\"; \"\" for none"),
+	durationField("window", func(b *backupBlock) *time.Duration { return &b.StartWithin }).
+		withDefaultDoc("no limit").withDoc("how long after `at` a backup may still begin").
+		withCheck(func(a *arg, b *backupBlock) {
+			if b.StartWithin < time.Minute || b.StartWithin > oneDay {
+				a.invalid("A window lasts from \"1m\" to \"24h\", which lets backups begin at any time.")
+			}
+		}),
+	textField("time_zone", func(b *backupBlock) *string { return &b.TimeZone }).withCheck(checkTimeZone).
+		withDefaultDoc(`"UTC"`).withDoc("zone of `at` and of the days that are kept, such as \"Europe/Berlin\""),
+	durationField("interval", func(b *backupBlock) *time.Duration { return &b.Interval }).
+		withDefaultDoc("\"24h\" with `at`, else required").
+		withDoc("how old the last one may be before the next is made; at least 1m").
+		withCheck(func(a *arg, b *backupBlock) {
 			if b.Interval < minBackupInterval {
 				a.invalid(
 					"Each time a whole disk may be copied: the least interval is \"1m\", and \"24h\" a usual one.")
 			}
 		}),
-	refField("pool", "pool", func(b *spec.Backup) *spec.Address { return &b.Pool }).
+	refField("pool", "pool", func(b *backupBlock) *spec.Address { return &b.Pool }).
 		withDoc("pool that keeps backups of all disks").
-		withCheck(func(a *arg, b *spec.Backup) {
+		withCheck(func(a *arg, b *backupBlock) {
 			if p := lookupElement[spec.Pool](a.ev, b.Pool); p != nil && !p.Traits().Files {
 				a.invalid("Backups are files, which %s of type %q can't hold. Name a pool of type \"dir\", or a folder.",
 					p.Address, p.Type)
 			}
 		}),
-	textField("folder", func(b *spec.Backup) *string { return &b.Folder }).
+	textField("folder", func(b *backupBlock) *string { return &b.Folder }).
 		withDoc("folder on the controller that keeps backups of all disks").
-		withCheck(func(a *arg, b *spec.Backup) {
+		withCheck(func(a *arg, b *backupBlock) {
 			if err := spec.CheckBackupFolder(b.Folder, a.ev.tenant); err != nil {
 				a.invalid("%q can't keep backups: %s.", b.Folder, err)
 			}
 		}),
-	intField("full_every", 1, 100, func(b *spec.Backup) *int { return &b.FullEvery }).
+	intField("full_every", 1, 100, func(b *backupBlock) *int { return &b.FullEvery }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultFullEvery)).
 		withDoc("one of this many backups is full, the others are incremental"),
-	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).
+	intField("keep", 1, 1000, func(b *backupBlock) *int { return &b.Keep }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
 		withDoc("number of backups or snapshots to keep; the oldest is discarded when a new one is complete"),
-	intField("keep_daily", 0, 1000, func(b *spec.Backup) *int { return &b.KeepDaily }).
+	intField("keep_daily", 0, 1000, func(b *backupBlock) *int { return &b.KeepDaily }).
 		withDefaultDoc("0").withDoc("number of days whose last backup is kept too"),
-	intField("keep_weekly", 0, 1000, func(b *spec.Backup) *int { return &b.KeepWeekly }).
+	intField("keep_weekly", 0, 1000, func(b *backupBlock) *int { return &b.KeepWeekly }).
 		withDefaultDoc("0").withDoc("the same for weeks"),
-	intField("keep_monthly", 0, 1000, func(b *spec.Backup) *int { return &b.KeepMonthly }).
+	intField("keep_monthly", 0, 1000, func(b *backupBlock) *int { return &b.KeepMonthly }).
 		withDefaultDoc("0").withDoc("the same for months"),
-)
+	intField("bandwidth", 0, 1<<20, func(b *backupBlock) *int { return &b.BandwidthMiBps }).
+		withDefaultDoc("0, no limit").withDoc("limit for each backup, in MiB/s before compression"),
+}
 
-func newBackup() spec.Backup { return spec.Backup{Keep: spec.DefaultBackupsKept} }
+func checkTimeOfDay(a *arg, b *backupBlock) {
+	if at, err := time.Parse(spec.TimeOfDay, b.At); err == nil {
+		b.At = at.Format(spec.TimeOfDay)
+	} else if b.At != "" {
+		a.invalid("%q isn't a time of day from \"00:00\" to \"23:59\". The zone goes into time_zone, and the "+
+			"length of the night into window.", b.At)
+	}
+}
 
-func addBackup(a *arg, i *spec.Instance, _ string, b spec.Backup) {
-	switch i.Backup = &b; {
-	case a.broken:
-		return
-	case b.Pool != "" && b.Folder != "":
-		a.ev.errorOnce(a.rng, "Two places for backups", "A backup block has a pool or a folder, not both.")
-	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
-		a.ev.errorOnce(a.rng, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
-			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
-	default:
+func checkTimeZone(a *arg, b *backupBlock) {
+	if spec.TimeZone(b.TimeZone) != nil {
 		return
 	}
-	a.failed = true
+	hint := ""
+	for _, name := range spec.TimeZoneNames() {
+		if strings.HasSuffix(strings.ToLower("/"+name), strings.ToLower("/"+b.TimeZone)) {
+			hint = " Did you mean " + name + "?"
+		}
+	}
+	a.invalid("%q isn't the name of a time zone, such as \"America/New_York\".%s", b.TimeZone,
+		cmp.Or(hint, didYouMean(b.TimeZone, spec.TimeZoneNames())))
+}
+
+// copyPlace copies the attributes that say where backups go. A block that has one of them inherits none.
+func copyPlace(to, from *spec.Backup) { to.Pool, to.Folder = from.Pool, from.Folder }
+
+// nestBackup returns the backup block of a T. The check of T must pass what it stores through resolveBackup.
+func nestBackup[T any](doc string, at func(*T) **spec.Backup) nestedBlock[T] {
+	return nestedBlock[T]{
+		blockInfo: blockInfo{name: "backup", max: 1, doc: doc, schema: backupTable.sch},
+		clear:     func(dst *T) { *at(dst) = nil },
+		add:       func(ev *evaluator, it *blockItem, sc scope, dst *T) { *at(dst) = ev.overrideBackup(it, sc) },
+	}
+}
+
+// overrideBackup decodes a nested block over the folder's. The result is empty if backups are disabled.
+func (ev *evaluator) overrideBackup(it *blockItem, sc scope) *spec.Backup {
+	inherited := ev.defaultBackup()
+	b, before := *inherited, ev.errors
+	copyPlace(&b.Backup, &spec.Backup{})
+	b.StartWithin = 0
+	if backupTable.fill(ev, it.content, sc, &b, allItems); !b.Elsewhere() {
+		copyPlace(&b.Backup, &inherited.Backup)
+	}
+	if b.At != "" {
+		b.StartWithin = cmp.Or(b.StartWithin, inherited.StartWithin)
+	}
+	switch {
+	case b.disabled:
+		if it.content.attr(backupTable.sch, "enabled") == nil {
+			ev.warnOnce(it.def, "Backups are not enabled", "The folder's backup block has enabled = false, so this "+
+				"one makes no backups. Write enabled = true here, or enabled = false.")
+		}
+		return &spec.Backup{}
+	case ev.errors == before && !b.failed && !it.content.hasBrokenAttr():
+		ev.checkBackup(it.def, &b)
+	}
+	return &b.Backup
+}
+
+// checkBackup completes a block whose attributes are valid, and checks their relations.
+func (ev *evaluator) checkBackup(at hcl.Range, b *backupBlock) {
+	if b.At != "" {
+		b.Interval = cmp.Or(b.Interval, oneDay)
+	}
+	switch {
+	case b.Interval == 0:
+		ev.reportMissing(at, "Missing argument", `The argument "interval" is required in a backup block that has no `+
+			`time of day. Write at = "01:00" for a backup each night, or interval = "6h".`)
+	case b.At == "" && b.StartWithin != 0:
+		ev.errorOnce(at, "Missing argument", `A window opens at a time of day. Add one, such as at = "01:00".`)
+	case b.At != "" && b.Interval%oneDay != 0 && (oneDay%b.Interval != 0 || b.Interval%time.Minute != 0):
+		ev.errorOnce(at, "Invalid value for interval", `With a time of day, the interval is whole days or divides a `+
+			`day, such as "7d" or "6h". For any other, write at = "".`)
+	case b.Pool != "" && b.Folder != "":
+		ev.errorOnce(at, "Two places for backups", "A backup block has a pool or a folder, not both.")
+	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
+		ev.errorOnce(at, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
+			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
+	}
 }

@@ -149,7 +149,7 @@ func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 		dataFiles: map[string]*dataFile{}, keyPlaces: map[string][]string{},
 		catalog: catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
 		modules: map[spec.Address]*evaluator{}, moduleMessages: map[string][]string{},
-		makeInstance: (*evaluator).instantiate,
+		makeInstance: (*evaluator).instantiate, decodeBackup: (*evaluator).decodeDefaultBackup,
 	}
 	s.budget, s.root = s.lim.Iterations, s.newScope(dir)
 	s.root.base.Functions = s.root.functions()

@@ -229,6 +229,7 @@ func (ev *evaluator) replaySettings(s *spec.Spec) {
 	replayFleetSetting(ev, schedulerTable, &s.Scheduler)
 	replayFleetSetting(ev, migrationTable, &s.Migration)
 	replayFleetSetting(ev, fencingTable, &s.Fencing)
+	ev.replayBackupLimits(s.Backup)
 	var quotas []*block
 	for _, q := range s.Quotas {
 		at := rangeOfSource(q.Source)

@@ -55,7 +55,7 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 		})...)
 	if len(target) == 0 || len(base.Hosts) == 0 {
 		s.Scheduler, s.Migration, s.Quotas = proposed.Scheduler, proposed.Migration, proposed.Quotas
-		s.Fencing = proposed.Fencing
+		s.Fencing, s.Backup = proposed.Fencing, proposed.Backup
 	}
 	s.Checks = proposed.Checks // A selection is no way around them.
 	s.Instances = shieldUnselected(base, &s, pick)
