@@ -1,0 +1,139 @@
+// Package diskstream turns a disk that QEMU serves into a qcow2 file, as a stream.
+//
+// The file's tables precede its data, so that neither writer nor reader has to seek. A [Layout] therefore first learns
+// which clusters the file needs, and [Layout.Write] then fetches those.
+package diskstream
+
+import (
+	"io"
+	"math/bits"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
+)
+
+const (
+	clusterBits = 16
+	cluster     = 1 << clusterBits
+	// perTable is the number of clusters that one L2 table maps, and tableSpan their bytes.
+	perTable  = cluster / 8
+	tableSpan = perTable * cluster
+	// A chunk is the most that one request reads.
+	perChunk = 16
+	chunk    = perChunk * cluster
+	// inFlight is the number of requests that are under way at once.
+	inFlight = 16
+)
+
+// Disk is an export whose content doesn't change. An *nbd.Client is one.
+type Disk interface {
+	io.ReaderAt
+	Extents(context string, offset, length int64, visit func(offset, length int64, flags uint32)) error
+	Cache(offset, length int64) error
+}
+
+// Layout says which clusters of a disk go into its file. It takes 2 MiB of memory for each TiB that has data, and as
+// much for each that has changes.
+type Layout struct {
+	size    int64
+	data    clusterSet
+	changed clusterSet // nil in a full copy; those that aren't data are stored as zeros
+}
+
+// NewLayout returns the layout of a full copy in which no data has been found yet.
+func NewLayout(size int64) *Layout {
+	return &Layout{size: size, data: make(clusterSet, divideUp(size, tableSpan))}
+}
+
+// LimitToChanges makes the copy an incremental one, of what an exported bitmap shows. It must precede FindData.
+func (l *Layout) LimitToChanges(d Disk, bitmap string) error {
+	l.changed = make(clusterSet, len(l.data))
+	return d.Extents(nbd.Bitmap(bitmap), 0, l.size, func(offset, length int64, flags uint32) {
+		for n := offset / cluster; flags&nbd.Dirty != 0 && n*cluster < offset+length; n++ {
+			l.changed.add(n)
+		}
+	})
+}
+
+// FindData finds the clusters that may hold something else than zeros. It looks for zeros that QEMU doesn't know of
+// if it may add room bytes to the export's own file. progress gets the offset that it has reached.
+func (l *Layout) FindData(d Disk, room int64, progress func(int64)) error {
+	zeros := sieve{disk: d, data: l.data, room: room}
+	for table := range int64(len(l.data)) {
+		if l.changed != nil && l.changed[table] == nil {
+			continue
+		}
+		begin, end := table*tableSpan, min(l.size, (table+1)*tableSpan)
+		err := visitData(d, begin, end, func(n int64) {
+			if l.changed == nil || l.changed.has(n) {
+				l.data.add(n)
+			}
+		})
+		if err == nil {
+			err = zeros.sift(begin, end)
+		}
+		if err != nil {
+			return err
+		}
+		if l.data.count(table) == 0 {
+			l.data[table] = nil
+		}
+		progress(end)
+	}
+	return nil
+}
+
+// visitData visits the clusters of a range that aren't known to be zeros, some of them repeatedly.
+//
+// It believes in zeros only if QEMU reports them twice. QEMU asks the file with the overwritten blocks and then the
+// guest's disk, so it can miss a block that the guest discards in between. That happens to a block only once.
+func visitData(d Disk, begin, end int64, visit func(n int64)) error {
+	hasZeros := false
+	note := func(offset, length int64, flags uint32) {
+		if flags&nbd.ReadsAsZero != 0 {
+			hasZeros = true
+			return
+		}
+		for n := offset / cluster; n*cluster < offset+length; n++ {
+			visit(n)
+		}
+	}
+	if err := d.Extents(nbd.Allocation, begin, end-begin, note); err != nil || !hasZeros {
+		return err
+	}
+	return d.Extents(nbd.Allocation, begin, end-begin, note)
+}
+
+func divideUp(a, b int64) int64 { return (a + b - 1) / b }
+
+// clusterSet has a bit for each cluster, table by table. A table without any is nil.
+type clusterSet []*[perTable / 64]uint64
+
+func (s clusterSet) has(n int64) bool {
+	return s != nil && s[n/perTable] != nil && s[n/perTable][n%perTable/64]&(1<<(n%64)) != 0
+}
+
+func (s clusterSet) add(n int64) {
+	if s[n/perTable] == nil {
+		s[n/perTable] = new([perTable / 64]uint64)
+	}
+	s[n/perTable][n%perTable/64] |= 1 << (n % 64)
+}
+
+func (s clusterSet) remove(n int64) { s[n/perTable][n%perTable/64] &^= 1 << (n % 64) }
+
+func (s clusterSet) count(table int64) (n int64) {
+	if s != nil && s[table] != nil {
+		for _, word := range s[table] {
+			n += int64(bits.OnesCount64(word))
+		}
+	}
+	return n
+}
+
+// run returns how many clusters from n on are in the set, up to the end of n's chunk.
+func (s clusterSet) run(n int64) (length int64) {
+	for n%perChunk+length < perChunk && s.has(n+length) {
+		length++
+	}
+	return length
+}
