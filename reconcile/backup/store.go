@@ -1,4 +1,4 @@
-// Package backup reads and writes the files of backups, in a folder of the controller or in a pool of a host.
+// Package backup reads and writes the files of backups, in a folder of the controller, a pool of a host or a bucket.
 //
 // A backup is one zstd-compressed qcow2 file for each disk, and a [Manifest] that is written last and deleted first.
 // Files without a manifest are no backup. Begin at [Store].
@@ -26,7 +26,7 @@ var ErrDamaged = errors.New("damaged")
 
 // Store is a flat collection of files.
 type Store interface {
-	// Put creates a file from the output of write. Its name is never used again. It may call write twice.
+	// Put creates a file from the output of write. Its name is never used again. It calls write once.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	// Get copies a file to w. It returns ErrDamaged if there is none.
 	Get(ctx context.Context, name string, w io.Writer) error
@@ -163,18 +163,13 @@ type poolStore struct {
 	pool hypervisor.Pool
 }
 
-// Put produces the content twice, because an upload must announce its length and the controller may have no room for
-// the file.
 func (s poolStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	var length counter
-	if err := write(&length); err != nil {
+	if _, err := s.host.CreateVolume(ctx, s.pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1}); err != nil {
 		return err
 	}
-	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(length)}
-	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
-		return err
-	}
-	return pipe(write, func(r io.Reader) error { return s.host.UploadVolume(ctx, s.pool, name, r, spec.Bytes, nil) })
+	return pipe(write, func(r io.Reader) error {
+		return s.host.UploadVolume(ctx, s.pool, name, r, hypervisor.UntilEOF, nil)
+	})
 }
 
 func (s poolStore) Get(ctx context.Context, name string, w io.Writer) error {

@@ -226,6 +226,13 @@ func (s *suite) checkRoundTrip(t *testing.T) {
 	if !bytes.Equal(back.Bytes(), data) {
 		t.Errorf("%d bytes came back, not the %d that went", back.Len(), len(data))
 	}
+	grown := volumeName("grown.raw")
+	s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: grown, Format: "raw", Bytes: 1})
+	must(t, s.a.UploadVolume(ctx, s.LocalPool, grown, bytes.NewReader(data[:mib+1]), hypervisor.UntilEOF, nil))
+	back.Reset()
+	if must(t, s.a.DownloadVolume(ctx, s.LocalPool, grown, &back, nil)); !bytes.Equal(back.Bytes(), data[:mib+1]) {
+		t.Errorf("%d bytes came back of an upload without a length", back.Len())
+	}
 	missing := volumeName("missing.raw")
 	wantErr(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil),
 		hypervisor.ErrNotFound)

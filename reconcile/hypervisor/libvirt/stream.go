@@ -2,11 +2,12 @@ package libvirt
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // streamEnd is the local end of a libvirt stream. It counts bytes, and keeps its own errors apart from the host's.
@@ -52,6 +53,8 @@ type streamReader struct {
 	// tail holds the last bytes that aren't all zero, which begin at tailAt.
 	tail   []byte
 	tailAt int64
+
+	reading, ended atomic.Bool // it waits for r; r has no more
 }
 
 // tailBytes is the longest that streamReader.tail gets.
@@ -59,12 +62,18 @@ const tailBytes = 512
 
 // newStreamReader returns a reader of the first size bytes of r. progress may be nil.
 func newStreamReader(r io.Reader, size int64, progress func(int64)) *streamReader {
-	return &streamReader{streamEnd: streamEnd{progress: progress}, r: io.LimitReader(r, size), size: size}
+	if size != hypervisor.UntilEOF {
+		r = io.LimitReader(r, size)
+	}
+	return &streamReader{streamEnd: streamEnd{progress: progress}, r: r, size: size}
 }
 
 // Read implements io.Reader.
 func (u *streamReader) Read(p []byte) (int, error) {
+	u.reading.Store(true)
 	n, err := u.r.Read(p)
+	u.reading.Store(false)
+	u.ended.Store(err != nil)
 	if last := len(bytes.TrimRight(p[:n], "\x00")); last > 0 {
 		begin := max(0, last-tailBytes)
 		u.tail, u.tailAt = append(u.tail[:0], p[begin:last]...), u.transferred()+int64(begin)
@@ -72,7 +81,7 @@ func (u *streamReader) Read(p []byte) (int, error) {
 	u.add(n)
 	switch {
 	case err == nil:
-	case !errors.Is(err, io.EOF):
+	case err != io.EOF: // A source that wraps EOF has failed.
 		u.fail(err)
 	case u.transferred() < u.size:
 		err = fmt.Errorf("the source ended after %d of %d bytes: %w", u.transferred(), u.size, io.ErrUnexpectedEOF)

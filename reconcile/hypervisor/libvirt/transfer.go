@@ -40,14 +40,14 @@ func (h *host) uploadRef(
 ) (err error) {
 	upload := func(s *session) error {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.StorageVolUpload(ref, source, 0, uint64(source.size), 0)
+			return rpc.StorageVolUpload(ref, source, 0, uint64(max(0, source.size)), 0) // 0 sets no limit.
 		})
 		if err = cmp.Or(err, source.failure()); err != nil {
 			return err
 		}
 		return checkTail(s, source, ref)
 	}
-	if source.size <= smallUpload {
+	if source.size != hypervisor.UntilEOF && source.size <= smallUpload {
 		err = h.withSpareSession(ctx, upload)
 	} else {
 		err = h.transfer(ctx, h.awaitingFlush(source), upload)
@@ -59,14 +59,18 @@ func (h *host) uploadRef(
 }
 
 // awaitingFlush returns the progress of an upload for transfer. Once all is sent, the time counts as progress for
-// flushPatience, because the host may answer only when it has written the file.
+// flushPatience, because the host may answer only when it has written the file. So does the wait for a source of
+// unknown length, which may be compressing zeros, and has its own limits.
 func (h *host) awaitingFlush(source *streamReader) func() int64 {
-	var waited time.Duration
+	var waited, starved time.Duration
 	return func() int64 {
-		if source.transferred() == source.size && waited < h.opts.stretch(flushPatience) {
+		if source.size == hypervisor.UntilEOF && source.reading.Load() {
+			starved += h.opts.TransferIdle
+		}
+		if (source.transferred() == source.size || source.ended.Load()) && waited < h.opts.stretch(flushPatience) {
 			waited += h.opts.TransferIdle // transfer asks once in each such period.
 		}
-		return source.transferred() + int64(waited)
+		return source.transferred() + int64(waited+starved)
 	}
 }
 

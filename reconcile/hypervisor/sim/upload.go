@@ -20,6 +20,13 @@ const transferSteps = 20
 func (c *conn) UploadVolume(
 	ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
+	if size == hypervisor.UntilEOF {
+		data, err := io.ReadAll(r) // The files of simulated guests are small.
+		if err != nil {
+			return fmt.Errorf("volume %s: %w", name, err)
+		}
+		r, size = bytes.NewReader(data), int64(len(data))
+	}
 	_, err := c.upload(ctx, want, name, r, size, progress)
 	return err
 }
