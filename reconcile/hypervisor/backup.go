@@ -2,7 +2,7 @@ package hypervisor
 
 import "context"
 
-// Backups copies disks for backups. A mark is a dirty bitmap in a disk's file: it tells which blocks were written since
+// Backups copies disks for backups. A mark is a dirty bitmap of a disk: it tells which blocks were written since
 // it was set. A mark may be lost at any time, and never keeps a domain from being moved, resized or undefined. Its name
 // begins with MarkPrefix and is never used again. Domains.EndCopy ends an abandoned call.
 type Backups interface {
@@ -30,6 +30,11 @@ type DiskCopy struct {
 	// Since asks for the blocks that were written since that mark only. If the mark is missing or can't be trusted, the
 	// whole disk is copied.
 	Since string
+	// MarkInMemory lets a writable raw disk have marks too. They last as long as one QEMU keeps the disk open, and see
+	// only what that writes.
+	MarkInMemory bool
+	// BytesPerSecond limits the data that BackUpDisks writes, unless it is 0. The disks of a call share their sum.
+	BytesPerSecond int64
 }
 
 // Copied is the result of BackUpDisks.

@@ -25,10 +25,11 @@ func testBackup(t *testing.T, s *suite) {
 		wantErr(t, "back up without backup jobs", err, hypervisor.ErrUnsupported)
 		return
 	}
+	inMemory := false
 	backUp := func(since, mark string, want ...bool) string {
 		t.Helper()
 		disks := []hypervisor.DiskCopy{
-			{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since},
+			{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since, MarkInMemory: inMemory},
 		}
 		done, err := s.a.BackUpDisks(ctx, def.UUID, disks, mark, nil)
 		must(t, err)
@@ -41,8 +42,13 @@ func testBackup(t *testing.T, s *suite) {
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	changes := backUp(first, second, true, false)
 	must(t, s.a.DropMarks(ctx, def.UUID, []string{first, hypervisor.MarkPrefix + "never"}))
+	inMemory = true
 	backUp(first, third, false, false)
+	backUp(third, third+"2", true, true)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
+	must(t, s.a.DestroyDomain(ctx, def.UUID))
+	must(t, s.a.StartDomain(ctx, def.UUID))
+	backUp(third, third+"3", true, false)
 
 	merged := empty("")
 	must(t, s.a.MergeCopies(ctx, def.UUID, []string{changes, full}, merged, nil))

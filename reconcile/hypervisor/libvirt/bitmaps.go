@@ -1,9 +1,7 @@
 package libvirt
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -28,6 +26,17 @@ type backupCopy struct {
 	openDisk
 	to    string // an empty qcow2 file
 	since string // the bitmap of an incremental copy, or ""
+
+	speed    int64  // with which a job of our own begins; see pushPace
+	inMemory bool   // its marks are; see bitmaps_memory.go
+	node     string // QEMU's name for the disk; see vetInMemory
+}
+
+func newBackupCopy(open openDisk, want hypervisor.DiskCopy) backupCopy {
+	return backupCopy{
+		openDisk: open, to: want.To, since: want.Since, inMemory: want.MarkInMemory && open.isMarkableInMemory(),
+		speed: want.BytesPerSecond,
+	}
 }
 
 // vet clears since in the copies whose bitmap is missing, inconsistent or no longer recording.
@@ -35,8 +44,14 @@ func (d bitmaps) vet(copies []backupCopy) error {
 	if err := d.forget(); err != nil {
 		return err
 	}
+	if err := d.vetInMemory(copies); err != nil {
+		return err
+	}
 	for i := range copies {
 		c := &copies[i]
+		if c.inMemory {
+			continue
+		}
 		if c.since == "" || c.ReadOnly { // A read-only disk can't get the next bitmap.
 			c.since = ""
 			continue
@@ -55,8 +70,26 @@ func (d bitmaps) vet(copies []backupCopy) error {
 // begin starts a backup job for vetted copies, and at the same instant a bitmap called mark in each disk that can have
 // one. The caller must call forget afterwards, also after an error.
 func (d bitmaps) begin(copies []backupCopy, mark string) error {
+	if needsOwnJobs(copies) {
+		return d.beginOwnJobs(copies, mark)
+	}
+	return d.beginJob(copies, mark, encodeBackup(copies))
+}
+
+// beginPull is begin for a job in pull mode. server is the XML element of its NBD server. See also exportChanges.
+func (d bitmaps) beginPull(copies []backupCopy, mark, server string) error {
+	return d.beginJob(copies, mark, encodePull(copies, server))
+}
+
+func (d bitmaps) beginJob(copies []backupCopy, mark, job string) error {
+	if err := d.markInMemory(copies, mark); err != nil {
+		return err
+	}
 	var since, markable, proven []string
 	for _, c := range copies {
+		if c.inMemory {
+			continue
+		}
 		if c.isMarkable() {
 			markable = append(markable, c.dev)
 		}
@@ -75,8 +108,7 @@ func (d bitmaps) begin(copies []backupCopy, mark string) error {
 		if len(devs) > 0 {
 			checkpoint = golibvirt.OptString{encodeCheckpoint(mark, false, devs)}
 		}
-		return d.rpc.DomainBackupBegin(d.dom, encodeBackup(copies), checkpoint,
-			golibvirt.DomainBackupBeginReuseExternal)
+		return d.rpc.DomainBackupBegin(d.dom, job, checkpoint, golibvirt.DomainBackupBeginReuseExternal)
 	}
 	err := begin(markable)
 	if reply.IsAboutBitmap(err) && len(proven) < len(markable) {
@@ -136,6 +168,8 @@ func (d bitmaps) drop(disks []openDisk, mark string) error {
 type bitmap struct {
 	Name         string `json:"name"`
 	Inconsistent bool   `json:"inconsistent"`
+	Persistent   bool   `json:"persistent"`
+	Recording    bool   `json:"recording"`
 }
 
 // dropBroken removes our inconsistent bitmaps from all disks.
@@ -143,34 +177,16 @@ func (d bitmaps) dropBroken() error {
 	return d.dropWhere(func(_ string, b bitmap) bool { return b.Inconsistent })
 }
 
-// dropWhere removes those of our bitmaps that match. It asks QEMU itself, because libvirt can't list bitmaps.
+// dropWhere removes those of our bitmaps that match, unless they are in use.
 func (d bitmaps) dropWhere(matches func(node string, b bitmap) bool) error {
-	text, err := d.rpc.QEMUDomainMonitorCommand(d.dom, `{"execute":"query-named-block-nodes"}`, 0)
-	if err != nil {
-		return err
-	}
-	var answer struct {
-		Nodes []struct {
-			Name    string   `json:"node-name"`
-			Bitmaps []bitmap `json:"dirty-bitmaps"`
-		} `json:"return"`
-	}
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
-		return fmt.Errorf("QEMU's list of disks: %w", err)
-	}
-	for _, node := range answer.Nodes {
-		for _, b := range node.Bitmaps {
-			if !matches(node.Name, b) || !strings.HasPrefix(b.Name, hypervisor.MarkPrefix) {
-				continue
-			}
-			command, _ := json.Marshal(map[string]any{ // Texts always encode.
-				"execute":   "block-dirty-bitmap-remove",
-				"arguments": map[string]string{"node": node.Name, "name": b.Name},
-			})
-			if _, err := d.rpc.QEMUDomainMonitorCommand(d.dom, string(command), 0); err != nil {
-				return err
+	nodes, err := d.list()
+	for node, all := range nodes {
+		for _, b := range all {
+			if err == nil && matches(node, b) && strings.HasPrefix(b.Name, hypervisor.MarkPrefix) {
+				err = d.run("block-dirty-bitmap-remove", arguments{"node": node, "name": b.Name})
+				err = unlessRefused(err)
 			}
 		}
 	}
-	return nil
+	return unlessRefused(err)
 }

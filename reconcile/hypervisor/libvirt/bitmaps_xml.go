@@ -11,10 +11,14 @@ import (
 type openDisk struct {
 	dev string
 	domainxml.CopierSource
+	bypassed bool // writes may go past QEMU's block layer: those of other guests, or SCSI commands
 }
 
 // isMarkable reports whether the disk may be able to hold a bitmap.
 func (d openDisk) isMarkable() bool { return d.Format == "qcow2" && !d.ReadOnly }
+
+// isMarkableInMemory reports whether the disk is raw, and a bitmap in its QEMU would see all that is written to it.
+func (d openDisk) isMarkableInMemory() bool { return d.Format == "raw" && !d.ReadOnly && !d.bypassed }
 
 // parseOpenDisks returns the disks in a domain's XML that are files or block devices, without CD-ROMs. decoded, which
 // is of the same text, has their paths.
@@ -24,6 +28,7 @@ func parseOpenDisks(text string, decoded domainxml.Decoded) ([]openDisk, error) 
 			Device   string    `xml:"device,attr"`
 			Driver   driverXML `xml:"driver"`
 			ReadOnly *struct{} `xml:"readonly"`
+			Shared   *struct{} `xml:"shareable"`
 			Target   struct {
 				Dev string `xml:"dev,attr"`
 			} `xml:"target"`
@@ -38,7 +43,7 @@ func parseOpenDisks(text string, decoded domainxml.Decoded) ([]openDisk, error) 
 			if known.Dev == d.Target.Dev && known.Path != "" && d.Device != "cdrom" && d.Device != "floppy" {
 				all = append(all, openDisk{known.Dev, domainxml.CopierSource{
 					Path: known.Path, Format: d.Driver.Type, ReadOnly: d.ReadOnly != nil,
-				}})
+				}, d.Shared != nil || d.Device == "lun"})
 			}
 		}
 	}
@@ -49,27 +54,46 @@ type driverXML struct {
 	Type string `xml:"type,attr"`
 }
 
-func encodeBackup(copies []backupCopy) string {
-	type diskXML struct {
-		Name   string    `xml:"name,attr"`
-		Backup string    `xml:"backup,attr"`
-		Type   string    `xml:"type,attr"`
-		Mode   string    `xml:"backupmode,attr"`
-		Since  string    `xml:"incremental,attr,omitempty"`
-		Driver driverXML `xml:"driver"`
-		Target struct {
-			File string `xml:"file,attr"`
-		} `xml:"target"`
-	}
-	doc := struct {
-		XMLName xml.Name  `xml:"domainbackup"`
-		Mode    string    `xml:"mode,attr"`
-		Disks   []diskXML `xml:"disks>disk"`
-	}{Mode: "push"}
+type backupXML struct {
+	XMLName xml.Name        `xml:"domainbackup"`
+	Mode    string          `xml:"mode,attr"`
+	Server  string          `xml:",innerxml"`
+	Disks   []backupDiskXML `xml:"disks>disk"`
+}
+
+type backupDiskXML struct {
+	Name    string         `xml:"name,attr"`
+	Backup  string         `xml:"backup,attr"`
+	Type    string         `xml:"type,attr"`
+	Mode    string         `xml:"backupmode,attr"`
+	Since   string         `xml:"incremental,attr,omitempty"`
+	Export  string         `xml:"exportname,attr,omitempty"`
+	Index   string         `xml:"index,attr,omitempty"` // of a running job
+	Driver  driverXML      `xml:"driver"`
+	Target  *backupFileXML `xml:"target"`
+	Scratch *backupFileXML `xml:"scratch"`
+}
+
+type backupFileXML struct {
+	File string `xml:"file,attr"`
+}
+
+func encodeBackup(copies []backupCopy) string { return backupXML{Mode: "push"}.encode(copies) }
+
+func encodePull(copies []backupCopy, server string) string {
+	return backupXML{Mode: "pull", Server: server}.encode(copies)
+}
+
+func (doc backupXML) encode(copies []backupCopy) string {
 	for _, c := range copies {
-		d := diskXML{Name: c.dev, Backup: "yes", Type: "file", Mode: "full", Since: c.since, Driver: driverXML{"qcow2"}}
-		if d.Target.File = c.to; c.since != "" {
-			d.Mode = "incremental"
+		d := backupDiskXML{Name: c.dev, Backup: "yes", Type: "file", Mode: "full", Driver: driverXML{"qcow2"}}
+		if d.Target = (&backupFileXML{c.to}); doc.Mode == "pull" {
+			d.Target, d.Scratch = nil, d.Target
+		}
+		if c.usesMemory() {
+			d.Export = "whole-" + c.dev // The device's name is left to exportChanges.
+		} else if c.since != "" {
+			d.Mode, d.Since = "incremental", c.since
 		}
 		doc.Disks = append(doc.Disks, d)
 	}

@@ -26,13 +26,10 @@ func (h *host) BackUpDisks(
 	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		copies := make([]backupCopy, len(open))
 		for i := range open {
-			copies[i] = backupCopy{openDisk: open[i], to: disks[i].To, since: disks[i].Since}
+			copies[i] = newBackupCopy(open[i], disks[i])
 		}
 		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(copies) }); err != nil {
 			return err
-		}
-		for _, c := range copies {
-			done.Incremental = append(done.Incremental, c.since != "")
 		}
 		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
@@ -44,6 +41,13 @@ func (h *host) BackUpDisks(
 		}
 		if forgotten := h.onBitmaps(ctx, dom, bitmaps.forget); err != nil || forgotten != nil {
 			return errors.Join(err, forgotten)
+		}
+		for _, c := range copies {
+			done.Incremental = append(done.Incremental, c.since != "")
+		}
+		progress := h.pacePush(ctx, dom, disks, progress)
+		if needsOwnJobs(copies) {
+			return h.awaitOwnJobs(ctx, dom, copies, mark, progress)
 		}
 		for _, c := range copies {
 			h.keepSparse(ctx, dom, c.Path, c.to)
@@ -67,6 +71,11 @@ func (h *host) keepSparse(ctx context.Context, dom golibvirt.Domain, disk, to st
 // DropMarks implements hypervisor.Backups.
 func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
 	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []openDisk) (err error) {
+		if slices.ContainsFunc(open, openDisk.isMarkableInMemory) {
+			// EndCopy overlooks our jobs if somebody has aborted libvirt's.
+			err = errors.Join(h.endOwnJobs(ctx, dom),
+				h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.dropFromMemory(marks) }))
+		}
 		for _, mark := range marks {
 			err = errors.Join(err, h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.drop(open, mark) }))
 		}
@@ -81,7 +90,7 @@ func (h *host) MergeCopies(
 	chain := []domainxml.CopierSource{{Path: copies[0], Format: "qcow2", Backing: copies[1:]}}
 	chain[0].Sparse, ctx = isInCeph(to), h.apartIfOnCeph(ctx, "", to)
 	return h.failChange("merge into "+to, h.withCopier(ctx, copierID(id), chain, func(dom golibvirt.Domain) error {
-		_, err := h.copyActiveDisk(ctx, dom, openDisk{domainxml.CopierDisk(0), chain[0]}, to, progress)
+		_, err := h.copyActiveDisk(ctx, dom, openDisk{dev: domainxml.CopierDisk(0), CopierSource: chain[0]}, to, progress)
 		return err
 	}))
 }
@@ -144,7 +153,9 @@ func (h *host) withOpenDisks(
 		disks = append(disks, all[at])
 	}
 	if paths == nil {
-		disks = slices.DeleteFunc(all, func(d openDisk) bool { return !d.isMarkable() })
+		disks = slices.DeleteFunc(all, func(d openDisk) bool {
+			return !d.isMarkable() && !(state.isActive() && d.isMarkableInMemory())
+		})
 	}
 	if state.isActive() {
 		return h.failChange(action, fn(dom, disks))

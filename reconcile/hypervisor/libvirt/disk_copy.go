@@ -138,11 +138,16 @@ func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hype
 	if reason == "" {
 		return false, errCopyEnded
 	}
+	return false, copyFailure(reason)
+}
+
+// copyFailure returns the error of a job that has failed.
+func copyFailure(reason string) error {
 	failure := reply.Error{Code: golibvirt.ErrOperationFailed, Message: reason} // The reason is QEMU's.
 	if errors.Is(failure.Sentinel(), hypervisor.ErrNoSpace) {
-		return false, fmt.Errorf("%w: %s", hypervisor.ErrNoSpace, reason)
+		return fmt.Errorf("%w: %s", hypervisor.ErrNoSpace, reason)
 	}
-	return false, fmt.Errorf("%w: %s", hypervisor.ErrAborted, reason)
+	return fmt.Errorf("%w: %s", hypervisor.ErrAborted, reason)
 }
 
 // EndCopy implements hypervisor.Domains.
@@ -173,7 +178,8 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		return h.failRead(action, err)
 	}
 	if running.operation == golibvirt.DomainJobOperationStrBackup {
-		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainAbortJob(dom) })
+		err = errors.Join(h.endOwnJobs(ctx, dom),
+			h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainAbortJob(dom) }))
 		if err != nil && !errors.Is(sentinelFor(err, changeCall), hypervisor.ErrState) {
 			return h.failChange(action, err)
 		}

@@ -71,6 +71,11 @@ func (b *backupInstant) add(t *txn, h *host, d hypervisor.DiskCopy, mark string)
 	if bitmap, kept := f.Dirty[d.Since]; kept { // The marks of earlier versions have no bitmap.
 		data = data.Only(bitmap)
 	}
+	if d.MarkInMemory && f.Format == "raw" {
+		if bitmap, kept := t.markInMemory(h, f, d, mark); kept {
+			data, incremental = data.Only(bitmap), true
+		}
+	}
 	b.data, b.incremental = append(b.data, data), append(b.incremental, incremental)
 	if f.Format == "qcow2" {
 		f.Marks, f.Dirty = f.Marks+" "+mark, orEmpty(f.Dirty)
@@ -86,6 +91,10 @@ func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error
 		d, err := c.host.findDomain(uuid)
 		if err != nil {
 			return none{}, err
+		}
+		if len(d.Marks) > 0 {
+			d.Marks = slices.DeleteFunc(d.Marks, func(m memoryMark) bool { return slices.Contains(marks, m.Name) })
+			t.logDomain(c.host, uuid)
 		}
 		for _, disk := range d.currentDef().Disks {
 			if f := t.w.findFile(c.host, disk.Path); f.volume != nil && f.Marks != "" {

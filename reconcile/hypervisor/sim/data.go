@@ -98,6 +98,7 @@ func (w *World) WriteDisk(hostName, uuid string, disk int, value uint32) (data D
 		}
 		f := w.findFile(h, at)
 		t.overwrite(f, f.layer().With(value))
+		t.dirtyMarks(h, d, at, value)
 		data, err = w.readChain(h, at)
 		return err
 	})

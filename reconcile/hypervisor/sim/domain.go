@@ -33,6 +33,7 @@ type domain struct {
 	Autostart bool              `json:",omitempty"`
 	Unstarted bool              `json:",omitempty"` // see hypervisor.Domain
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
+	Marks     []memoryMark      `json:",omitempty"`
 
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration

@@ -25,6 +25,7 @@ func (t *txn) logHost(h *host) { t.logChange("host", h.name, "", h.hostState) }
 // logDomain journals a domain that was changed or removed, and emits an event for it.
 func (t *txn) logDomain(h *host, uuid string) {
 	if d := h.domains[uuid]; d != nil {
+		d.loseMarks()
 		t.logChange("domain", h.name, uuid, d)
 	} else {
 		t.logChange("domain", h.name, uuid, nil)

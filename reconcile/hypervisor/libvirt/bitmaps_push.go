@@ -1,0 +1,210 @@
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"path"
+	"slices"
+	"strings"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// libvirt's job in push mode can't use a mark in memory, and a confined QEMU opens only the files that libvirt has
+// labelled for it. So libvirt gets a job in pull mode whose scratch files are the targets, and jobs of our own fill
+// them. Ours begin in one transaction, which is the instant of the backup.
+//
+// libvirt's job adds the old content of each block that the guest overwrites. If that happened before our instant, the
+// block is dirty and our job replaces it. Otherwise it is what the block held at our instant.
+
+// pushPrefix and the name of a target's node name our job, and the node through which that writes. QEMU lets no second
+// job have the target's own node.
+const pushPrefix = "np-to-"
+
+// needsOwnJobs reports whether libvirt can't push these vetted copies.
+func needsOwnJobs(copies []backupCopy) bool {
+	return slices.ContainsFunc(copies, backupCopy.usesMemory)
+}
+
+// beginOwnJobs is begin for copies that need our jobs. It may clear since.
+func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
+	if err := d.vetLayers(copies); err != nil {
+		return err
+	}
+	folder, err := d.privateFolder()
+	if err != nil {
+		return err
+	}
+	server := `<server transport="unix" socket="` + html.EscapeString(path.Join(folder, "push.sock")) + `"/>`
+	if err := d.beginPull(copies, mark, server); err != nil { // Nobody connects to the server.
+		return err
+	}
+	var actions []arguments
+	for _, c := range copies {
+		target, err := d.targetNode(c)
+		if err != nil {
+			return err
+		}
+		name := pushPrefix + target
+		err = d.run("blockdev-add", arguments{"driver": "raw", "node-name": name, "file": target, "detect-zeroes": "on"})
+		if err != nil {
+			return err
+		}
+		job := arguments{
+			"job-id": name, "device": c.node, "target": name, "sync": "full", "speed": c.speed, "auto-dismiss": false,
+		}
+		if c.since != "" { // The mark stays as it is, because this backup may never be recorded.
+			job["sync"], job["bitmap"], job["bitmap-mode"] = "bitmap", c.since, "never"
+		}
+		actions = append(actions, arguments{"type": "blockdev-backup", "data": job})
+	}
+	err = d.run("transaction", arguments{"actions": actions})
+	if errors.Is(err, hypervisor.ErrAborted) { // Without the marks, the next attempt needs no such jobs.
+		for _, c := range copies {
+			err = errors.Join(err, d.dropFromMemory([]string{c.since}))
+		}
+	}
+	return err
+}
+
+// vetLayers clears since in the qcow2 disks if a backing file has a part of that mark, as after somebody's external
+// snapshot. Our jobs read only that of the topmost file.
+func (d bitmaps) vetLayers(copies []backupCopy) error {
+	nodes, err := d.list()
+	for _, c := range copies {
+		delete(nodes, c.node)
+	}
+	for _, below := range nodes {
+		for i, c := range copies {
+			if !c.inMemory && slices.ContainsFunc(below, func(b bitmap) bool { return b.Name == c.since }) {
+				copies[i].since = ""
+			}
+		}
+	}
+	return err
+}
+
+// privateFolder returns the folder in which QEMU may create sockets. That of its monitor is there.
+func (d bitmaps) privateFolder() (string, error) {
+	var chardevs []struct{ Label, Filename string }
+	err := monitor(d).execute("query-chardev", arguments{}, &chardevs)
+	for _, c := range chardevs {
+		if file, ok := strings.CutPrefix(c.Filename, "unix:"); ok && c.Label == "charmonitor" {
+			return path.Dir(file), nil
+		}
+	}
+	return "", cmp.Or(err, fmt.Errorf("%w: QEMU names no folder for a socket", hypervisor.ErrAborted))
+}
+
+// pushJob is one of our jobs as QEMU describes it.
+type pushJob struct {
+	ID, Status, Error string
+	Done              int64 `json:"current-progress"`
+	Total             int64 `json:"total-progress"`
+}
+
+func (j pushJob) isRunning() bool { return j.Status != "concluded" }
+
+func (d bitmaps) listOwnJobs() (jobs []pushJob, err error) {
+	err = monitor(d).execute("query-jobs", arguments{}, &jobs)
+	return slices.DeleteFunc(jobs, func(j pushJob) bool { return !strings.HasPrefix(j.ID, pushPrefix) }), err
+}
+
+// pollOwnJobs reports whether the jobs of these copies have succeeded. It fails if libvirt's job has ended.
+func (d bitmaps) pollOwnJobs(copies []backupCopy, progress func(hypervisor.JobProgress)) (bool, error) {
+	jobs, err := d.listOwnJobs()
+	if err != nil {
+		return false, err
+	}
+	var sum hypervisor.JobProgress
+	for _, c := range copies {
+		target, err := d.targetNode(c)
+		if err != nil {
+			return false, err
+		}
+		at := slices.IndexFunc(jobs, func(j pushJob) bool { return j.ID == pushPrefix+target })
+		if at < 0 {
+			return false, errCopyEnded
+		}
+		if jobs[at].Error != "" {
+			return false, copyFailure(jobs[at].Error)
+		}
+		sum.BytesDone, sum.BytesTotal = sum.BytesDone+jobs[at].Done, sum.BytesTotal+jobs[at].Total
+	}
+	if sum.BytesRemaining = sum.BytesTotal - sum.BytesDone; progress != nil {
+		progress(sum)
+	}
+	return !slices.ContainsFunc(jobs, pushJob.isRunning), nil
+}
+
+// awaitOwnJobs waits until the targets are complete and closed.
+func (h *host) awaitOwnJobs(
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, mark string, progress func(hypervisor.JobProgress),
+) error {
+	err := h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		return bitmaps{rpc, dom}.pollOwnJobs(copies, progress)
+	})
+	if reply.HasCode(err, golibvirt.ErrNoDomainBackup, golibvirt.ErrOperationInvalid) {
+		err = errCopyEnded
+	}
+	if err = cmp.Or(err, h.endOwnJobs(ctx, dom)); err != nil {
+		return err
+	}
+	if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.rpc.DomainAbortJob(dom) }); err != nil {
+		return err
+	}
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		if job, err := readJobStats(rpc, dom); err != nil || job.operation == golibvirt.DomainJobOperationStrBackup {
+			return false, err
+		}
+		// libvirt closes the files before it passes on another command. The mark shows that QEMU has lived until then.
+		nodes, err := bitmaps{rpc, dom}.list()
+		if err == nil && !hasMark(nodes[copies[slices.IndexFunc(copies, backupCopy.usesMemory)].node], mark) {
+			err = errCopyEnded
+		}
+		return true, err
+	})
+}
+
+// endOwnJobs removes our jobs and their nodes, if there are any. libvirt can't close the targets before that.
+func (h *host) endOwnJobs(ctx context.Context, dom golibvirt.Domain) error {
+	err := h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		d := bitmaps{rpc, dom}
+		jobs, err := d.listOwnJobs()
+		for _, j := range jobs {
+			if j.isRunning() { // QEMU refuses if the job has just ended.
+				err = cmp.Or(err, unlessRefused(d.run("job-cancel", arguments{"id": j.ID})))
+			} else {
+				err = cmp.Or(err, d.run("job-dismiss", arguments{"id": j.ID}))
+			}
+		}
+		if err != nil || slices.ContainsFunc(jobs, pushJob.isRunning) {
+			return false, err
+		}
+		return true, d.deleteOwnNodes()
+	})
+	if isMonitorDenied(err) {
+		return nil
+	}
+	return err
+}
+
+// deleteOwnNodes also closes the targets that libvirt has had to leave open because somebody aborted its job first.
+// QEMU refuses that for those that the job still has.
+func (d bitmaps) deleteOwnNodes() error {
+	nodes, err := d.list()
+	remove := func(node string) error { return d.run("blockdev-del", arguments{"node-name": node}) }
+	for name := range nodes {
+		if target, ours := strings.CutPrefix(name, pushPrefix); ours && err == nil {
+			err = cmp.Or(remove(name), unlessRefused(remove(target)),
+				unlessRefused(remove(strings.TrimSuffix(target, "format")+"storage")))
+		}
+	}
+	return err
+}
