@@ -84,6 +84,8 @@ type Backup struct {
 	// further stores in which a scan has found all its files. Both need LevelIdentity.
 	Origin *BackupOrigin `json:"origin,omitempty"`
 	Copies []BackupStore `json:"copies,omitempty"`
+	// MadeOn is the host that the guest had. It needs LevelRealSize.
+	MadeOn spec.Address `json:"made_on,omitempty"`
 }
 
 // BackupDisk is one disk in a backup: a compressed qcow2 file.
@@ -98,6 +100,8 @@ type BackupDisk struct {
 	StoredBytes int64  `json:"stored_bytes"`         // after compression
 	Digest      string `json:"digest"`               // "sha256:..." of the compressed file
 	FirstPath   string `json:"first_path,omitempty"` // see Disk.FirstPath
+
+	WhyFull FullReason `json:"why_full,omitempty"`
 }
 
 // Continues reports whether two entries are of the same file at the same size. Names of files are never reused.
@@ -198,6 +202,9 @@ func (t *transition) noteBackups(news *BackupNews) {
 		b.Store.Host = t.currentAddress(b.Store.Host)
 		if b.At.After(t.Time) { // A time in the future would put off the next backup, and displace later ones.
 			b.At = t.Time
+		}
+		if t.Level < LevelRealSize {
+			b.dropReasons()
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}

@@ -60,6 +60,9 @@ const StepRoute = "route"
 // StepWarning marks a progress message as a warning. It is never committed.
 const StepWarning = "warning"
 
+// StepNote marks a progress message that commands print. It is never committed.
+const StepNote = "note"
+
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
 

@@ -45,7 +45,7 @@ func listBackups(w io.Writer, all []wire.Backup) error {
 	}
 	const minute = "2006-01-02 15:04"
 	var t render.Table
-	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW")
+	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW", "WHY FULL")
 	flaws := ""
 	for _, b := range all {
 		var stored int64
@@ -70,7 +70,7 @@ func listBackups(w io.Writer, all []wire.Backup) error {
 			where += " (unchecked copies: " + strings.Join(b.Copies, ", ") + ")"
 		}
 		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, render.Bytes(stored),
-			render.Printable(strings.Join(disks, ",")), where, checked, b.How)
+			render.Printable(strings.Join(disks, ",")), where, checked, b.How, render.Printable(b.WhyFull))
 	}
 	_, err := io.WriteString(w, t.String()+flaws)
 	return err

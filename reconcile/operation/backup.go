@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -82,7 +81,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	parent, err := r.findParent(ctx)
+	parent, err := r.findParent(ctx, &b)
 	if err != nil {
 		return err
 	}
@@ -170,24 +169,32 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 }
 
 // findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
-// chain is in this store, undamaged and shorter than the limit.
-func (r *Runner) findParent(ctx context.Context) (*state.Backup, error) {
+// chain is in this store, undamaged and shorter than the limit. Otherwise next gets the reason.
+func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Backup, error) {
 	st := r.env.Record.State()
 	all, want := st.BackupsOf(r.inst.UUID), r.desired.Index.Instances[r.inst.Address]
-	if len(all) == 0 || want == nil || want.Backup == nil || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
-		return nil, nil
+	if len(all) == 0 || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
+		return r.noParent(next, state.FullFirst)
 	}
 	chain, flaw := st.Chain(all[0])
-	if flaw != "" || len(chain) >= want.Backup.ChainLength() {
-		return nil, nil
+	if flaw != "" {
+		return r.noParent(next, state.FullBroken)
+	}
+	if want == nil || want.Backup == nil || len(chain) >= want.Backup.ChainLength() {
+		return r.noParent(next, state.FullChain)
+	}
+	if r.op.Backup.Full {
+		return r.noParent(next, state.FullScheduled)
 	}
 	inspector := r.newBackupInspector()
 	for _, b := range chain {
 		if !b.Store.Same(r.backupStore()) {
-			return nil, nil
+			return r.noParent(next, state.FullPlace)
 		}
-		if flaw, err := inspector.findFlaw(ctx, b); flaw != "" || err != nil {
+		if flaw, err := inspector.findFlaw(ctx, b); err != nil {
 			return nil, err
+		} else if flaw != "" {
+			return r.noParent(next, state.FullBroken)
 		}
 	}
 	return all[0], nil
@@ -204,10 +211,8 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 		if err := r.createEmpty(ctx, r.scratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
-		copies[n] = hypervisor.DiskCopy{Path: d.Path, To: r.scratchRef(token, n).Path()}
-		if parent != nil && slices.ContainsFunc(parent.Disks, d.Continues) {
-			copies[n].Since = hypervisor.MarkPrefix + parent.ID
-		}
+		copies[n] = r.diskCopy(b, parent, n)
+		copies[n].To = r.scratchRef(token, n).Path()
 	}
 	b.At = time.Now().UTC()
 	done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, func(now hypervisor.JobProgress) {
@@ -216,12 +221,7 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 	if err != nil {
 		return err
 	}
-	b.Still = done.Quiesced
-	for n, incremental := range done.Incremental {
-		if b.Disks[n].Incremental = incremental; incremental {
-			b.Parent = parent.ID
-		}
-	}
+	r.noteCopied(b, parent, done)
 	return nil
 }
 

@@ -10,6 +10,7 @@ type Backup struct {
 	At       time.Time     `json:"at"`
 	Where    string        `json:"where" doc:"the pool or folder, for people"`
 	Parent   string        `json:"parent,omitempty" doc:"the parent of an incremental backup"`
+	WhyFull  string        `json:"why_full,omitempty" doc:"why disks were copied in full, for people"`
 	How      string        `json:"how" doc:"its consistency, with the same values as for a snapshot"`
 	Checked  time.Time     `json:"checked,omitzero" doc:"when its files were last read"`
 	Flaw     string        `json:"flaw,omitempty" doc:"why it can't be restored"`
@@ -33,6 +34,7 @@ type BackupDisk struct {
 	Bytes       int64  `json:"bytes" doc:"as the guest sees it"`
 	StoredBytes int64  `json:"stored_bytes" doc:"of its compressed file"`
 	Incremental bool   `json:"incremental,omitempty"`
+	FullReason  string `json:"full_reason,omitempty" doc:"why it was copied in full: first, moved, resized and so on"`
 }
 
 // BackupGuest holds the settings needed to declare the instance of a backup.

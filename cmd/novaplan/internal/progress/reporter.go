@@ -79,7 +79,7 @@ func (l *Lines) Reset() {
 // Close does nothing, because lines are not buffered.
 func (l *Lines) Close() {}
 
-// Report writes a line if the event starts or ends an operation, is a warning, or is a due report of a copy.
+// Report writes a line if the event starts or ends an operation, is a warning or note, or is a due report of a copy.
 func (l *Lines) Report(e wire.Event) error {
 	e = *render.Local(l.tenant, &e)
 	o := e.Operation
@@ -92,6 +92,9 @@ func (l *Lines) Report(e wire.Event) error {
 		return l.printFinished(o, e.At)
 	case (e.Step == state.StepRoute || e.Step == state.StepWarning) && e.Message != "":
 		return l.printWarning(o, e.Message)
+	case e.Step == state.StepNote:
+		_, err := fmt.Fprintf(l.w, "%s: %s\n", l.labels.Subject(o), escape.Line(e.Message))
+		return err
 	case !l.begun[o.ID] && o.Phase == "running":
 		l.begun[o.ID], l.started[o.ID] = true, e.At
 		_, err := fmt.Fprintf(l.w, "%s: %s ...\n", l.labels.Subject(o), l.labels.action(o))

@@ -19,7 +19,7 @@ func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
 		g := b.Guest
 		one := wire.Backup{
 			ID: b.ID, Instance: string(b.Instance), UUID: b.UUID, At: b.At, Where: b.Store.String(), Parent: b.Parent,
-			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaw,
+			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaw, WhyFull: b.WhyFull(),
 			Guest: wire.BackupGuest{
 				Name: g.Name, VCPUs: g.Size.VCPUs, MemoryMiB: g.Size.MemoryMiB, SwapMiB: g.Size.SwapMiB,
 				Properties: g.Properties, Adopted: g.Adopted,
@@ -34,6 +34,7 @@ func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
 		for _, d := range b.Disks {
 			one.Disks = append(one.Disks, wire.BackupDisk{
 				Name: d.Name, Serial: d.Serial, Bytes: d.Bytes, StoredBytes: d.StoredBytes, Incremental: d.Incremental,
+				FullReason: string(d.WhyFull),
 			})
 		}
 		for _, n := range g.NICs {

@@ -1,0 +1,81 @@
+package operation
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// tracksRawDisks reports whether raw disks get marks, and full copies their reasons.
+func (r *Runner) tracksRawDisks() bool { return r.env.Record.State().Level >= state.LevelRealSize }
+
+// noParent returns the result of findParent for a backup that begins a chain, and notes the reason in b.
+func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup, error) {
+	if r.tracksRawDisks() {
+		for n := range b.Disks {
+			b.Disks[n].WhyFull = why
+		}
+	}
+	return nil, nil
+}
+
+// diskCopy asks for the n-th disk of a backup, or for its changes since parent. The caller sets To.
+func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
+	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running && r.tracksRawDisks()}
+	if parent != nil && slices.ContainsFunc(parent.Disks, b.Disks[n].Continues) {
+		c.Since = hypervisor.MarkPrefix + parent.ID
+	}
+	return c
+}
+
+// noteCopied notes in b how its disks were copied, and tells the user the reasons for full copies.
+func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
+	if b.Still = done.Quiesced; r.tracksRawDisks() {
+		b.MadeOn = r.inst.Host
+	}
+	for n, incremental := range done.Incremental {
+		if b.Disks[n].Incremental = incremental; incremental {
+			b.Parent = parent.ID
+		} else if parent != nil && r.tracksRawDisks() {
+			b.Disks[n].WhyFull = r.explainFull(b, parent, b.Disks[n])
+		}
+	}
+	if why := b.WhyFull(); why != "" {
+		r.report(planner.Progress{Step: state.StepNote, Message: "full copy: " + why})
+	}
+}
+
+// explainFull returns what the record knows of why a disk didn't add to parent.
+func (r *Runner) explainFull(b, parent *state.Backup, d state.BackupDisk) state.FullReason {
+	var now state.Disk
+	if at := slices.IndexFunc(r.inst.Disks, func(one state.Disk) bool { return one.Path == d.Path }); at >= 0 {
+		now = r.inst.Disks[at]
+	}
+	samePath := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Path == d.Path })
+	sameName := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Name == d.Name })
+	// A host that is no longer in the spec may only have been renamed.
+	moved := parent.MadeOn != r.inst.Host && r.desired.Index.Hosts[parent.MadeOn] != nil
+	switch raw := now.Format == "raw"; {
+	case !samePath && !sameName:
+		return state.FullNewDisk
+	case samePath && !slices.ContainsFunc(parent.Disks, d.Continues):
+		return state.FullResized
+	case now.Volume.ReadOnly:
+		return state.FullReadOnly
+	case raw && !b.Running:
+		return state.FullOff
+	case moved && (raw || !r.inst.PoolOf(now).Shared):
+		return state.FullMoved
+	case !samePath:
+		return state.FullReplaced
+	case !raw:
+		return state.FullNoBitmap
+	case !parent.Running:
+		return state.FullStarted
+	case parent.MadeOn == "":
+		return state.FullUnmarked
+	}
+	return state.FullForgotten
+}
