@@ -11,17 +11,17 @@ import (
 func (at Ref) CopyFrom(
 	ctx context.Context, h hypervisor.Host, from hypervisor.Content, format string, progress Progress,
 ) error {
-	return h.CopyVolume(ctx, at.copier(), from, hypervisor.Content{Path: at.Path(), Format: format},
+	return h.CopyVolume(ctx, at.Copier(), from, hypervisor.Content{Path: at.Path(), Format: format},
 		func(now hypervisor.JobProgress) { progress.report(now.BytesDone, now.BytesTotal) })
 }
 
 // EndCopy ends a CopyFrom whose caller is gone.
 func (at Ref) EndCopy(ctx context.Context, h hypervisor.Host) error {
-	return h.EndCopy(ctx, at.copier())
+	return h.EndCopy(ctx, at.Copier())
 }
 
-// copier returns the UUID of copies into the volume. Each of them thus ends the one before, and no other.
-func (at Ref) copier() string {
+// Copier returns the UUID of copies into the volume. Each of them thus ends the one before, and no other.
+func (at Ref) Copier() string {
 	s := hashedName(at.Path())
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }

@@ -45,6 +45,7 @@ type Host interface {
 	Files
 	Backups
 	Snapshots
+	StoredFiles
 	Migration
 	DiskMoves
 	Console

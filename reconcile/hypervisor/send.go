@@ -12,6 +12,8 @@ type SendRequest struct {
 
 	FromPool, ToPool Pool
 	From, To         string // the volumes' names; both exist, and To is no longer than From
+	// ReadOnly lets others read From meanwhile, as guests do whose backing file it is. Old hosts refuse that.
+	ReadOnly bool
 	// EditHeader, if set, filters the file's first bytes, and must keep their number.
 	EditHeader func(io.Reader) (io.Reader, error)
 }

@@ -41,7 +41,7 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 	if earlier := len(r.attempts()) - 1; earlier >= maxSendingAttempts {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, earlier)
 	}
-	route, err := r.findRoute(ctx)
+	req, err := r.sendRequest(ctx, r.hostPair())
 	if err != nil {
 		return err
 	}
@@ -51,12 +51,6 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 	}
 	if err := r.commitOnce(ctx, stepSendingPrefix+r.lastAttempt()); err != nil {
 		return err
-	}
-	settings := &r.desired.Spec.Migration
-	way := RouteRequest(settings, r.desired.Index.Hosts[to.Host])
-	req := hypervisor.SendRequest{
-		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption,
-		BandwidthMiBps: int64(settings.BandwidthMiBps),
 	}
 	if backing := r.backing.Path; v.BackingPath != "" && v.BackingPath != backing {
 		req.EditHeader = func(head io.Reader) (io.Reader, error) { return disk.Rebase(head, v.BackingPath, backing) }
@@ -70,6 +64,20 @@ func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.V
 		}
 		r.transferProgress(activity+v.Name)(now.Done, now.Total)
 	})
+}
+
+// sendRequest returns the way on which files go between two hosts.
+func (r *Runner) sendRequest(ctx context.Context, pair hostPair) (hypervisor.SendRequest, error) {
+	route, err := r.findRoute(ctx, pair)
+	if err != nil {
+		return hypervisor.SendRequest{}, err
+	}
+	settings := &r.desired.Spec.Migration
+	way := RouteRequest(settings, r.desired.Index.Hosts[pair.to])
+	return hypervisor.SendRequest{
+		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption,
+		BandwidthMiBps: int64(settings.BandwidthMiBps),
+	}, nil
 }
 
 // endSending ends the copiers of an attempt that broke off. They end with their controller's connections, but a host

@@ -48,13 +48,18 @@ func (r *Runner) copyContent(ctx context.Context, from, to content, bytes int64)
 
 // copySized is copyContent for a source whose size is known. No host tells that of an instant snapshot.
 func (r *Runner) copySized(ctx context.Context, from, to content, size, bytes int64) error {
+	return r.createFilled(ctx, to, size, bytes, func() error { return r.fillContent(ctx, from, to) })
+}
+
+// createFilled creates a volume, has it filled with a disk of that size, and gives it at least bytes.
+func (r *Runner) createFilled(ctx context.Context, to content, size, bytes int64, fill func() error) error {
 	if !disk.TraitsOf(to.Pool).Grows {
 		size = max(size, bytes)
 	}
 	if err := r.createEmpty(ctx, to.Ref, to.format, size); err != nil {
 		return err
 	}
-	if err := r.fillContent(ctx, from, to); err != nil || size >= bytes {
+	if err := fill(); err != nil || size >= bytes {
 		return err
 	}
 	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
@@ -176,6 +181,7 @@ func (r *Runner) endCopiesInto(ctx context.Context, h hypervisor.Host, at disk.R
 
 // endConversions ends the copies of this and earlier runs, and deletes their temporary files. It waits for no host.
 func (r *Runner) endConversions(ctx context.Context) {
+	r.endCopiers(ctx)
 	for _, at := range r.conversions() {
 		h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 		if err == nil {

@@ -56,7 +56,7 @@ func (r *Runner) ensureRoute(ctx context.Context) error {
 	if r.route != nil {
 		return nil
 	}
-	route, err := r.findRoute(ctx)
+	route, err := r.findRoute(ctx, r.hostPair())
 	if err != nil {
 		return err
 	}
@@ -87,16 +87,16 @@ func (r *Runner) warnOfRoute(message string) {
 
 // findRoute returns a recent route, or has the source find one. Only a proven fault stops the migration: a guest may
 // well move between hosts that can't run the probe.
-func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
-	to := r.desired.Index.Hosts[r.op.To]
+func (r *Runner) findRoute(ctx context.Context, pair hostPair) (hypervisor.Route, error) {
+	to := r.desired.Index.Hosts[pair.to]
 	if to == nil {
-		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", r.hostName(r.op.To))
+		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", r.hostName(pair.to))
 	}
-	defer r.env.routes.awaitTurn(ctx, r.hostPair())()
-	if route, ok := r.env.routes.get(r.env.Record.State(), r.desired, r.hostPair()); ok {
+	defer r.env.routes.awaitTurn(ctx, pair)()
+	if route, ok := r.env.routes.get(r.env.Record.State(), r.desired, pair); ok {
 		return route, nil
 	}
-	h, err := r.host(ctx, r.op.From)
+	h, err := r.host(ctx, pair.from)
 	if err != nil {
 		return hypervisor.Route{}, err
 	}
@@ -110,7 +110,7 @@ func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
 	case err != nil:
 		r.log.Warn("the migration's route is untested", "error", err)
 	default:
-		r.env.routes.put(r.desired, r.hostPair(), route)
+		r.env.routes.put(r.desired, pair, route)
 	}
 	return route, ctx.Err()
 }

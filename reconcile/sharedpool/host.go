@@ -89,6 +89,15 @@ func (h host) CopyVolume(
 	return h.Host.CopyVolume(ctx, uuid, from, to, progress)
 }
 
+func (h host) CopyLayers(
+	ctx context.Context, uuid string, c hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
+) error {
+	if err := h.admit(ctx, c.To.Path); err != nil {
+		return err
+	}
+	return h.Host.CopyLayers(ctx, uuid, c, progress)
+}
+
 func (h host) CopyDisk(ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress)) (bool, error) {
 	if err := h.admit(ctx, disk, to); err != nil {
 		return false, err

@@ -213,7 +213,8 @@ func (v *View) ImageAt(a spec.Address) *Image {
 
 func (v *View) setFromSnapshot(image *Image, s *state.DiskSnapshot) {
 	image.Block, image.Created, image.Size, image.VirtualSize = s.Image(), s.At, s.FileBytes, s.Disk.Bytes
-	if !s.Pool.Traits().Files { // Its digest is not that of its content, with which clients would compare it.
+	// Such a digest is not that of the content, with which clients would compare it.
+	if !s.Pool.Traits().Files || s.Checksum == state.PieceDigestPrefix+strings.TrimPrefix(s.Digest, "sha256:") {
 		image.Block.Checksum = ""
 	}
 	if boot := s.BootPart(); boot != nil {

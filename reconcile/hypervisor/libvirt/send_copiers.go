@@ -22,11 +22,12 @@ import (
 // and ports and with the certificates of migrations. The source's copier mirrors its disk there. It isn't migrated,
 // because libvirt refuses that for a domain that ends with its connection, as both of these do.
 func (s *sending) sendRange(ctx context.Context, offset, length int64) (err error) {
-	copierXML := func(pool hypervisor.Pool, name string) string { // Emulated, like the probe that has tested the route.
-		return domainxml.CopierXML("qemu", copierID(s.guest).String(),
-			[]domainxml.CopierSource{{Path: path.Join(pool.Path, name), Offset: offset, Length: length}})
+	copierXML := func(file domainxml.CopierSource) string { // Emulated, like the probe that has tested the route.
+		file.Offset, file.Length = offset, length
+		return domainxml.CopierXML("qemu", copierID(s.guest).String(), []domainxml.CopierSource{file})
 	}
-	dom, err := s.source.rpc.DomainCreateXML(copierXML(s.FromPool, s.From),
+	from := domainxml.CopierSource{Path: path.Join(s.FromPool.Path, s.From), ReadOnly: s.ReadOnly}
+	dom, err := s.source.rpc.DomainCreateXML(copierXML(from),
 		golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 	if err != nil {
 		return err
@@ -37,7 +38,7 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 		}
 	}()
 	s.advances.Add(1)
-	export, err := s.startReceiver(dom, copierXML(s.ToPool, s.To))
+	export, err := s.startReceiver(dom, copierXML(domainxml.CopierSource{Path: path.Join(s.ToPool.Path, s.To)}))
 	if err != nil {
 		return err
 	}
@@ -146,9 +147,7 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 func (s *sending) compare(
 	ctx context.Context, dom golibvirt.Domain, copied domainxml.Export, offset, length int64,
 ) error {
-	monitor := storagexml.Monitor(func(command string) (string, error) {
-		return s.source.rpc.QEMUDomainMonitorCommand(dom, command, 0)
-	})
+	monitor := copierMonitor(s.source.rpc, dom)
 	err := s.source.rpc.DomainAttachDevice(dom, copied.DiskXML())
 	if err == nil {
 		err = monitor.BeginComparison(path.Join(s.FromPool.Path, s.From), offset, length, s.BandwidthMiBps<<20)

@@ -13,6 +13,7 @@ type volumeCopy struct {
 	data    Data
 	bytes   int64 // to transfer
 	payload *payload
+	written writeMark
 }
 
 // CopyVolume implements hypervisor.RawPools. A copy that ends early has written half of the blocks.
@@ -84,7 +85,7 @@ func (w *World) readVolume(h *host, from hypervisor.Content, to file) (job *volu
 	if to.volume == nil {
 		return nil, fmt.Errorf("the volume to copy into: %w", hypervisor.ErrNotFound)
 	}
-	job = &volumeCopy{bytes: min(to.Bytes, EmptyDisk)}
+	job = &volumeCopy{bytes: min(to.Bytes, EmptyDisk), written: untracked}
 	if from.Path == "" {
 		return job, nil
 	}
@@ -150,7 +151,7 @@ func (job *volumeCopy) finish(t *txn, uuid string) error {
 		return err
 	}
 	delete(to.host.copies, uuid)
-	to.Incomplete, to.Written = false, untracked
+	to.Incomplete, to.Written = false, job.written
 	to.setPayload(job.payload)
 	t.setData(to.file, job.data)
 	return nil

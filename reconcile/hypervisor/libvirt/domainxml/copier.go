@@ -13,7 +13,7 @@ type CopierSource struct {
 	Backing []string
 	// Length, if set, limits a raw disk to that many bytes of the file, from Offset. Its holes stay holes in a copy.
 	Offset, Length int64
-	// Base, if set, is the disk's backing file, whatever its header says. Its own backing files are as it says.
+	// Base, if set, is the disk's backing file, whatever its header says.
 	Base *CopierSource
 	// Sparse makes zeros holes in the target of a mirror, where that reads holes as zeros.
 	Sparse bool
@@ -27,7 +27,8 @@ func CopierDisk(n int) string {
 	return CopierDisk(n/26-1) + string(rune('a'+n%26))
 }
 
-func (s CopierSource) xml(dev string) string {
+// backingXML returns the elements for Backing and Base.
+func (s CopierSource) backingXML() string {
 	chain := ""
 	for i := len(s.Backing) - 1; i >= 0; i-- {
 		chain = `<backingStore type="file"><format type="qcow2"/><source file="` + escape(s.Backing[i]) + `"/>` +
@@ -35,8 +36,14 @@ func (s CopierSource) xml(dev string) string {
 	}
 	if s.Base != nil {
 		kind, format, source := s.Base.parts()
-		chain = `<backingStore type="` + kind + `"><format type="` + format + `"/>` + source + `</backingStore>`
+		chain = `<backingStore type="` + kind + `"><format type="` + format + `"/>` + source + s.Base.backingXML() +
+			`</backingStore>`
 	}
+	return chain
+}
+
+func (s CopierSource) xml(dev string) string {
+	chain := s.backingXML()
 	if s.ReadOnly {
 		chain += `<readonly/>`
 	}

@@ -1,0 +1,132 @@
+package libvirt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// ChecksumFile implements hypervisor.StoredFiles. It downloads the first piece, and one more sector to test QEMU's
+// answers with: its command is not a stable one, and a wrong answer would look like damage.
+func (h *host) ChecksumFile(
+	ctx context.Context, id string, pool hypervisor.Pool, name string, bytesPerSecond int64,
+	progress func(done, total int64),
+) (hypervisor.FileSum, error) {
+	const head, piece, sector = hypervisor.HeadBytes, hypervisor.PieceBytes, hypervisor.PieceSector
+	file, sum := domainxml.CopierSource{Path: path.Join(pool.Path, name), ReadOnly: true}, hypervisor.NewSummer()
+	action := "compute the checksum of " + file.Path
+	start, length, err := h.readStart(ctx, pool, name, head+sector)
+	if err != nil || len(start) < head+sector {
+		_, _ = sum.Write(start) // It never fails.
+		return sum.Finish(), h.failRead(action, err)
+	}
+	_, _ = sum.Write(start[:head])
+	const whole, last, sample = 0, 1, 2 // The sample comes last, so it also proves that all frames have arrived.
+	lengths := []int64{whole: piece, last: wholeSectors((length-head-1)%piece + 1), sample: sector}
+	var works atomic.Bool
+	err = h.withHasher(ctx, id, []domainxml.CopierSource{file}, lengths, func(hash hasher) error {
+		if got, err := hash(0, head, sample); err != nil || got != fmt.Sprintf("%x", sha256.Sum256(start[head:])) {
+			return cmp.Or(err, fmt.Errorf("%w: QEMU's checksum of a sample is wrong", hypervisor.ErrRefused))
+		}
+		works.Store(true)
+		for at := int64(head); at < length; at += piece {
+			began, n, frame := time.Now(), min(piece, length-at), whole
+			if n < piece {
+				frame = last
+			}
+			got, err := hash(0, at, frame)
+			if err != nil {
+				return err
+			}
+			sum.AddPiece(got, n)
+			if progress(at+n, length); bytesPerSecond > 0 {
+				pause(ctx, time.Duration(n*int64(time.Second)/bytesPerSecond)-time.Since(began))
+			}
+		}
+		return nil
+	})
+	switch {
+	case err == nil:
+		return sum.Finish(), nil
+	case !works.Load() && (isRefusal(err) || errors.Is(err, hypervisor.ErrNoSpace)):
+		return hypervisor.FileSum{}, h.failAs(action, hypervisor.ErrUnsupported, "%v", err)
+	}
+	return hypervisor.FileSum{}, h.failRead(action, err)
+}
+
+// readStart returns up to n bytes from the beginning of a file, and its length.
+func (h *host) readStart(ctx context.Context, pool hypervisor.Pool, name string, n int64) ([]byte, int64, error) {
+	ref, err := h.lookupVolume(ctx, pool, name)
+	if err != nil {
+		return nil, 0, err
+	}
+	var start []byte
+	var length uint64
+	err = h.transfer(ctx, func() int64 { return 0 }, func(s *session) (err error) {
+		if _, _, length, err = s.rpc.StorageVolGetInfoFlags(ref, uint32(golibvirt.StorageVolGetPhysical)); err == nil {
+			start, err = s.readRange(ref, 0, n)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	if int64(len(start)) != min(n, int64(length)) {
+		return nil, 0, fmt.Errorf("%w: only %d bytes have arrived", hypervisor.ErrAborted, len(start))
+	}
+	return start, int64(length), nil
+}
+
+// hasher returns the SHA-256 of a piece of a disk. disk and length are positions in the arguments of withHasher.
+type hasher func(disk int, offset int64, length int) (string, error)
+
+// withHasher starts a copier that can hash pieces of these lengths in read-only disks.
+func (h *host) withHasher(
+	ctx context.Context, id string, disks []domainxml.CopierSource, lengths []int64, fn func(hasher) error,
+) error {
+	var frames []byte
+	for _, length := range lengths {
+		frames = append(frames, storagexml.Frame(length)...)
+	}
+	run := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		monitor := copierMonitor(rpc, dom)
+		nodes, err := monitor.CopierNodes(len(disks) + 1)
+		if err != nil {
+			return err
+		}
+		return fn(func(disk int, offset int64, length int) (string, error) {
+			return monitor.HashPiece(nodes[disk], offset, nodes[len(disks)], length)
+		})
+	}
+	return h.withStaging(ctx, copierID(id), func(s staging) error {
+		return s.withFile(ctx, "raw", 0, func(file domainxml.CopierSource, ref golibvirt.StorageVol) error {
+			err := h.transfer(ctx, func() int64 { return 0 }, func(own *session) error {
+				return own.stream(func(rpc *golibvirt.Libvirt) error {
+					return rpc.StorageVolUpload(ref, bytes.NewReader(frames), 0, uint64(len(frames)), 0)
+				})
+			})
+			if file.ReadOnly = true; err != nil {
+				return err
+			}
+			return h.onCopier(ctx, s.id, append(slices.Clip(disks), file), run)
+		})
+	})
+}
+
+// copierMonitor returns the monitor of a copier on its own connection, where a command may take any time.
+func copierMonitor(rpc *golibvirt.Libvirt, dom golibvirt.Domain) storagexml.Monitor {
+	return func(command string) (string, error) { return rpc.QEMUDomainMonitorCommand(dom, command, 0) }
+}

@@ -1,0 +1,133 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// layerCopy is one run of CopyLayers.
+type layerCopy struct {
+	hypervisor.LayerCopy
+	h        *host
+	id       string
+	progress func(hypervisor.SendProgress)
+}
+
+// CopyLayers implements hypervisor.StoredFiles. The copy is compared by another process than has written it, which
+// sees only what has left QEMU's caches.
+func (h *host) CopyLayers(
+	ctx context.Context, id string, req hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
+) error {
+	c := layerCopy{req, h, id, progress}
+	volume, err := h.volumeAt(ctx, c.To.Path)
+	if err != nil {
+		return err
+	}
+	from := domainxml.CopierSource{Path: c.Layers[0], Format: "qcow2", Backing: c.Layers[1:], ReadOnly: true}
+	to := domainxml.CopierSource{Path: c.To.Path, Format: c.To.Format}
+	if c.Compress {
+		err = c.compress(ctx, from)
+	} else {
+		err = h.withStaging(ctx, copierID(id), func(s staging) error {
+			return s.fill(ctx, from, to, volume.Bytes, func(now hypervisor.JobProgress) {
+				progress(hypervisor.SendProgress{Done: now.BytesDone, Total: now.BytesTotal})
+			})
+		})
+	}
+	if to.ReadOnly = true; err == nil {
+		err = c.compare(ctx, []domainxml.CopierSource{from, to})
+	}
+	return h.failChange("fill "+c.To.Path, err)
+}
+
+// compress uses QEMU's monitor, because no job of libvirt compresses. The copier's disks only give it access.
+func (c layerCopy) compress(ctx context.Context, from domainxml.CopierSource) error {
+	if err := c.h.endCopier(ctx, copierID(c.id)); err != nil {
+		return err
+	}
+	disks := []domainxml.CopierSource{from, {Path: c.To.Path}}
+	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		monitor := copierMonitor(rpc, dom)
+		poll := func() (bool, error) {
+			done, total, complete, err := monitor.PollPacking()
+			c.progress(hypervisor.SendProgress{Done: done, Total: total})
+			return complete, err
+		}
+		err := monitor.BeginZstdFormat(c.To.Path, c.Bytes)
+		if err == nil {
+			err = pollJob(ctx, poll)
+		} else if errors.Is(err, hypervisor.ErrAborted) {
+			c.h.opts.Logger.Info("QEMU refuses zstd, so it compresses with zlib", "error", err)
+			err = nil
+		}
+		if err == nil {
+			err = monitor.BeginPacking(from.Path, c.To.Path, c.BytesPerSecond)
+		}
+		if err == nil {
+			err = pollJob(ctx, poll)
+		}
+		if err != nil {
+			return err
+		}
+		return monitor.ClosePacked()
+	})
+	return c.h.explainMirror(ctx, c.To.Path, err)
+}
+
+var errNoQuorum = fmt.Errorf("%w: QEMU can't compare disks", hypervisor.ErrUnsupported)
+
+// compare fails unless two disks are equal. Like SendVolume, it settles for samples if QEMU refuses to begin.
+func (c layerCopy) compare(ctx context.Context, disks []domainxml.CopierSource) error {
+	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		monitor := copierMonitor(rpc, dom)
+		nodes, err := monitor.CopierNodes(len(disks))
+		if err != nil {
+			return err
+		}
+		if err := monitor.CompareNodes(nodes[0], nodes[1], c.Bytes, c.BytesPerSecond); isRefusal(err) {
+			return fmt.Errorf("%w: %v", errNoQuorum, err)
+		} else if err != nil {
+			return err
+		}
+		return pollJob(ctx, func() (bool, error) {
+			done, total, equal, err := monitor.PollComparison()
+			c.progress(hypervisor.SendProgress{Comparing: true, Done: done, Total: total})
+			return equal, err
+		})
+	})
+	if !errors.Is(err, errNoQuorum) {
+		return err
+	}
+	c.h.opts.Logger.Info("only samples of a copy are compared", "file", c.To.Path, "error", err)
+	return c.compareSamples(ctx, disks)
+}
+
+// compareSamples compares the checksums of pieces of two disks.
+func (c layerCopy) compareSamples(ctx context.Context, disks []domainxml.CopierSource) error {
+	const sample = 1 << 20
+	blocks := sampleBlocks((c.Bytes + sample - 1) / sample)
+	return c.h.withHasher(ctx, c.id, disks, []int64{sample}, func(hash hasher) error {
+		for i, block := range blocks {
+			at := hypervisor.HeadBytes + block*sample
+			original, err := hash(0, at, 0)
+			if err != nil {
+				return err
+			}
+			if copied, err := hash(1, at, 0); err != nil {
+				return err
+			} else if copied != original {
+				return fmt.Errorf("%w: the copy differs in the MiB at byte %d", hypervisor.ErrAborted, at)
+			}
+			c.progress(hypervisor.SendProgress{
+				Comparing: true, Sampling: true, Done: int64(i+1) * sample, Total: int64(len(blocks)) * sample,
+			})
+		}
+		return nil
+	})
+}

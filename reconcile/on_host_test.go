@@ -1,0 +1,65 @@
+package reconcile_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// backedUpIntoPool makes a full and an incremental backup in the guest's pool.
+func backedUpIntoPool(l *lab) {
+	l.wantInstances(1)
+	l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, FullEvery: 2, Pool: "pool.vms"}
+	l.apply()
+	l.do(backUp)
+	l.do(backUp)
+}
+
+func movedAwayFromBackups(l *lab) {
+	backedUpIntoPool(l)
+	l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+}
+
+func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
+	for name, fault := range map[string]sim.Fault{
+		"no download": {Kind: sim.Fail, Method: "DownloadVolume"},
+		"no checksum": {Kind: sim.Fail, Method: "ChecksumFile", Err: hypervisor.ErrUnsupported},
+		"no route":    {Kind: sim.Fail, Method: "SendVolume"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRules(t, spec.Backup{Keep: 2, Pool: "pool.vms"}, func(l *lab) {
+				first := l.writeAll(1)
+				l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "first"})
+				l.backUpNow()
+				second := l.writeAll(2)
+				l.backUpNow()
+				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+				l.world.Inject(fault)
+				l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "first"})
+				l.checkSees("in the snapshot", first)
+				l.do(restoreLatest)
+				l.checkSees("in the backup", second)
+			})
+		})
+	}
+}
+
+func TestChangedFileInAPoolDisplacesNoGoodOne(t *testing.T) {
+	withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}, func(l *lab) {
+		good, broken := l.backUpNow(), l.backUpNow()
+		h, pool, name := l.openHost(1), hypervisor.Pool{Path: "/srv/vms"}, backup.PlainFile(broken.ID, 0)
+		var file bytes.Buffer
+		l.must(h.DownloadVolume(l.t.Context(), pool, name, &file, nil))
+		file.Bytes()[700] ^= 1
+		time.Sleep(time.Second)
+		l.must(h.UploadVolume(l.t.Context(), pool, name, &file, int64(file.Len()), nil))
+		l.backUpNow()
+		l.wantKept(good, true)
+	})
+}
