@@ -130,10 +130,17 @@ func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error
 func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) error {
 	to := content{at, disk.TraitsOf(at.Pool).Format}
 	if s := r.op.Backup.Snapshot; s != nil {
+		if p, _ := s.Part(one.From.Name); p.Of.IsPlain() {
+			return r.restorePart(ctx, s, p, to, one.To.Bytes)
+		}
 		// Only a file with a checksum and of the size in the record is read like a backup.
 		if p, _ := s.Part(one.From.Name); !p.Pool.Traits().Files || s.Temporary || p.Disk.Bytes != p.Of.Bytes {
 			return r.copyPart(ctx, s, p, to, one.To.Bytes)
 		}
+	}
+	layers, _ := layersOf(chain, one.From) // loadDisk reports a broken chain.
+	if files := r.layersOnHost(layers, at); files != nil {
+		return r.restoreLayers(ctx, layers, files, to, one.To.Bytes)
 	}
 	return r.loadDisk(ctx, chain, one, to)
 }

@@ -96,6 +96,10 @@ func (r *Runner) fillContent(ctx context.Context, from, to content) error {
 			return err
 		}
 	}
+	if from.format == to.format && areFiles(from.Pool, to.Pool) && r.op.SourceSnapshot() != nil &&
+		r.env.Record.State().Level >= state.LevelRealSize {
+		return r.sendStored(ctx, from.Ref, to.Ref)
+	}
 	if from.format == to.format {
 		return r.streamFile(ctx, from.Ref, to.Ref, v)
 	}

@@ -22,9 +22,9 @@ func (r *Runner) verifyOnHost(ctx context.Context, pool hypervisor.Pool, image s
 	return state.DiskImage{Disk: image, Digest: d.Digest, FileBytes: d.FileBytes}, err
 }
 
-// imageDigest returns the digest of a snapshot that verifyOnHost has read. It repeats the digits of the checksum,
+// snapshotDigest returns the digest of a snapshot that verifyOnHost has read. It repeats the digits of the checksum,
 // unless a cloud client has asked for the snapshot: those compare their downloads with the SHA-256 of the whole file.
-func (r *Runner) imageDigest(ctx context.Context, read state.DiskImage) (string, error) {
+func (r *Runner) snapshotDigest(ctx context.Context, read state.DiskImage) (string, error) {
 	if _, isClients := r.env.Record.State().Objects.Get(string(r.op.Snapshot.Address)); !isClients {
 		return "sha256:" + strings.TrimPrefix(read.Digest, state.PieceDigestPrefix), nil
 	}

@@ -34,9 +34,10 @@ instance "db" {
 // runOffLink runs a command that must send less than 3 MiB between this machine and the lab.
 func (f *fleet) runOffLink(args ...string) {
 	f.t.Helper()
+	link := "npl" + strings.Split(f.lab.Gateway, ".")[2]
 	count := func() (sum int) {
 		for _, way := range []string{"rx", "tx"} {
-			text, err := os.ReadFile("/sys/class/net/npl" + strings.Split(f.lab.Gateway, ".")[2] + "/statistics/" + way + "_bytes")
+			text, err := os.ReadFile("/sys/class/net/" + link + "/statistics/" + way + "_bytes")
 			if err != nil {
 				f.t.Fatal(err)
 			}
