@@ -13,13 +13,16 @@ import (
 // DefaultFullEvery is the length of a chain of backups, unless the block sets another.
 const DefaultFullEvery = 7
 
-// Backup is the schedule of an instance's backups. With a Pool or a Folder they hold all its disks and are kept there.
+// Backup is the schedule of an instance's backups. With a Pool, a Folder or a Bucket they hold all its disks.
 // Otherwise they are snapshots of its root disk, and FullEvery and the periods don't apply.
 type Backup struct {
 	Interval time.Duration `json:"interval"` // time between two backups
 	Keep     int           `json:"keep"`     // the newest ones
 	Pool     Address       `json:"pool,omitempty"`
 	Folder   string        `json:"folder,omitempty"` // on the controller; see CheckBackupFolder
+	Bucket   Address       `json:"bucket,omitempty"`
+	CopyTo   Address       `json:"copy_to,omitempty"`      // a bucket that gets a copy of each backup
+	Key      Address       `json:"encrypt_with,omitempty"` // a BackupKey; "" leaves that to each bucket
 	// FullEvery is the most backups in a chain, its full one included; 0 means DefaultFullEvery.
 	FullEvery int `json:"full_every,omitempty"`
 	// The last backup of this many days, weeks and months is kept too. Periods without a backup don't count.
@@ -77,7 +80,17 @@ func (s *Spec) HasBackupPolicy() bool {
 }
 
 // Elsewhere reports whether the backups have a place of their own. b may be nil.
-func (b *Backup) Elsewhere() bool { return b != nil && (b.Pool != "" || b.Folder != "") }
+func (b *Backup) Elsewhere() bool {
+	return b != nil && (b.Pool != "" || b.Folder != "" || b.Bucket != "")
+}
+
+// References returns pointers to the fields that refer to other blocks; unset ones are "". b may be nil.
+func (b *Backup) References() []*Address {
+	if b == nil {
+		return nil
+	}
+	return []*Address{&b.Pool, &b.Bucket, &b.CopyTo, &b.Key}
+}
 
 // Noun returns what messages call the copies that the block makes: "backup" or "scheduled snapshot".
 func (b *Backup) Noun() string {

@@ -61,6 +61,8 @@ func (s *Spec) Heads() iter.Seq[Head] {
 			yieldHeads(s.Hosts, yield) &&
 			yieldHeads(s.Aggregates, yield) &&
 			yieldHeads(s.Pools, yield) &&
+			yieldHeads(s.Buckets, yield) &&
+			yieldHeads(s.BackupKeys, yield) &&
 			yieldHeads(s.Flavors, yield) &&
 			yieldHeads(s.Images, yield) &&
 			yieldHeads(s.Networks, yield) &&

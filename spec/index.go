@@ -5,6 +5,8 @@ type Index struct {
 	Zones          map[Address]*Zone
 	Hosts          map[Address]*Host
 	Pools          map[Address]*Pool
+	Buckets        map[Address]*Bucket
+	BackupKeys     map[Address]*BackupKey
 	Flavors        map[Address]*Flavor
 	Images         map[Address]*Image // includes snapshots
 	Networks       map[Address]*Network
@@ -21,6 +23,8 @@ func NewIndex(s *Spec) *Index {
 		Zones:          byAddress(s.Zones),
 		Hosts:          byAddress(s.Hosts),
 		Pools:          byAddress(s.Pools),
+		Buckets:        byAddress(s.Buckets),
+		BackupKeys:     byAddress(s.BackupKeys),
 		Flavors:        byAddress(s.Flavors),
 		Images:         byAddress(s.Images),
 		Networks:       byAddress(s.Networks),

@@ -166,7 +166,7 @@ func (in *Instance) References() []*Address {
 		list = append(list, &in.CDROMs[i].Image)
 	}
 	if in.Backup != nil { // Whoever writes through the pointers must clone it first.
-		list = append(list, &in.Backup.Pool)
+		list = append(list, in.Backup.References()...)
 	}
 	return list
 }

@@ -51,6 +51,7 @@ const (
 	QuotaMaxPriority       Resource = "max_priority"
 	QuotaShare             Resource = "share"
 	QuotaBackupFolders     Resource = "backup_folders"
+	QuotaBackupBuckets     Resource = "backup_buckets"
 	QuotaHoldHosts         Resource = "hold_hosts"
 )
 
@@ -63,7 +64,7 @@ var Resources = []Resource{
 // Terms lists the limits on single blocks, and the permissions.
 var Terms = []Resource{
 	QuotaMaxRetention, QuotaMaxTimeout, QuotaMinBackupInterval, QuotaShare, QuotaBackupFolders, QuotaHoldHosts,
-	QuotaMaxPriority,
+	QuotaMaxPriority, QuotaBackupBuckets,
 }
 
 // Value returns an amount as a MiB, time.Duration, bool or int64, and Unlimited as the text "unlimited".
@@ -76,7 +77,7 @@ func (r Resource) Value(n int64) any {
 		return MiB(n)
 	case QuotaMaxRetention, QuotaMaxTimeout, QuotaMinBackupInterval:
 		return time.Duration(n) * time.Second
-	case QuotaShare, QuotaBackupFolders, QuotaHoldHosts:
+	case QuotaShare, QuotaBackupFolders, QuotaBackupBuckets, QuotaHoldHosts:
 		return n > 0
 	}
 	return n

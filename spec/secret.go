@@ -99,5 +99,12 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 		p.Ceph = new(*p.Ceph)
 		return replace(&p.Ceph.Key)
 	})
+	c.Buckets = copyOnEdit(s.Buckets, func(b *Bucket) bool {
+		changed := !b.AccessKey.IsZero() && replace(&b.AccessKey)
+		return !b.SecretKey.IsZero() && replace(&b.SecretKey) || changed
+	})
+	c.BackupKeys = copyOnEdit(s.BackupKeys, func(k *BackupKey) bool {
+		return !k.PrivateKey.IsZero() && replace(&k.PrivateKey)
+	})
 	return &c
 }

@@ -23,6 +23,8 @@ type Spec struct {
 	Hosts          []Host          `json:"hosts,omitempty"`
 	Aggregates     []Aggregate     `json:"aggregates,omitempty"`
 	Pools          []Pool          `json:"pools,omitempty"`
+	Buckets        []Bucket        `json:"buckets,omitempty"`
+	BackupKeys     []BackupKey     `json:"backup_keys,omitempty"`
 	Flavors        []Flavor        `json:"flavors,omitempty"`
 	Images         []Image         `json:"images,omitempty"`
 	Networks       []Network       `json:"networks,omitempty"`

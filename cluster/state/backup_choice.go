@@ -43,11 +43,14 @@ func StoreAt(s *spec.Spec, place string, host spec.Address) (BackupStore, error)
 	return State{Desired: &Desired{Spec: s}}.StoreAt(place, host)
 }
 
-// StoreAt returns the store that a user names: a folder, or else a pool with the host to read it on. The host may be
-// given by its name, and left out if any will do.
+// StoreAt returns the store that a user names: a folder, a bucket, or a pool with the host to read it on. The host may
+// be given by its name, and left out if any will do.
 func (st State) StoreAt(place string, host spec.Address) (BackupStore, error) {
 	s := st.Whole()
 	a, err := spec.ParseAddress(place)
+	if err == nil && a.Kind() == "bucket" {
+		return bucketStoreAt(s, a)
+	}
 	if err != nil || a.Kind() != "pool" {
 		return FolderStore(place, ""), spec.CheckBackupFolder(place, "")
 	}
@@ -71,7 +74,8 @@ func (b *Backup) Places() []BackupStore { return append([]BackupStore{b.Store}, 
 
 // StoreNear returns the store from which to read the backup: the wanted one if that has a copy.
 func (b *Backup) StoreNear(wanted BackupStore) BackupStore {
-	if slices.ContainsFunc(b.Copies, wanted.Same) {
+	if at := slices.IndexFunc(b.Copies, wanted.Same); at >= 0 {
+		wanted.Key = b.Copies[at].Key
 		return wanted
 	}
 	return b.Store

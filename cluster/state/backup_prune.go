@@ -45,8 +45,11 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 
 // CompetesWith reports whether the rules that apply after made, a backup of the same instance, apply to b.
 func (b *Backup) CompetesWith(made *Backup) bool {
-	return !b.Pinned && b.Instance.Tenant() == made.Instance.Tenant() && b.Store.Folder == made.Store.Folder &&
+	together := b.Store.Folder == made.Store.Folder && b.Store.Bucket == made.Store.Bucket &&
 		b.Store.Pool.Path == made.Store.Pool.Path
+	// A managed store is a copy that has taken the place of its lost original.
+	return !b.Pinned && b.Instance.Tenant() == made.Instance.Tenant() &&
+		(together || b.Store.Managed && slices.ContainsFunc(made.Copies, b.Store.Same))
 }
 
 // keptBy applies each rule by itself to backups, which are the newest first.
@@ -77,6 +80,9 @@ func (st State) prunes(b *Backup) bool {
 	have, ok := st.Instances.Get(string(b.Instance))
 	if b.Pinned || want == nil || !want.Backup.Elsewhere() || ok && have.UUID != b.UUID {
 		return false
+	}
+	if to := st.Desired.Index.Buckets[want.Backup.Bucket]; to != nil {
+		return b.Store.Bucket == to.URL()
 	}
 	if p := st.Desired.Index.Pools[want.Backup.Pool]; p != nil {
 		return b.Store.Pool.Path == p.Path

@@ -21,6 +21,8 @@ const (
 	kindHost          = "host"
 	kindAggregate     = "aggregate"
 	kindPool          = "pool"
+	kindBucket        = "bucket"
+	kindBackupKey     = "backup_key"
 	kindFlavor        = "flavor"
 	kindImage         = "image"
 	kindNetwork       = "network"
@@ -69,7 +71,7 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 	rest.Zones, rest.Hosts, rest.Aggregates, rest.Pools, rest.Flavors = nil, nil, nil, nil, nil
 	rest.Images, rest.Networks, rest.Groups, rest.Keypairs, rest.Snapshots, rest.Instances = nil, nil,
 		nil, nil, nil, nil
-	rest.Volumes, rest.SecurityGroups = nil, nil
+	rest.Volumes, rest.SecurityGroups, rest.Buckets, rest.BackupKeys = nil, nil, nil, nil
 	if err := e.writeWhole(kindSpec, "", &rest); err != nil {
 		return err
 	}
@@ -80,7 +82,8 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 		}
 	}
 	e.w.flush()
-	err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images), checkKeysSealed(s.Pools))
+	err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images), checkKeysSealed(s.Pools),
+		checkOffsiteSealed(s))
 	if err != nil {
 		return err
 	}
@@ -97,6 +100,8 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 		encodeBlocks(e, kindAggregate, s.Aggregates),
 		encodeBlocks(e, kindHost, s.Hosts),
 		encodeBlocks(e, kindVolume, s.Volumes),
+		encodeBlocks(e, kindBucket, s.Buckets),
+		encodeBlocks(e, kindBackupKey, s.BackupKeys),
 	)
 }
 
@@ -392,6 +397,8 @@ func newSpecDecoder() specDecoder {
 	readers[kindHost] = blockReader(&s.Hosts, decodeBlock)
 	readers[kindAggregate] = blockReader(&s.Aggregates, decodeBlock)
 	readers[kindPool] = blockReader(&s.Pools, decodeBlock)
+	readers[kindBucket] = blockReader(&s.Buckets, decodeBlock)
+	readers[kindBackupKey] = blockReader(&s.BackupKeys, decodeBlock)
 	readers[kindFlavor] = blockReader(&s.Flavors, decodeBlock)
 	readers[kindImage] = blockReader(&s.Images, decodeBlock)
 	readers[kindNetwork] = blockReader(&s.Networks, decodeBlock)

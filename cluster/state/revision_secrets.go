@@ -7,7 +7,7 @@ import (
 )
 
 // SecretsOf returns the sealed secrets of a revision whose chunks are kept, each as often as it was written: user
-// data once, fence options for each host, URLs with a login for each image, and Ceph keys for each pool.
+// data once, fence options for each host, URLs with a login for each image, and the keys of pools and backups.
 func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 	t := transition{State: st}
 	chunks, refused := t.findChunks(rev.Chunks)
@@ -28,13 +28,13 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 		return nil, err
 	}
 	var secrets []spec.Secret
-	var hosts []spec.Host
-	var images []spec.Image
-	var pools []spec.Pool
+	var s spec.Spec
 	readers := map[string]func(item) error{}
-	readers[kindHost] = blockReader(&hosts, decodeBlock)
-	readers[kindPool] = blockReader(&pools, decodeBlock)
-	readers[kindImage] = blockReader(&images, decodeBlock)
+	readers[kindHost] = blockReader(&s.Hosts, decodeBlock)
+	readers[kindPool] = blockReader(&s.Pools, decodeBlock)
+	readers[kindImage] = blockReader(&s.Images, decodeBlock)
+	readers[kindBucket] = blockReader(&s.Buckets, decodeBlock)
+	readers[kindBackupKey] = blockReader(&s.BackupKeys, decodeBlock)
 	readers[kindSecret] = func(it item) error {
 		var one spec.Secret
 		err := decode(it.Whole, &one)
@@ -51,7 +51,7 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 			}
 		}
 	}
-	return append(secrets, (&spec.Spec{Hosts: hosts, Images: images, Pools: pools}).Secrets()...), nil
+	return append(secrets, s.Secrets()...), nil
 }
 
 // checkKeysSealed rejects unsealed keys of Ceph, which the encoding would lose.

@@ -58,7 +58,7 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 	disks := cmd.Flags().StringArray("disk", nil,
 		"restore only the disk `NAME`, as backup -list shows it; NAME=OTHER puts it into another disk; may be repeated")
 	cmd.Flags().StringVar(&ask.From, "from", "",
-		"take the backup from `PLACE`: a folder on the controller, or pool.NAME")
+		"take the backup from `PLACE`: a folder on the controller, pool.NAME or bucket.NAME")
 	pool := cmd.Flags().String("pool", "", "`NAME` of the pool for an instance that restore declares")
 	network := cmd.Flags().String("network", "", "`NAME` of the network for an instance that restore declares")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {

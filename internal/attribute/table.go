@@ -107,7 +107,13 @@ func describeBackup(in *block) any {
 	text += fmt.Sprintf(", %d kept", b.Keep)
 	if b.Elsewhere() {
 		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s, one of %d full",
-			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool, b.Folder, b.ChainLength())
+			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool+b.Bucket, b.Folder, b.ChainLength())
+	}
+	if b.CopyTo != "" {
+		text += ", copied to " + string(b.CopyTo)
+	}
+	if b.Key != "" {
+		text += ", encrypted with " + string(b.Key)
 	}
 	return text
 }

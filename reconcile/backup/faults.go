@@ -82,7 +82,7 @@ func (f Folders) lacks(b *state.Backup) bool {
 		names = append(names, FileOf(b, n))
 	}
 	for _, name := range names {
-		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, name+suffixOf(b.Store))); err == nil {
 			return false
 		}
 	}

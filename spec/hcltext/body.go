@@ -27,7 +27,7 @@ func (it item) isBlock() bool { return it.value == "" }
 // hidden lists the fields, by JSON name, that are in a block's header, are part of another attribute, or are derived.
 var hidden = map[string]bool{
 	"address": true, "name": true, "secret_url": true, "written": true, "digest": true, "shift": true, "parked": true,
-	"ceph": true, "allocation_pool_last": true, "ipv6_allocation_pool_last": true,
+	"ceph": true, "allocation_pool_last": true, "ipv6_allocation_pool_last": true, "recipient": true,
 }
 
 // defaults holds the default values that aren't zero. An attribute that has its default is omitted.

@@ -38,6 +38,7 @@ type catalogState struct {
 // sharedKinds lists the kinds of blocks that a catalog has.
 var sharedKinds = []string{
 	"zone", "host", "pool", "flavor", "image", "network", "server_group", "keypair", "security_group",
+	"bucket", "backup_key",
 }
 
 // sharedField reads the attribute that says whether other stacks may refer to a block.
@@ -87,6 +88,8 @@ func (ev *evaluator) adoptCatalog() {
 	adoptBlocks(ev, "zone", c.Zones)
 	adoptBlocks(ev, "host", c.Hosts)
 	adoptBlocks(ev, "pool", c.Pools)
+	adoptBlocks(ev, "bucket", c.Buckets)
+	adoptBlocks(ev, "backup_key", c.BackupKeys)
 	adoptBlocks(ev, "flavor", c.Flavors)
 	adoptBlocks(ev, "image", c.Images)
 	adoptBlocks(ev, "network", c.Networks)

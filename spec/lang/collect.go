@@ -22,7 +22,7 @@ type topLevelBlocks struct {
 func allKinds() []kind {
 	return []kind{
 		zoneTable, poolTable, flavorTable, imageTable, networkTable, groupTable, keypairTable, securityGroupTable,
-		hostTable, aggregateTable, volumeTable, snapshotTable, instanceTable,
+		backupKeyTable, bucketTable, hostTable, aggregateTable, volumeTable, snapshotTable, instanceTable,
 	}
 }
 

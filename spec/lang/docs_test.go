@@ -34,6 +34,7 @@ func documented() map[string]struct {
 		"quota":  {quotaTable.doc, quotaTable.sch},
 		"backup": {defaultBackupTable.doc, newBodyTable("", backupLimitFields...).sch},
 		"moved":  {"", movedTable.sch}, "removed": {"", removedTable.sch},
+		"bucket": {bucketTable.doc, bucketTable.sch}, "backup_key": {backupKeyTable.doc, backupKeyTable.sch},
 		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch},
 		"aggregate": {aggregateTable.doc, aggregateTable.sch},
 		"pool":      {poolTable.doc, poolTable.sch}, "flavor": {flavorTable.doc, flavorTable.sch},

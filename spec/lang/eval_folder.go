@@ -86,6 +86,8 @@ func (ev *evaluator) assembleSpec(s *spec.Spec) {
 	s.Zones = gatherElements[spec.Zone](ev, "zone")
 	s.Hosts = gatherElements[spec.Host](ev, "host")
 	s.Aggregates = gatherElements[spec.Aggregate](ev, "aggregate")
+	s.Buckets = gatherElements[spec.Bucket](ev, "bucket")
+	s.BackupKeys = gatherElements[spec.BackupKey](ev, "backup_key")
 	s.Pools = gatherElements[spec.Pool](ev, "pool")
 	s.Flavors = gatherElements[spec.Flavor](ev, "flavor")
 	s.Images = gatherElements[spec.Image](ev, "image")

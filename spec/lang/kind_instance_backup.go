@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
+	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -67,6 +68,12 @@ var backupFields = []field[backupBlock]{
 				a.invalid("%q can't keep backups: %s.", b.Folder, err)
 			}
 		}),
+	refField("bucket", "bucket", func(b *backupBlock) *spec.Address { return &b.Bucket }).
+		withDoc("bucket that keeps backups of all disks"),
+	refOrFalse("copy_to", "bucket", func(b *backupBlock) *spec.Address { return &b.CopyTo }).
+		withDoc("bucket that gets a copy of each backup; false for none"),
+	refOrFalse("encrypt_with", "backup_key", func(b *backupBlock) *spec.Address { return &b.Key }).
+		withDoc("key that encrypts the backups and their copies; false leaves that to the bucket"),
 	intField("full_every", 1, 100, func(b *backupBlock) *int { return &b.FullEvery }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultFullEvery)).
 		withDoc("one of this many backups is full, the others are incremental"),
@@ -81,6 +88,20 @@ var backupFields = []field[backupBlock]{
 		withDefaultDoc("0").withDoc("the same for months"),
 	intField("bandwidth", 0, 1<<20, func(b *backupBlock) *int { return &b.BandwidthMiBps }).
 		withDefaultDoc("0, no limit").withDoc("limit for each backup, in MiB/s before compression"),
+}
+
+// refOrFalse is refField for an inherited reference, which false takes back.
+func refOrFalse(name, kind string, at func(*backupBlock) *spec.Address) field[backupBlock] {
+	f := refField(name, kind, at)
+	readReference := f.set
+	f.set = func(a *arg, b *backupBlock) {
+		if v, ok := a.evaluate(); ok && v.RawEquals(cty.False) {
+			*at(b) = ""
+		} else if ok {
+			readReference(a, b)
+		}
+	}
+	return f
 }
 
 func checkTimeOfDay(a *arg, b *backupBlock) {
@@ -107,7 +128,9 @@ func checkTimeZone(a *arg, b *backupBlock) {
 }
 
 // copyPlace copies the attributes that say where backups go. A block that has one of them inherits none.
-func copyPlace(to, from *spec.Backup) { to.Pool, to.Folder = from.Pool, from.Folder }
+func copyPlace(to, from *spec.Backup) {
+	to.Pool, to.Folder, to.Bucket = from.Pool, from.Folder, from.Bucket
+}
 
 // nestBackup returns the backup block of a T. The check of T must pass what it stores through resolveBackup.
 func nestBackup[T any](doc string, at func(*T) **spec.Backup) nestedBlock[T] {
@@ -159,6 +182,15 @@ func (ev *evaluator) checkBackup(at hcl.Range, b *backupBlock) {
 			`day, such as "7d" or "6h". For any other, write at = "".`)
 	case b.Pool != "" && b.Folder != "":
 		ev.errorOnce(at, "Two places for backups", "A backup block has a pool or a folder, not both.")
+	case b.Bucket != "" && (b.Pool != "" || b.Folder != ""):
+		ev.errorOnce(at, "Two places for backups", "A backup block has one of pool, folder and bucket. To keep "+
+			"the backups in both places, write copy_to instead of bucket.")
+	case b.Bucket != "" && b.CopyTo == b.Bucket:
+		ev.errorOnce(at, "Invalid value for copy_to", "The backups are in that bucket already. Name another one, or "+
+			"write copy_to = false.")
+	case !b.Elsewhere() && b.CopyTo+b.Key != "":
+		ev.errorOnce(at, "No place for backups", "copy_to and encrypt_with need a pool, a folder or a bucket in the "+
+			"backup block. Without one, it takes snapshots of the root disk.")
 	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
 		ev.errorOnce(at, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
 			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")

@@ -170,8 +170,9 @@ func parseMonitor(s string) (monitor string, ok bool) {
 // writtenCephKey matches a key as Ceph generates it.
 var writtenCephKey = regexp.MustCompile(`\bAQ[A-D][A-Za-z0-9+/]{35}==`)
 
-// maskSecrets is maskLogins, also for the keys of Ceph.
+// maskSecrets is maskLogins, also for the keys of Ceph, of buckets and of backups.
 func maskSecrets(text []byte) []byte {
+	text = maskBackupSecrets(text)
 	if !bytes.Contains(text, []byte("AQ")) { // The pattern is slow, and each diagnostic brings 16 KiB here.
 		return maskLogins(text)
 	}

@@ -37,6 +37,7 @@ var quotaTable = (&table[spec.Quota]{
 		countLimit(spec.QuotaMaxPriority).withDefaultDoc("0").withDoc("highest `priority` of an instance"),
 		permission(spec.QuotaShare).withDoc("whether the tenant may share blocks"),
 		permission(spec.QuotaBackupFolders).withDoc("whether its backups may go to a `folder` on the servers"),
+		permission(spec.QuotaBackupBuckets).withDoc("whether its backups may go to the buckets that are shared"),
 		permission(spec.QuotaHoldHosts).withDoc("whether its guests may keep a host from being drained"),
 		refsField("pools", "pool", func(q *spec.Quota) *[]spec.Address { return &q.Pools }).
 			withDefaultDoc("none").withDoc("pools for its disks and backups, beside the default pool"),

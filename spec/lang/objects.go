@@ -66,7 +66,7 @@ func describeReference(v cty.Value) (string, bool) {
 	for name, typ := range map[string]cty.Type{
 		"zone": zoneType, "host": hostType, "aggregate": aggregateType, "pool": poolType, "flavor": flavorType,
 		"image": imageType, "network": networkType, "server_group": groupType, "keypair": keypairType,
-		"volume": volumeType, "security_group": securityGroupType,
+		"volume": volumeType, "security_group": securityGroupType, "bucket": bucketType, "backup_key": backupKeyType,
 	} {
 		if t.Equals(typ) {
 			if !v.IsNull() && v.IsKnown() {

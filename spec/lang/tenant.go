@@ -12,7 +12,7 @@ import (
 // that say what to write use spec.Address.Local.
 
 // hostStackKinds lists the kinds of blocks with addresses that only the host stack may have.
-var hostStackKinds = []string{"zone", "host", "aggregate", "pool"}
+var hostStackKinds = []string{"zone", "host", "aggregate", "pool", "bucket", "backup_key"}
 
 func (ev *evaluator) hasHosts() bool { return len(ev.kinds["host"].list) > 0 }
 

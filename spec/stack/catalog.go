@@ -30,6 +30,12 @@ func Catalog(whole *spec.Spec) *spec.Spec {
 	for i, h := range c.Hosts {
 		c.Hosts[i] = spec.Host{Address: h.Address, Name: h.Name, Zone: h.Zone, Mode: spec.ModeActive, Labels: h.Labels}
 	}
+	for _, b := range pick(whole.Buckets, listed) {
+		c.Buckets = append(c.Buckets, spec.Bucket{Address: b.Address, Name: b.Name, Bucket: b.Bucket})
+	}
+	for _, k := range pick(whole.BackupKeys, listed) {
+		c.BackupKeys = append(c.BackupKeys, spec.BackupKey{Address: k.Address, Name: k.Name, Recipient: k.Recipient})
+	}
 	for i := range c.Pools {
 		c.Pools[i].Ceph = nil
 	}
@@ -67,6 +73,8 @@ func Sharings(s *spec.Spec) iter.Seq2[spec.Address, spec.Sharing] {
 		_ = yieldSharings(s.Zones, yield, func(b *spec.Zone) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Hosts, yield, func(b *spec.Host) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Pools, yield, func(*spec.Pool) spec.Sharing { return "" }) &&
+			yieldSharings(s.Buckets, yield, func(b *spec.Bucket) spec.Sharing { return b.Sharing }) &&
+			yieldSharings(s.BackupKeys, yield, func(b *spec.BackupKey) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Flavors, yield, func(b *spec.Flavor) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Images, yield, func(b *spec.Image) spec.Sharing { return b.Sharing }) &&
 			yieldSharings(s.Networks, yield, func(b *spec.Network) spec.Sharing { return b.Sharing }) &&

@@ -50,6 +50,9 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 	if len(part.Zones)+len(part.Hosts)+len(part.Aggregates)+len(part.Pools)+len(part.Quotas) > 0 {
 		c.add("", spec.Source{}, advice, "stack %s can't have zones, hosts, aggregates, pools or quotas", part.Stack)
 	}
+	if len(part.Buckets)+len(part.BackupKeys) > 0 { // The servers would connect to an address of its choice.
+		c.add("", spec.Source{}, advice, "stack %s can't have bucket or backup_key blocks", part.Stack)
+	}
 	for i := range part.Images {
 		if image := &part.Images[i]; !spec.IsURL(image.Location) && !image.IsUpload() {
 			c.add(image.Address, image.Source, "Write an http(s) URL, or use an image that the host stack shares.",

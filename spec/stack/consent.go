@@ -150,6 +150,9 @@ func (f *breachFinder) checkInstance(in *spec.Instance) {
 	if in.Backup.Folder != "" && !f.quota.Allows(spec.QuotaBackupFolders) {
 		f.add("has its backups on the servers' disks", "backup_folders = true")
 	}
+	if in.Backup.Bucket+in.Backup.CopyTo != "" && !f.quota.Allows(spec.QuotaBackupBuckets) {
+		f.add("has its backups in a bucket", "backup_buckets = true")
+	}
 	seconds, _ := f.quota.Limit(spec.QuotaMinBackupInterval)
 	if least := time.Duration(seconds) * time.Second; in.Backup.Interval < least {
 		f.add("is backed up every "+brief(in.Backup.Interval), "a min_backup_interval below "+brief(least))

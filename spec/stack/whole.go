@@ -99,6 +99,8 @@ func splice(settings spec.Spec, others, own *spec.Spec, tenant string) *spec.Spe
 	s.Hosts = spliceBlocks(others.Hosts, own.Hosts, tenant)
 	s.Aggregates = spliceBlocks(others.Aggregates, own.Aggregates, tenant)
 	s.Pools = spliceBlocks(others.Pools, own.Pools, tenant)
+	s.Buckets = spliceBlocks(others.Buckets, own.Buckets, tenant)
+	s.BackupKeys = spliceBlocks(others.BackupKeys, own.BackupKeys, tenant)
 	s.Flavors = spliceBlocks(others.Flavors, own.Flavors, tenant)
 	s.Images = spliceBlocks(others.Images, own.Images, tenant)
 	s.Networks = spliceBlocks(others.Networks, own.Networks, tenant)

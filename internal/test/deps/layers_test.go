@@ -53,10 +53,11 @@ var importers = map[string]string{
 	"github.com/coreos/go-oidc":          "internal/server/api",
 	"github.com/danielgtaylor/huma":      "internal/server/api",
 	"github.com/hashicorp/raft":          "cluster",
+	"github.com/minio/minio-go":          "reconcile/backup",
 	"github.com/spf13/cobra":             "cmd/novaplan cmd/novaplan/internal/{cli,operator}",
 	"golang.org/x/sys":                   "internal/platform spec/watch",
 	"net/http": "internal/server/{api,cloud,cloud/ec2,cloud/openstack,web} cluster/api/{client,wire} " +
-		"reconcile/{disk,extscheduler} cmd/novaplan/internal/{connect,daemon,daemon/notify}",
+		"reconcile/{backup,disk,extscheduler} cmd/novaplan/internal/{connect,daemon,daemon/notify}",
 }
 
 // folders expands the braces in a line, as a shell does.

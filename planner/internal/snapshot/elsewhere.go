@@ -134,7 +134,7 @@ func scan(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 		err = errors.New("only the stack with the hosts can look for backups")
 	case ask.Instance == plan.ScannedFolder:
 		job.Store, err = state.FolderStore(ask.Name, ""), spec.CheckBackupFolder(ask.Name, "")
-	case ask.Instance.Kind() != "pool":
+	case ask.Instance.Kind() != "pool" && ask.Instance.Kind() != "bucket":
 		err = fmt.Errorf("%s is no pool", ask.Instance)
 	default:
 		job.Store, err = given.State.StoreAt(string(ask.Instance), ask.Host)

@@ -116,6 +116,7 @@ func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *o
 // warnProblems adds one warning for each cause among the Problems of the stack's instances.
 func warnProblems(given *input.Given, out *draft.Draft) {
 	warnAlwaysFull(given, out)
+	warnUnreadable(given, out)
 	var causes []string
 	instances := map[string][]spec.Address{}
 	for _, p := range Problems(given.State, given.Spec, given.Observed) {

@@ -209,6 +209,12 @@ func (r *restorer) findBackup() bool {
 			Summary: fmt.Sprintf("%s has other backups than %s; -backup chooses one", have.Address, chosen.ID)})
 	}
 	r.source, _ = st.Backups.Get(chosen.ID)
+	chain, _ := st.Chain(r.source)
+	for _, link := range chain { // An older backup is no substitute for one that only lacks its key.
+		if lack := link.StoreNear(r.job.Store).LackIn(r.given.Spec); lack != "" {
+			return r.refuse(plan.CodeUnsupported, link.ID+" can't be read: "+lack)
+		}
+	}
 	r.job.IDs = []string{chosen.ID}
 	return true
 }
@@ -219,7 +225,7 @@ func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
 		if r.ask.From != "" && !slices.ContainsFunc(link.Places(), r.job.Store.Same) {
 			flaw = cmp.Or(flaw, fmt.Sprintf("it adds to %s, which is not in %s", link.ID, r.job.Store))
 		}
-		if at := link.StoreNear(r.job.Store); at.Folder == "" && r.isOff(at.Host, at.Pool) {
+		if at := link.StoreNear(r.job.Store); at.InPool() && r.isOff(at.Host, at.Pool) {
 			flaw = cmp.Or(flaw, fmt.Sprintf("%s is on %s, which is fenced", link.ID, r.given.HostName(at.Host)))
 		}
 	}

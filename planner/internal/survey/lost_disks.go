@@ -171,7 +171,7 @@ func (l Loss) findSource() (source *state.Backup, flags []any) {
 // includes reports whether a store is a pool that was lost as a whole with the disks.
 func (l Loss) includes(store state.BackupStore) bool {
 	seen := l.given.Observed.Hosts[l.in.Host]
-	return store.Folder == "" && (store.Pool.Shared || store.Host == l.in.Host) && store.Pool.Dir() == l.pool() &&
+	return store.InPool() && (store.Pool.Shared || store.Host == l.in.Host) && store.Pool.Dir() == l.pool() &&
 		(!l.hasDomain || isUnreadable(seen, l.in, store.Pool) || seen.Absent[l.pool()].Bare)
 }
 

@@ -87,6 +87,12 @@ func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) 
 	// An instance that names no pool uses the only one.
 	withPool := func(a spec.Address) bool { return with(a) || len(base.Pools) == 0 }
 	s.Pools = mergeKeepingNeeded(base.Pools, proposed.Pools, withPool, need)
+	s.Buckets = slices.Clone(mergeKeepingNeeded(base.Buckets, proposed.Buckets, with, need))
+	for i := range s.Buckets {
+		s.Buckets[i].Key = afterMoves(s.Buckets[i].Key, s.Moved)
+		need[s.Buckets[i].Key] = true
+	}
+	s.BackupKeys = mergeKeepingNeeded(base.BackupKeys, proposed.BackupKeys, with, need)
 	s.Zones = mergeKeepingNeeded(base.Zones, proposed.Zones, with, need)
 	s.Flavors = mergeKeepingNeeded(base.Flavors, proposed.Flavors, with, need)
 	s.Images = mergeKeepingNeeded(base.Images, proposed.Images, with, need)

@@ -10,7 +10,7 @@ import (
 )
 
 // CheckCephLogins refuses a viewer's spec that names a host or a monitor which isn't in force, if there is a Ceph pool.
-// To observe the pool, the server would unseal its key and hand it to that host.
+// To observe the pool, the server would unseal its key and hand it to that host. The same goes for a bucket.
 func CheckCephLogins(caller auth.Caller, st state.State, brought *spec.Spec) error {
 	if caller.Role == "" || caller.Role.Includes(state.Operator) || brought.Tenant {
 		return nil
@@ -20,6 +20,12 @@ func CheckCephLogins(caller auth.Caller, st state.State, brought *spec.Spec) err
 			"only an operator can make the server use the key of a Ceph pool there"}
 	}
 	inForce := st.Whole()
+	for _, b := range brought.Buckets {
+		if was := inForce.BucketAt(b.URL()); was == nil || was.CACert != b.CACert {
+			return &wire.Error{Code: wire.CodeForbidden, Message: string(b.Address) + " has an address that isn't in " +
+				"force: only an operator can make the server connect to it"}
+		}
+	}
 	hasKeys := slices.ContainsFunc(st.PoolsInUse(), func(p state.Pool) bool { return p.Traits().Networked })
 	for _, p := range slices.Concat(brought.Pools, inForce.Pools) {
 		was := inForce.CephOf(p.Path)

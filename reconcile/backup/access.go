@@ -1,0 +1,84 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup/s3"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Access opens buckets and encrypted stores with the secrets of a spec.
+type Access struct {
+	Spec    *spec.Spec
+	Unseal  func(spec.Secret) (string, error)
+	Folders Folders // if they are simulated, one of them stands in for each bucket
+}
+
+// OpenBucket returns the store with a spec.Bucket.URL.
+func (a Access) OpenBucket(url string) (Store, error) {
+	if lack := (state.BackupStore{Bucket: url}).LackIn(a.Spec); lack != "" {
+		return nil, errors.New(lack)
+	}
+	if a.Folders.Simulated {
+		return a.Folders.Open("buckets/"+url, true)
+	}
+	at := a.Spec.BucketAt(url)
+	access, accessErr := a.Unseal(at.AccessKey)
+	secret, secretErr := a.Unseal(at.SecretKey)
+	if err := errors.Join(accessErr, secretErr); err != nil {
+		return nil, fmt.Errorf("the credentials of %s: %w", at.Address, err)
+	}
+	bucket, err := s3.Open(at, access, secret)
+	return bucketStore{bucket}, err
+}
+
+type bucketStore struct{ *s3.Bucket }
+
+func (s bucketStore) Get(ctx context.Context, name string, w io.Writer) error {
+	exists, err := s.Bucket.Get(ctx, name, w)
+	if !exists {
+		return missing(name)
+	}
+	return err
+}
+
+func (s bucketStore) List(ctx context.Context) (map[string]int64, error) {
+	return s.Bucket.List(ctx, prefix)
+}
+
+// ProbeBucket writes, reads and deletes a small file. With an error backups would fail, and with waste they would only
+// take ever more room.
+func (a Access) ProbeBucket(ctx context.Context, url string) (waste string, err error) {
+	const name = "np-doctor-probe"
+	s, err := a.OpenBucket(url)
+	if err != nil {
+		return "", err
+	}
+	var read bytes.Buffer
+	if err = s.Put(ctx, name, func(w io.Writer) error { _, err := io.WriteString(w, name); return err }); err == nil {
+		err = s.Get(ctx, name, &read)
+	}
+	if err == nil && read.String() != name {
+		err = errors.New("a test file comes back changed")
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := s.Delete(ctx, name); err != nil {
+		return "old backups can't be pruned: " + err.Error(), nil
+	}
+	if bucket, ok := s.(bucketStore); ok {
+		if n, err := bucket.CountUnfinished(ctx, prefix, time.Now().AddDate(0, 0, -7)); err != nil {
+			return "interrupted uploads can't be cleared away: " + err.Error(), nil
+		} else if n > 0 {
+			return fmt.Sprintf("uploads that have been unfinished for a week take room: %d", n), nil
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,160 @@
+// Package s3 keeps files of any length in S3-compatible storage, with bounded memory and through outages.
+//
+// An object has at most 10,000 parts, and a part stays in memory until it has arrived. So a long file continues in
+// further objects, its segments: NAME, NAME.0001 and so on. Begin at [Open].
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+var segmentSuffix = regexp.MustCompile(`\.\d{4}$`)
+
+// segmentKey returns the key of a file's n-th segment, counted from 0.
+func (b *Bucket) segmentKey(name string, n int) string {
+	if n == 0 {
+		return b.prefix + name
+	}
+	return fmt.Sprintf("%s%s.%04d", b.prefix, name, n)
+}
+
+// segment is one object of a file.
+type segment struct {
+	key      string
+	size     int64
+	modified time.Time
+}
+
+// listFiles returns the ordered segments of the files whose names begin with start. It never returns a part of them.
+func (b *Bucket) listFiles(ctx context.Context, start string) (map[string][]segment, error) {
+	found := map[string]segment{}
+	options := minio.ListObjectsOptions{Prefix: b.prefix + start, MaxKeys: 1000, FetchOwner: new(false)}
+	err := b.retry(ctx, "list it", func() error {
+		for o := range b.client.ListObjectsIter(ctx, b.name, options) {
+			if o.Err != nil {
+				return o.Err
+			}
+			found[o.Key] = segment{o.Key, o.Size, o.LastModified}
+		}
+		return ctx.Err() // The client ends a cancelled list as if it were complete.
+	})
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]segment{}
+	for _, key := range slices.Sorted(maps.Keys(found)) {
+		if !strings.HasSuffix(key, "/") {
+			name := segmentSuffix.ReplaceAllString(strings.TrimPrefix(key, b.prefix), "")
+			files[name] = append(files[name], found[key])
+		}
+	}
+	return files, nil
+}
+
+// find returns the segments of a file, or fs.ErrNotExist. Only a list proves that: any proxy may answer with a 404.
+func (b *Bucket) find(ctx context.Context, name string) ([]segment, error) {
+	files, err := b.listFiles(ctx, name)
+	if err == nil && files[name] == nil {
+		err = fmt.Errorf("%s in bucket %s: %w", name, b.url, fs.ErrNotExist)
+	}
+	return files[name], err
+}
+
+// List returns the lengths of the files whose names begin with start.
+func (b *Bucket) List(ctx context.Context, start string) (map[string]int64, error) {
+	files, err := b.listFiles(ctx, start)
+	sizes := make(map[string]int64, len(files))
+	for name, segments := range files {
+		for _, s := range segments {
+			sizes[name] += s.size
+		}
+	}
+	return sizes, err
+}
+
+// ModTime returns when a file was last written.
+func (b *Bucket) ModTime(ctx context.Context, name string) (last time.Time, err error) {
+	segments, err := b.find(ctx, name)
+	for _, s := range segments {
+		if s.modified.After(last) {
+			last = s.modified
+		}
+	}
+	return last, err
+}
+
+// Get copies a file to w, and reports false if it is known not to exist. A broken download goes on where it has ended.
+func (b *Bucket) Get(ctx context.Context, name string, w io.Writer) (exists bool, err error) {
+	segments, err := b.find(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	for _, s := range segments {
+		to := &download{w: w}
+		for err == nil && to.done < s.size {
+			if err = b.retry(ctx, "read "+name, func() error { return b.resume(ctx, s, to) }); to.err != nil {
+				err = to.err
+			}
+		}
+	}
+	return true, err
+}
+
+// download counts what has arrived of a segment, and keeps the writer's error apart from the connection's.
+type download struct {
+	w    io.Writer
+	done int64
+	err  error
+}
+
+func (d *download) Write(p []byte) (n int, _ error) {
+	n, d.err = d.w.Write(p)
+	d.done += int64(n)
+	return n, d.err
+}
+
+// resume asks for the rest of a segment. It fails only if nothing arrives.
+func (b *Bucket) resume(ctx context.Context, s segment, to *download) error {
+	from, options := to.done, minio.GetObjectOptions{}
+	if from > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", from))
+	}
+	body, info, header, err := b.client.GetObject(ctx, b.name, s.key, options)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if info.Size >= 0 && info.Size != s.size-from ||
+		from > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from)) {
+		return errors.New("the server sends other bytes than were asked for")
+	}
+	if _, err = io.CopyN(to, body, s.size-from); to.done > from || to.err != nil {
+		return nil
+	}
+	return err
+}
+
+// Delete removes a file if it exists, and what an interrupted Put has left of it.
+func (b *Bucket) Delete(ctx context.Context, name string) error {
+	segments, err := b.find(ctx, name)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = b.abortUploads(ctx, b.segmentKey(name, len(segments))) // Segments are completed in order.
+	}
+	for n := len(segments) - 1; n >= 0 && err == nil; n-- {
+		err = b.retry(ctx, "delete "+name, func() error {
+			return b.client.RemoveObject(ctx, b.name, segments[n].key, minio.RemoveObjectOptions{})
+		})
+	}
+	return err
+}

@@ -1,0 +1,65 @@
+package spec
+
+import (
+	"path"
+	"slices"
+)
+
+// Bucket is a place for backups in S3-compatible storage. Only the controller connects to it.
+type Bucket struct {
+	Address   Address `json:"address"`
+	Name      string  `json:"name"`
+	Source    Source  `json:"source,omitzero"`
+	Endpoint  string  `json:"endpoint"`         // scheme and host, with an optional port
+	Bucket    string  `json:"bucket"`           // its name there
+	Prefix    string  `json:"prefix,omitempty"` // a folder in it, without a slash at either end
+	Region    string  `json:"region,omitempty"`
+	CACert    string  `json:"ca_cert,omitempty"` // PEM; it replaces the system's authorities
+	AccessKey Secret  `json:"access_key,omitzero"`
+	SecretKey Secret  `json:"secret_key,omitzero"`
+	Key       Address `json:"encrypt_with,omitempty"` // for the backups whose block names no BackupKey
+	Sharing   Sharing `json:"sharing,omitempty"`
+}
+
+// Head returns the bucket's address and name.
+func (b *Bucket) Head() Head { return Head{b.Address, b.Name} }
+
+// URL identifies the place, whatever its block is called and whichever credentials reach it.
+func (b *Bucket) URL() string { return b.Endpoint + "/" + path.Join(b.Bucket, b.Prefix) }
+
+// BackupKey is a key of age that encrypts backups.
+type BackupKey struct {
+	Address    Address `json:"address"`
+	Name       string  `json:"name"`
+	Source     Source  `json:"source,omitzero"`
+	PrivateKey Secret  `json:"private_key,omitzero"`
+	Recipient  string  `json:"recipient"` // the public key, by which backups name it
+	Sharing    Sharing `json:"sharing,omitempty"`
+}
+
+// Head returns the key's address and name.
+func (b *BackupKey) Head() Head { return Head{b.Address, b.Name} }
+
+// BucketAt returns the first bucket with a URL, or nil.
+func (s *Spec) BucketAt(url string) *Bucket {
+	if at := slices.IndexFunc(s.Buckets, func(b Bucket) bool { return b.URL() == url }); at >= 0 {
+		return &s.Buckets[at]
+	}
+	return nil
+}
+
+// KeyOf returns the key whose public key is recipient, or nil.
+func (s *Spec) KeyOf(recipient string) *BackupKey {
+	if at := slices.IndexFunc(s.BackupKeys, func(k BackupKey) bool { return k.Recipient == recipient }); at >= 0 {
+		return &s.BackupKeys[at]
+	}
+	return nil
+}
+
+// UsesOffsite reports whether the spec has buckets or keys for backups, or a quota that mentions them.
+func (s *Spec) UsesOffsite() bool {
+	return len(s.Buckets)+len(s.BackupKeys) > 0 || slices.ContainsFunc(s.Quotas, func(q Quota) bool {
+		_, set := q.Limits[QuotaBackupBuckets]
+		return set
+	})
+}

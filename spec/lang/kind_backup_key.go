@@ -1,0 +1,72 @@
+package lang
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+var backupKeyType = cty.Object(map[string]cty.Type{"address": cty.String, "name": cty.String, "recipient": cty.String})
+
+var backupKeyTable = (&table[spec.BackupKey]{
+	kindName: "backup_key",
+	doc:      "A key that [encrypts backups](offsite-backups.md#encryption).",
+	fields: []field[spec.BackupKey]{
+		nameField(func(k *spec.BackupKey) *string { return &k.Name }).withDoc(unshownNameDoc),
+		secretField("private_key", func(k *spec.BackupKey) *spec.Secret { return &k.PrivateKey }).
+			mandatory().withDoc("the text that `age-keygen` writes"),
+		sharedField(func(k *spec.BackupKey) *spec.Sharing { return &k.Sharing }),
+	},
+	newValue: func(b *block) spec.BackupKey { return spec.BackupKey{Source: b.source()} },
+	setIdentity: func(k *spec.BackupKey, a spec.Address, name string) {
+		k.Address, k.Name = a, orDefault(k.Name, name)
+	},
+	check: (*checker).checkBackupKey,
+	typ:   backupKeyType,
+	value: func(_ *evaluator, k *spec.BackupKey) cty.Value {
+		return cty.ObjectVal(map[string]cty.Value{
+			"address": str(k.Address), "name": str(k.Name), "recipient": str(k.Recipient),
+		})
+	},
+}).build("backup_key")
+
+// checkBackupKey reduces the text to its key, and derives the public one. Its errors quote nothing of the text.
+func (c *checker) checkBackupKey(k *spec.BackupKey) {
+	if c.ev.replay != nil { // The key is sealed. Whoever opens it compares the two.
+		if _, err := age.ParseX25519Recipient(k.Recipient); err != nil {
+			c.fail("private_key", "Invalid recipient", "recipient is the public key, as `age-keygen -y` prints it.")
+		}
+		return
+	}
+	text, _ := k.PrivateKey.Plain()
+	all, err := age.ParseIdentities(strings.NewReader(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))))
+	if err == nil && len(all) == 1 {
+		if key, ok := all[0].(*age.X25519Identity); ok {
+			k.PrivateKey, k.Recipient = spec.NewSecret(key.String()), key.Recipient().String()
+			return
+		}
+	}
+	c.ev.errorOnce(c.block.def, "Invalid value for private_key", "In this block, private_key must hold exactly one "+
+		"X25519 key of age, without a passphrase. Make one with `age-keygen -o backup.key`, and write "+
+		"private_key = file(\"backup.key\").")
+}
+
+// writtenBackupSecret matches a private key of age, or the literal secret of a bucket. Its last group is the secret.
+var writtenBackupSecret = regexp.MustCompile(`(AGE-SECRET-KEY-|secret_key"?[ \t]*[=:][ \t]*")([\w+/=-]+)`)
+
+// maskBackupSecrets overwrites those with as many stars.
+func maskBackupSecrets(text []byte) []byte {
+	if !bytes.Contains(text, []byte("AGE-SECRET")) && !bytes.Contains(text, []byte("secret_key")) {
+		return text
+	}
+	text = bytes.Clone(text)
+	for _, at := range writtenBackupSecret.FindAllSubmatchIndex(text, -1) {
+		copy(text[at[4]:], strings.Repeat("*", at[5]-at[4]))
+	}
+	return text
+}
