@@ -81,7 +81,7 @@ type Backup struct {
 	Checked time.Time    `json:"checked,omitzero"`  // when its files were last read
 	Damage  string       `json:"damage,omitempty"`  // what was wrong with them then
 	// Origin is set if another fleet has made the backup; see State.OriginOf. Its files are never deleted. Copies are
-	// further stores in which a scan has found all its files. Both need LevelIdentity.
+	// further stores with all its files, from a scan or from copy_to. Both need LevelIdentity.
 	Origin *BackupOrigin `json:"origin,omitempty"`
 	Copies []BackupStore `json:"copies,omitempty"`
 	// MadeOn is the host that the guest had. It needs LevelRealSize.

@@ -66,8 +66,11 @@ func listBackups(w io.Writer, all []wire.Backup) error {
 			of += " of " + (*state.BackupOrigin)(b.Origin).String()
 		}
 		where := b.Where
+		if b.Key != "" {
+			where += ", encrypted"
+		}
 		if len(b.Copies) > 0 {
-			where += " (unchecked copies: " + strings.Join(b.Copies, ", ") + ")"
+			where += " (copies: " + strings.Join(b.Copies, ", ") + ")"
 		}
 		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, render.Bytes(stored),
 			render.Printable(strings.Join(disks, ",")), where, checked, b.How, render.Printable(b.WhyFull))

@@ -8,7 +8,7 @@ type Backup struct {
 	Instance string        `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
 	UUID     string        `json:"uuid" doc:"of that instance"`
 	At       time.Time     `json:"at"`
-	Where    string        `json:"where" doc:"the pool or folder, for people"`
+	Where    string        `json:"where" doc:"the pool, folder or bucket, for people"`
 	Parent   string        `json:"parent,omitempty" doc:"the parent of an incremental backup"`
 	WhyFull  string        `json:"why_full,omitempty" doc:"why disks were copied in full, for people"`
 	How      string        `json:"how" doc:"its consistency, with the same values as for a snapshot"`
@@ -17,7 +17,8 @@ type Backup struct {
 	Disks    []BackupDisk  `json:"disks"`
 	Guest    BackupGuest   `json:"guest"`
 	Origin   *BackupOrigin `json:"origin,omitempty" doc:"set if another fleet has made it; its files are never deleted"`
-	Copies   []string      `json:"copies,omitempty" doc:"further places in which a scan has found it"`
+	Copies   []string      `json:"copies,omitempty" doc:"further places that have it, from copy_to or a scan"`
+	Key      string        `json:"key,omitempty" doc:"the public key to which it is encrypted in its first place"`
 	Host     string        `json:"host,omitempty" doc:"the address of the host that has it in a local pool"`
 }
 

@@ -25,9 +25,10 @@ func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
 				Properties: g.Properties, Adopted: g.Adopted,
 			},
 		}
-		if one.Origin = (*wire.BackupOrigin)(st.OriginOf(b)); b.Store.Folder == "" && !b.Store.Pool.Shared {
+		if one.Origin = (*wire.BackupOrigin)(st.OriginOf(b)); b.Store.InPool() && !b.Store.Pool.Shared {
 			one.Host = string(b.Store.Host)
 		}
+		one.Key = b.Store.Key
 		for _, store := range b.Copies {
 			one.Copies = append(one.Copies, store.String())
 		}
