@@ -271,8 +271,9 @@ var poolStories = map[string]func(*poolLab){
 	},
 	"backups": func(l *poolLab) {
 		l.keepBackups()
-		saved := slices.Clone(l.data)
 		l.settle("a backup", backUp)
+		saved := slices.Clone(l.data)
+		l.backUpBecause("", "")
 		l.data = saved
 		l.settle("a restore", restoreLatest)
 		l.data = saved

@@ -352,6 +352,10 @@ func copyScenarios() []killScenario {
 			}},
 		{name: "backup", sequence: "elsewhere snapshot", sample: "clean", prepare: after(backedUp(made))(backup...),
 			then: nextIsWhole},
+		{name: "backup-adopted", sequence: "elsewhere snapshot", // It has a raw disk.
+			prepare: after(backedUp(adopted))(backup...),
+			then: inTurn(works, runs(backup...), marks, works, goesBack("root", "data", "extra"), runs(restore...),
+				compares)},
 		{name: "discard-backup", sequence: "discard backups", then: nextIsWhole,
 			prepare: after(backedUp(made))("backup", "-discard", trialDB)},
 		{name: "restore", sequence: "backup rebuild", sample: "start",

@@ -49,6 +49,7 @@ declare namespace wire {
   }
   interface Backup {
     id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
+    why_full?: string;
     disks: { stored_bytes: number }[];
   }
   interface Usage {

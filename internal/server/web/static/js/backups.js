@@ -12,7 +12,7 @@ export function backupList(restoreButton) {
       h('div',
         h('p', h('b', ago(b.at)), ' · ', dotted(b.parent ? 'incremental' : 'full',
           fineBytes(b.disks.reduce((sum, disk) => sum + disk.stored_bytes, 0)), b.how)),
-        h('small', dotted(b.id, b.where)),
+        h('small', dotted(b.id, b.where, b.why_full && `full copy: ${b.why_full}`)),
         b.uuid !== uuid && h('p.warn', 'It is of another guest that had this address.'),
         b.flaw && h('p.bad', `It can’t be restored: ${b.flaw}`)),
       host && !b.flaw && restoreButton(b)))));
