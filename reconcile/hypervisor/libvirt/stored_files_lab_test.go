@@ -81,7 +81,7 @@ func TestCopyLayersCompares(t *testing.T) {
 		var once sync.Once
 		h := w.openEdited(func(p []byte) []byte {
 			// Only the copier that compares has the copy as a read-only disk.
-			if tc.spoilt && bytes.Contains(p, []byte(`.copy"></source><readonly/>`)) {
+			if tc.spoilt && bytes.Contains(p, []byte(`.copy"/><readonly/>`)) {
 				once.Do(func() { w.shell(`qemu-io -c "write -P 9 1M 1" $0.copy`, from) })
 			}
 			return misspell(p, tc.lacks)
