@@ -18,9 +18,20 @@ const window = 8 << 20
 // DiskFile returns the name of the file of a backup's n-th disk, counted from 0.
 func DiskFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.qcow2.zst", prefix, id, n) }
 
-// SaveDisk compresses the qcow2 file that read writes into the store, reads it back, and completes d.
+// SaveDisk is PutDisk, and reads the file back.
 func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
-	err := s.Put(ctx, name, func(w io.Writer) error {
+	if err := PutDisk(ctx, s, name, d, read); err != nil {
+		return err
+	}
+	return LoadDisk(ctx, s, name, *d, func(r io.Reader) error {
+		_, err := io.Copy(io.Discard, r)
+		return err
+	})
+}
+
+// PutDisk compresses the qcow2 file that read writes into the store, and completes d.
+func PutDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
+	return s.Put(ctx, name, func(w io.Writer) error {
 		var plain, stored counter
 		sum := sha256.New()
 		z, err := zstd.NewWriter(io.MultiWriter(w, sum, &stored), zstd.WithWindowSize(window),
@@ -33,13 +44,6 @@ func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, re
 		}
 		err = z.Close()
 		d.FileBytes, d.StoredBytes, d.Digest = int64(plain), int64(stored), fmt.Sprintf("sha256:%x", sum.Sum(nil))
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return LoadDisk(ctx, s, name, *d, func(r io.Reader) error {
-		_, err := io.Copy(io.Discard, r)
 		return err
 	})
 }
@@ -69,7 +73,8 @@ func LoadDisk(ctx context.Context, s Store, name string, d state.BackupDisk, use
 
 // unpack decompresses exactly size bytes.
 func unpack(name string, packed io.Reader, w io.Writer, size int64) error {
-	z, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
+	z, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window),
+		zstd.WithDecoderLowmem(false)) // It would otherwise move the whole window after each MiB.
 	if err != nil {
 		return err
 	}

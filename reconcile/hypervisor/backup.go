@@ -10,6 +10,9 @@ type Backups interface {
 	// is otherwise like Domains.CopyDisk. It returns ErrUnsupported if the host can't copy several disks at once.
 	BackUpDisks(ctx context.Context, uuid string, disks []DiskCopy, mark string,
 		progress func(JobProgress)) (Copied, error)
+	// StreamDisks is BackUpDisks without copies on the host. It passes one disk after the other to its Save, whose own
+	// errors it returns as they are. An abandoned call goes on filling each To until EndCopy.
+	StreamDisks(ctx context.Context, uuid string, disks []DiskStream, mark string) (Copied, error)
 	// MeasureCopy returns the bytes that the data of a qcow2 volume, without its backing files, takes in a copy. That
 	// is more than Volume.Allocated if the file is compressed. It reads all tables of the file.
 	MeasureCopy(ctx context.Context, pool Pool, name string) (int64, error)

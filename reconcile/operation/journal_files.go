@@ -120,6 +120,8 @@ func (j *Journal) attemptFiles(token string) (files []File) {
 		return j.replacementFiles(token)
 	case j.op.Action == state.Create, j.op.Action == state.Replicate:
 		return j.returningFiles(token)
+	case j.isStreamed(token):
+		return j.streamFiles(token)
 	case j.op.Kind == state.Elsewhere:
 		for n := range j.inst.BackedUpDisks() {
 			files = append(files, scratchFile(j.scratchRef(token, n)))

@@ -114,6 +114,15 @@ func (h host) BackUpDisks(
 	return h.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
 }
 
+func (h host) StreamDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+) (hypervisor.Copied, error) {
+	if err := h.admit(ctx, pathsOf(hypervisor.CopiesOf(disks))...); err != nil {
+		return hypervisor.Copied{}, err
+	}
+	return h.Host.StreamDisks(ctx, uuid, disks, mark)
+}
+
 func (h host) SnapshotDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (bool, error) {

@@ -59,6 +59,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"Copy", testCopy},
 		{"Send", testSend},
 		{"Backup", testBackup},
+		{"StreamDisks", testStreamDisks},
 		{"StoredFiles", testStoredFiles},
 		{"DiskMoves", testDiskMoves},
 		{"Plug", testAttachDisk},

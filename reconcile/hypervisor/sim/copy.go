@@ -39,7 +39,7 @@ func (c *conn) copyDisk(
 		return c.admissionError(method, admitted)
 	}
 	copying, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*diskCopy, error) {
-		copying, err := t.beginCopy(c.host, uuid, disk, to)
+		copying, err := t.beginCopy(ctx, c.host, uuid, disk, to)
 		if err != nil {
 			return nil, fmt.Errorf("domain %s: %w", uuid, err)
 		}
@@ -59,7 +59,7 @@ func (c *conn) copyDisk(
 		}
 	}
 	err = c.transfer(ctx, method, admitted.cut, copying.bytes, report, func(n int64) (err error) {
-		c.world.transact(func(t *txn) { err = copying.into.write(t, n) })
+		c.world.transact(func(t *txn) { err = copying.into.write(t, roomFor(ctx, n)) })
 		return err
 	})
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *conn) copyDisk(
 }
 
 // beginCopy captures the state of the source disk and opens the target.
-func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
+func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*diskCopy, error) {
 	d, err := h.findDomain(uuid)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (t *txn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 		copying.bytes = min(copying.bytes, target.Bytes)
 	}
 	copying.into, err = t.openVolume(h, hypervisor.Pool{Path: p.path, Shared: p.host == ""}, path.Base(to),
-		copying.bytes)
+		roomFor(ctx, copying.bytes))
 	return copying, err
 }
 

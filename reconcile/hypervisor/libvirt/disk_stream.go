@@ -1,0 +1,246 @@
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/diskstream"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// StreamDisks implements hypervisor.Backups with a backup job in pull mode: QEMU serves the disks as they were when the
+// job began, and the controller reads them through a tunnel.
+func (h *host) StreamDisks(
+	ctx context.Context, id string, disks []hypervisor.DiskStream, mark string,
+) (hypervisor.Copied, error) {
+	s := &streaming{h: h, id: id, mark: mark, disks: disks}
+	var paths []string
+	for _, d := range disks {
+		paths, s.layouts = append(paths, d.Path), append(s.layouts, diskstream.NewLayout(d.Bytes))
+	}
+	ctx = h.apartIfOnCeph(ctx, id, paths...)
+	fromSnapshots := len(disks) > 0 && disks[0].Snapshot != ""
+	err := h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+		for i := range open {
+			s.copies = append(s.copies, newBackupCopy(open[i], disks[i].DiskCopy))
+		}
+		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(s.copies) }); err != nil {
+			return err
+		}
+		if fromSnapshots {
+			return s.takeSnapshots(ctx, dom)
+		}
+		return s.sendFromDomain(ctx, dom)
+	})
+	for n := 0; fromSnapshots && n < len(disks) && err == nil; n++ {
+		err = h.failChange("read "+disks[n].Snapshot, s.sendSnapshot(ctx, n))
+	}
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	if err != nil {
+		return hypervisor.Copied{}, cmp.Or(s.saveErr, err)
+	}
+	done := hypervisor.Copied{Quiesced: s.quiesced}
+	for _, c := range s.copies {
+		done.Incremental = append(done.Incremental, c.since != "")
+	}
+	return done, nil
+}
+
+// streaming is one call of StreamDisks. Its slices have an element for each disk.
+type streaming struct {
+	h        *host
+	id, mark string
+	disks    []hypervisor.DiskStream
+	copies   []backupCopy
+	layouts  []*diskstream.Layout
+	quiesced bool
+
+	// sending is held while the caller's functions may run, because the work on a copier outlasts a cancelled call.
+	sending sync.Mutex
+	saveErr error // a failure of the caller's own
+}
+
+// sendFromDomain sends all disks from the QEMU that has them open.
+func (s *streaming) sendFromDomain(ctx context.Context, dom golibvirt.Domain) error {
+	begin := func(server string) (err error) {
+		s.quiesced, err = s.h.whileQuiesced(ctx, dom, func() error {
+			return s.h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
+				return bitmaps{rpc, dom}.beginPull(s.copies, s.mark, server)
+			})
+		})
+		return errors.Join(err, s.h.onBitmaps(ctx, dom, bitmaps.forget))
+	}
+	return s.pull(ctx, dom, s.copies, begin, func(n int, export *nbd.Client) error {
+		if err := s.readChanges(n, export); err != nil {
+			return err
+		}
+		return s.send(ctx, n, export)
+	})
+}
+
+// takeSnapshots takes the instant snapshots, and learns what has changed in them. The guest's QEMU has a job only for
+// as long as it takes to read its bitmaps.
+func (s *streaming) takeSnapshots(ctx context.Context, dom golibvirt.Domain) error {
+	names := map[string]string{}
+	for n, c := range s.copies {
+		if !c.ReadOnly { // QEMU refuses those, and they don't change.
+			names[c.dev] = hypervisor.DiskCopy{Path: c.Path, To: s.disks[n].Snapshot}.InstantName()
+		}
+	}
+	err := s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.markInMemory(s.copies, s.mark) })
+	if err == nil {
+		s.quiesced, err = s.h.whileQuiesced(ctx, dom, func() error { return s.h.beginSnapshots(ctx, dom, names, nil) })
+	}
+	if err != nil || !slices.ContainsFunc(s.copies, backupCopy.usesMemory) {
+		return err
+	}
+	return s.pullUnmarked(ctx, dom, s.copies, s.readChanges)
+}
+
+// sendSnapshot sends the snapshot of the n-th disk from a copier.
+func (s *streaming) sendSnapshot(ctx context.Context, n int) error {
+	source := domainxml.CopierSource{Path: s.disks[n].Snapshot, Format: "raw", ReadOnly: true}
+	if s.copies[n].ReadOnly {
+		source.Path = s.disks[n].Path
+	}
+	return s.h.withStaging(ctx, copierID(s.id), func(files staging) error {
+		// The disk's To won't do, because it may have got blocks that are newer than the snapshot.
+		return files.withFile(ctx, "qcow2", s.disks[n].Bytes, func(to domainxml.CopierSource, _ golibvirt.StorageVol) error {
+			copies := []backupCopy{{openDisk: openDisk{dev: domainxml.CopierDisk(0)}, to: to.Path}}
+			return s.h.withCopier(ctx, files.id, []domainxml.CopierSource{source}, func(dom golibvirt.Domain) error {
+				return s.pullUnmarked(ctx, dom, copies, func(_ int, export *nbd.Client) error { return s.send(ctx, n, export) })
+			})
+		})
+	})
+}
+
+func exportedBitmap(c backupCopy) string { return "backup-" + c.dev }
+
+func (s *streaming) readChanges(n int, export *nbd.Client) error {
+	if s.copies[n].since == "" {
+		return nil
+	}
+	return s.layouts[n].LimitToChanges(export, exportedBitmap(s.copies[n]))
+}
+
+// send passes the file of the n-th disk to the caller.
+func (s *streaming) send(ctx context.Context, n int, export *nbd.Client) error {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	d, layout := s.disks[n], s.layouts[n]
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if export.Size() != d.Bytes {
+		return fmt.Errorf("%w: %s has %d bytes, not %d", hypervisor.ErrAborted, d.Path, export.Size(), d.Bytes)
+	}
+	if s.copies[n].Format == "qcow2" { // Its tables tell the zeros.
+		d.Room = 0
+	}
+	if err := layout.FindData(export, d.Room, d.Scanned); err != nil {
+		return err
+	}
+	var writeErr error
+	err := d.Save(layout.Length(), func(w io.Writer) error {
+		writeErr = layout.Write(w, export)
+		return writeErr
+	})
+	if errors.Is(writeErr, nbd.ErrFailed) {
+		return writeErr
+	}
+	s.saveErr = cmp.Or(err, writeErr)
+	return s.saveErr
+}
+
+// pullUnmarked is pull for a job that sets no mark.
+func (s *streaming) pullUnmarked(
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, read func(int, *nbd.Client) error,
+) error {
+	return s.pull(ctx, dom, copies, func(server string) error {
+		return s.h.onBitmaps(ctx, dom, func(d bitmaps) error {
+			return d.rpc.DomainBackupBegin(dom, encodePull(copies, server), nil, golibvirt.DomainBackupBeginReuseExternal)
+		})
+	}, read)
+}
+
+// pull has begin start a job with an NBD server, calls read for the export of each copy, and ends the job.
+func (s *streaming) pull(
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, begin func(server string) error,
+	read func(int, *nbd.Client) error,
+) error {
+	socket, err := s.h.privateSocket(ctx, dom, "pull.sock")
+	if err != nil {
+		return err
+	}
+	err = begin(`<server transport="unix" socket="` + html.EscapeString(socket) + `"/>`)
+	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
+		return fmt.Errorf("%w: backups need libvirt 7.6 and QEMU 6.1 or later: %s", hypervisor.ErrUnsupported, err)
+	}
+	if err == nil {
+		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.exportChanges(copies) })
+	}
+	for n := 0; n < len(copies) && err == nil; n++ {
+		contexts := []string{nbd.Allocation, nbd.Bitmap(exportedBitmap(copies[n]))}
+		err = s.h.withExport(ctx, s.id, socket, copies[n].dev, contexts, func(c *nbd.Client) error { return read(n, c) })
+	}
+	if err == nil {
+		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.checkPulling(copies) })
+	}
+	if err != nil { // The job never ends by itself, and EndCopy may be long in coming if the controller is stopping.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), s.h.opts.stretch(cleanupTimeout))
+		defer cancel()
+	}
+	return cmp.Or(err, s.h.endPull(ctx, dom, copies[0]))
+}
+
+// checkPulling fails unless QEMU still preserves the instant of each copy. If somebody aborts the job, the exports show
+// the guest's newer writes for a moment before libvirt closes them.
+func (d bitmaps) checkPulling(copies []backupCopy) error {
+	var jobs []struct{ ID, Status string }
+	if err := monitor(d).execute("query-jobs", arguments{}, &jobs); err != nil {
+		return err
+	}
+	alive := 0
+	for _, j := range jobs {
+		if strings.HasPrefix(j.ID, "backup-") && (j.Status == "running" || j.Status == "paused") {
+			alive++
+		}
+	}
+	if alive < len(copies) {
+		return errCopyEnded
+	}
+	_, err := d.targetNode(copies[0]) // It may be a later job.
+	return err
+}
+
+// endPull ends the job that has a copy, and no other, and waits until it is gone.
+func (h *host) endPull(ctx context.Context, dom golibvirt.Domain, c backupCopy) error {
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		_, err := bitmaps{rpc, dom}.targetNode(c)
+		if errors.Is(err, hypervisor.ErrAborted) ||
+			reply.HasCode(err, golibvirt.ErrNoDomainBackup, golibvirt.ErrOperationInvalid, golibvirt.ErrNoDomain) {
+			return true, nil
+		}
+		if err == nil {
+			err = rpc.DomainAbortJob(dom)
+		}
+		if reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It has just ended.
+			return true, nil
+		}
+		return false, err
+	})
+}

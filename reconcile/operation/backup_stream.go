@@ -1,0 +1,153 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// One of these and its token says that an attempt streams the disks, and so which temporary files it has.
+const (
+	stepStreamPrefix          = "streaming disks "
+	stepStreamSnapshotsPrefix = "streaming snapshots "
+)
+
+// streamsBackup reports whether the disks go straight into the store, without a copy on their host.
+func (r *Runner) streamsBackup() bool {
+	return r.env.Record.State().Level >= state.LevelRealSize && !r.staysOnHost()
+}
+
+// streamRefs returns the file for the blocks that the guest overwrites in the n-th disk while an attempt streams it,
+// and the disk's instant snapshot, if the attempt takes one. The file lies beside a disk that is a file itself.
+func (j *Journal) streamRefs(token string, n int) (scratch, snapshot disk.Ref) {
+	d, name := j.inst.BackedUpDisks()[n].Disk, disk.ScratchName(j.inst.UUID, token, n)
+	switch at := j.refOf(j.inst.Host, d); {
+	case j.isCommitted(stepStreamSnapshotsPrefix + token):
+		return at.FileBeside(name), at.Snapshot(disk.PartName(j.inst.UUID, token, n))
+	case areFiles(at.Pool) && !strings.HasPrefix(d.Path, "/dev/"):
+		return at.Sibling(name), disk.Ref{}
+	}
+	return disk.Named(j.inst.Host, disk.HostPool(j.inst.Pool.FilePool()), name), disk.Ref{}
+}
+
+func (j *Journal) isStreamed(token string) bool {
+	return j.isCommitted(stepStreamPrefix+token) || j.isCommitted(stepStreamSnapshotsPrefix+token)
+}
+
+// streamFiles returns the entries of an attempt that streams.
+func (j *Journal) streamFiles(token string) (files []File) {
+	for n, d := range j.inst.BackedUpDisks() {
+		scratch, snapshot := j.streamRefs(token, n)
+		if files = append(files, scratchFile(scratch)); snapshot.Name != "" {
+			kept := state.Disk{Role: "scratch", Format: d.Format, Bytes: d.Bytes}
+			files = append(files, newFile(snapshot, kept, Intended, jobTarget|labelled))
+		}
+	}
+	return files
+}
+
+// streamBackup compresses the disks into the store as they arrive, and notes in b how they were copied.
+func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
+	// Snapshots of only some disks would need a pause of the guest to have the instant of the others.
+	step := stepStreamSnapshotsPrefix
+	if !b.Running || slices.ContainsFunc(r.inst.BackedUpDisks(), func(d state.NamedDisk) bool {
+		traits := disk.TraitsOf(r.refOf(r.inst.Host, d.Disk).Pool)
+		return !traits.InstantSnapshots || d.Format != traits.Format
+	}) {
+		step = stepStreamPrefix
+	}
+	if err := r.commitStep(ctx, step+token); err != nil {
+		return err
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	streams, rooms := make([]hypervisor.DiskStream, len(b.Disks)), map[hypervisor.Pool]scratchRoom{}
+	var total float64
+	for _, d := range b.Disks {
+		total += float64(d.Bytes)
+	}
+	for n, d := range b.Disks {
+		scratch, snapshot := r.streamRefs(token, n)
+		if err := r.createEmpty(ctx, scratch, disk.CopyFormat, d.Bytes); err != nil {
+			return err
+		}
+		room, known := rooms[scratch.Pool]
+		if !known {
+			if room, err = measureScratchRoom(ctx, h, scratch.Pool, r.hostName(r.inst.Host)); err != nil {
+				return err
+			}
+			rooms[scratch.Pool] = room
+			watchers.Go(func() { stop(room.watch(ctx, h)) })
+		}
+		s := r.diskStream(ctx, store, b, parent, n)
+		s.To, s.Room = scratch.Path(), room.share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
+		if streams[n] = s; snapshot.Name != "" {
+			streams[n].Snapshot = snapshot.Path()
+		}
+	}
+	b.At = time.Now().UTC()
+	done, err := h.StreamDisks(ctx, r.inst.UUID, streams, hypervisor.MarkPrefix+b.ID)
+	if err == nil {
+		r.noteCopied(b, parent, done)
+	} else if cause := context.Cause(ctx); errors.Is(cause, hypervisor.ErrNoSpace) {
+		return cause
+	}
+	return err
+}
+
+// diskStream returns the stream that saves the n-th disk of b.
+func (r *Runner) diskStream(ctx context.Context, store backup.Store, b, parent *state.Backup, n int) hypervisor.DiskStream {
+	d := &b.Disks[n]
+	scanning, copying := r.transferProgress("scanning "+d.Name), r.transferProgress("compressing "+d.Name)
+	return hypervisor.DiskStream{
+		DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes, Scanned: func(offset int64) { scanning(offset, d.Bytes) },
+		Save: func(length int64, write func(io.Writer) error) error {
+			_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
+				return struct{}{}, backup.PutDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
+					return write(io.MultiWriter(r.limitBandwidth(ctx, w), &progressWriter{total: length, progress: copying}))
+				})
+			})
+			if err == nil && d.FileBytes != length {
+				return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, length, d.Name)
+			}
+			return err
+		},
+	}
+}
+
+func (t timedHost) StreamDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+) (done hypervisor.Copied, err error) {
+	err = t.doCopy(ctx, "StreamDisks", func(ctx context.Context) (err error) {
+		done, err = t.host.StreamDisks(ctx, uuid, disks, mark)
+		return err
+	})
+	return done, err
+}
+
+// verifyStreamed reads the files of a new backup back. The host has no part in that.
+func (r *Runner) verifyStreamed(ctx context.Context, store backup.Store, b *state.Backup) error {
+	_, err := untilAborted(ctx, func(ctx context.Context) (_ struct{}, err error) {
+		for n := 0; n < len(b.Disks) && err == nil; n++ {
+			err = backup.VerifyDisk(ctx, verifyingStore{store, r, b}, b, n)
+		}
+		return struct{}{}, err
+	})
+	return err
+}
