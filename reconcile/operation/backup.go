@@ -12,8 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// backupSteps copy all disks of an instance to a store. QEMU can only write to files on its host, so the copies go to
-// temporary volumes first, and from there through this process, which compresses them.
+// backupSteps copy all disks of an instance to a store.
 func backupSteps() []Step {
 	return []Step{
 		stampRequestStep(),
@@ -90,9 +89,6 @@ func backUp(ctx context.Context, r *Runner) error {
 	}
 	token := r.attempts()[len(r.attempts())-1]
 	b.ID = r.backupID(token)
-	if err := r.copyToScratch(ctx, &b, parent, token); err != nil {
-		return err
-	}
 	m := backup.Manifest{Cluster: r.cluster, Fleet: r.fleet, Mode: r.env.Record.State().Mode}
 	if m.Firmware, err = r.readFirmware(ctx, r.inst.Host, r.inst.Generation); err != nil {
 		return err
@@ -103,7 +99,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if r.inst.Found != nil {
 		m.Document = r.inst.Found.Document
 	}
-	if err := r.saveScratch(ctx, store, &b, token); err != nil {
+	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
 		return err
 	}
 	b.Checked = time.Now().UTC()
@@ -112,6 +108,20 @@ func backUp(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.commitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
+}
+
+// saveDisks puts the disks into the store, verifies their files, and completes b.
+func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
+	if r.streamsBackup() {
+		if err := r.streamBackup(ctx, store, b, parent, token); err != nil {
+			return err
+		}
+		return r.verifyStreamed(ctx, store, b)
+	}
+	if err := r.copyToScratch(ctx, b, parent, token); err != nil {
+		return err
+	}
+	return r.saveScratch(ctx, store, b, token)
 }
 
 // checkStoreIsThere fails if the store lacks the newest backup that the record has there, as an empty mount point
@@ -163,6 +173,9 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 	}
 	if len(disks) == 0 {
 		return b, fmt.Errorf("%w: %s has no disk", ErrInvalid, r.inst.Address)
+	}
+	if r.streamsBackup() {
+		return b, nil
 	}
 	// Any disk may turn out to need a full copy.
 	return b, r.checkRoomForCopies(ctx, r.scratchPool(), disks)
