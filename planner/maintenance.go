@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/finish"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/maintain"
 	"github.com/novaplan/novaplan/planner/internal/order"
@@ -111,6 +112,7 @@ func finishPlan(
 ) *Plan {
 	picker.AttachDecisions(out.Jobs)
 	picker.WarnSoftGroups(out)
+	guard.DescribeFirmware(given, out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)
 	out.Errors = append(out.Errors, picker.Failures()...)
 	p := finish.Plan(given, hosts, out)

@@ -91,8 +91,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Record: rec, Hosts: c.hosts, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Images: operation.AbortableImages(opts.Images),
 		Log:    opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
-		Uploaded: c.images.NoteUpload,
+		Uploaded: c.images.NoteUpload, Seal: opts.Seal,
 	}
+	c.env.Unseal, c.sweeper.Salvage = c.unseal, c.env.SalvageFirmware
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,

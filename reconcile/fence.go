@@ -140,7 +140,7 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 		in, _ := st.Instances.Get(string(address))
 		want := st.Desired.Index.Instances[address]
 		if op := st.Busy(address); op != nil && in != nil && want != nil && want.State != spec.Stopped &&
-			(op.Action == state.Migrate || !in.HasLocalData() && in.TPM().IsZero() ||
+			(op.Action == state.Migrate || !in.HasLocalData() && !st.HasUnsavedTPM(in) ||
 				cmp.Or(want.OnHostLoss, spec.LossWait) != spec.LossWait) {
 			return nil
 		}

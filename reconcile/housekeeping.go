@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
-// Housekeeping removes stale definitions, updates labels, and deletes expired trash and unused cached images. It
-// continues after errors and returns them together. Nothing depends on its success: the next call retries the rest.
+// Housekeeping removes stale definitions, updates labels and copies of firmware state, and deletes expired trash and
+// unused cached images. It continues after errors and returns them together. The next call retries the rest.
 func (c *Controller) Housekeeping(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
@@ -21,12 +21,12 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 		return err
 	}
 	err = errors.Join(err, c.tendBlocklists(ctx))
-	err = errors.Join(err, c.installCephLogins(ctx))
+	err = errors.Join(err, c.installCephLogins(ctx), c.refreshFirmware(ctx))
 	// The next calls read the trash, so they come before it is emptied.
 	noted := errors.Join(c.trash.IdentifyOlder(ctx), c.images.RecordUse(ctx))
 	labels := c.syncLabels(ctx)
 	_, returns := c.site.NoteReturns(ctx) // An apply may have finished the start of the site.
-	return errors.Join(err, noted, labels, returns, c.trash.PurgeDue(ctx), c.images.Evict(ctx))
+	return errors.Join(err, noted, labels, returns, c.trash.PurgeDue(ctx), c.pruneFirmware(ctx), c.images.Evict(ctx))
 }
 
 // sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy.
@@ -65,5 +65,5 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (pl
 	if err != nil {
 		return out, err
 	}
-	return out, c.images.EvictFromRemovedHosts(ctx)
+	return out, errors.Join(c.pruneFirmware(ctx), c.images.EvictFromRemovedHosts(ctx))
 }

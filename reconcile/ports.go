@@ -56,6 +56,8 @@ type Options struct {
 	Blocklist hypervisor.Blocklist
 	// Unseal opens their options and the keys of Ceph pools. It defaults to the Open of Images.
 	Unseal func(spec.Secret) (string, error)
+	// Seal seals the copies of guests' UEFI variables and TPM state. If it is nil, none are made.
+	Seal func(string) (spec.Secret, error)
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

@@ -26,6 +26,8 @@ type Found struct {
 	// moved while it was off, and wasn't seen running since: it looks as after a reboot. Both need LevelIdentity.
 	Autostart bool `json:"autostart,omitempty"`
 	MovedOff  bool `json:"moved_off,omitempty"`
+	// TPM is the version of its emulated TPM, if the state of that can be copied. It needs LevelRealSize.
+	TPM string `json:"tpm,omitempty"`
 }
 
 // Ability is something that novaplan does with guests; see hypervisor.Ability.

@@ -93,6 +93,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.reseal(c.Reseal)
 	case c.Refresh != nil:
 		return t.refresh(c.Refresh)
+	case c.NoteFirmware != nil:
+		return t.noteFirmware(c.NoteFirmware)
 	}
 	return t.applyAdminCommand(c)
 }

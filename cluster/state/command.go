@@ -81,7 +81,8 @@ type Command struct {
 	ChangePool      *ChangePool      `json:"change_pool,omitempty"`
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
 	// Since LevelRealSize:
-	SetSite *SetSite `json:"set_site,omitempty"`
+	SetSite      *SetSite      `json:"set_site,omitempty"`
+	NoteFirmware *NoteFirmware `json:"note_firmware,omitempty"`
 
 	Resolve *Resolve `json:"resolve,omitempty"` // since LevelRealSize
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Reseal replaces secrets of objects by the same texts under another key. It needs LevelClients. A folder does that by
-// an apply, which a stack that the API owns never has.
+// Reseal replaces secrets of objects and firmware by the same texts under another key. It needs LevelClients. A folder
+// does that by an apply, which a stack that the API owns never has.
 type Reseal struct {
 	Secrets []Resealed `json:"secrets"`
 }
@@ -71,6 +71,7 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 			t.Trash = t.Trash.With(id, &trash)
 		}
 	}
+	t.resealFirmware(secrets)
 	t.updateSpecsOf(tenants)
 	return nil
 }

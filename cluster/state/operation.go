@@ -138,6 +138,8 @@ type Operation struct {
 	Reverts     bool `json:"reverts,omitempty"`
 	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
 	FromReplica bool `json:"from_replica,omitempty"`
+	// Firmware names the FirmwareAside copy that a reboot gives its guest. It needs LevelRealSize.
+	Firmware string `json:"firmware,omitempty"`
 	// Recovery may be set for a Rebuild or a RestoreDomain. It needs LevelRealSize.
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.

@@ -146,6 +146,7 @@ func tables() []table {
 		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
 		tableOf("receiver", func(st *State) *Map[*Receiver] { return &st.Receivers }),
 		tableOf("pool_manager", func(st *State) *Map[*PoolManager] { return &st.PoolManagers }),
+		tableOf("firmware", func(st *State) *Map[*Firmware] { return &st.Firmware }),
 	}
 }
 

@@ -62,6 +62,8 @@ type State struct {
 	Receivers Map[*Receiver]
 	// PoolManagers is keyed by the path of a pool.
 	PoolManagers Map[*PoolManager]
+	// Firmware is keyed by Firmware.Key.
+	Firmware Map[*Firmware]
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.

@@ -9,8 +9,9 @@ import (
 
 func newReboot(c *cli.Context) *cobra.Command {
 	var hard bool
+	var firmware string
 	cmd := newOneOff(c, "reboot ADDRESS...", "Restart guests", func(ask *wire.Ask) {
-		ask.Hard = hard
+		ask.Hard, ask.Name = hard, firmware
 	})
 	cmd.Long = `Reboot shuts guests down and boots them again, on the same disks and with their definitions rebuilt. A
 guest that doesn't shut down within its shutdown_timeout has its power cut, and the history says so.
@@ -19,5 +20,7 @@ An address may be that of a whole block. Of a block no more are rebooted at once
 	cmd.Example = `  novaplan reboot 'instance.web[0]'
   novaplan reboot -hard instance.db`
 	cmd.Flags().BoolVar(&hard, "hard", false, "cut the power at once")
+	cmd.Flags().StringVar(&firmware, "firmware", "",
+		"boot with the UEFI variables and TPM state that were set aside under this `NAME`")
 	return cmd
 }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,6 +31,10 @@ type GuestFailover struct {
 	Outcome  string // a ComesBack code, or a Waits code
 	To       string // the name of its new host, or "" if it waits
 	Detail   string
+	// FirmwareAge is the age of the copy of its UEFI variables and TPM state, if there is one. LacksFirmware is set if
+	// it has either without a copy.
+	FirmwareAge   time.Duration
+	LacksFirmware bool
 }
 
 // The ways in which a guest comes back.

@@ -75,6 +75,7 @@ type Found struct {
 	CPU       string `json:"cpu,omitempty"`
 	VCPUs     int    `json:"vcpus"`
 	MemoryMiB int64  `json:"memory_mib"`
+	TPM       string `json:"tpm,omitempty"` // the version of Domain.TPM
 
 	Disks     []FoundDisk `json:"disks,omitempty"` // the boot disk is first; empty drives are left out
 	NICs      []FoundNIC  `json:"nics,omitempty"`

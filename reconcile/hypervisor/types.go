@@ -105,6 +105,10 @@ type Domain struct {
 	Stamp       *Stamp        `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
 	Migrating   bool          `json:"migrating,omitempty"` // an outgoing migration is running
 	SPICE       bool          `json:"spice,omitempty"`     // it serves SPICE, or will once it is started
+	// TPM is its emulated TPM, if TPMs reaches the state of that. ForeignTPM is set if it has any other.
+	TPM        spec.TPM `json:"tpm,omitzero"`
+	ForeignTPM bool     `json:"foreign_tpm,omitempty"`
+	SecureBoot bool     `json:"secure_boot,omitempty"` // its firmware is built for that
 	// Drives are its CD-ROM drives of Definition.Drives. PatchedDisks are the paths of the disks that Definition.Patch
 	// added. Neither are among Disks, nor are the patch's interfaces among MACs.
 	Drives       []Drive  `json:"drives,omitempty"`

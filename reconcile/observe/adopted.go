@@ -135,6 +135,11 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
 	}
+	if level := ob.Adoptions.record.Level; level == 0 || level >= state.LevelRealSize {
+		seen.Found.TPM = f.TPM
+	} else if f.TPM != "" {
+		f.Obstacles = append(f.Obstacles, hypervisor.TPMStaysBehind())
+	}
 	guest := verdict.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
 	for i, d := range f.Disks {
 		if verdict.PoolOfDevice(ob.Pools, d) != nil {

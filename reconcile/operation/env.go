@@ -70,6 +70,9 @@ type Env struct {
 	Judge   Judge // see package recovery
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
+	// Seal and Unseal protect the copies of firmware state. Without Seal, none are made.
+	Seal   func(string) (spec.Secret, error)
+	Unseal func(spec.Secret) (string, error)
 	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
 	Endpoint string
 	Log      *slog.Logger
@@ -91,6 +94,7 @@ type Env struct {
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
+	tpmCalls  sync.Map // see lockTPM
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

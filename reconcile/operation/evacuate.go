@@ -23,9 +23,11 @@ func evacuateSteps() []Step {
 			Is: canEvacuate, Do: doNothing},
 		{Name: "disks", Does: "Check that the destination sees every disk.", Is: areDisksVisibleAtDest,
 			Do: failDisksInvisible},
+		giveTPMStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation. If the config " +
 			"drive was a file of the source, write a new one first.",
 			Is: isEvacueeDefined, Do: defineEvacuee, Undo: undefineEvacuee, Committed: true},
+		giveFirmwareStep(),
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.", Is: hasLeftFencedSource,
 			Do: leaveFencedSource},
 		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off.",
@@ -59,7 +61,7 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 		return fmt.Errorf("%w: %s is no longer marked as fenced", ErrInvalid, r.hostName(r.op.From))
 	}
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	switch {
+	switch r.sourceAnswers = err == nil; {
 	case err != nil && isSilent(err):
 		return r.shutOut(ctx, r.op.From) // A host that is off doesn't answer, but nor does one that is cut off.
 	case err != nil:

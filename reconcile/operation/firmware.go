@@ -49,8 +49,11 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	at := disk.FileAt(r.op.To, d.NVRAM)
-	// An earlier stay on this host may have left a file.
+	return r.writeVariables(ctx, disk.FileAt(r.op.To, d.NVRAM), nvram)
+}
+
+// writeVariables creates or replaces the NVRAM file of a guest that is off, and verifies it.
+func (r *Runner) writeVariables(ctx context.Context, at disk.Ref, nvram []byte) error {
 	if err := r.passGate(ctx, at); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		if err != nil {
 			return err
 		}
-		if exported.TPM && r.inst.TPM().IsZero() {
+		if exported.TPM && r.tpmVersion() == "" {
 			return fmt.Errorf("%w: the state of the TPM of %s travels only in a live migration: move it while it runs",
 				ErrInvalid, r.inst.Address)
 		}

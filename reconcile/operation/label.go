@@ -25,6 +25,8 @@ type Label struct {
 	// Returning is set while the instance is being unshelved. If any host has a domain of it, the guest may have
 	// written data that the images lack.
 	Returning bool `json:"returning,omitempty"`
+	// Firmware is the sealed copy that goes with a snapshot or a shelved instance.
+	Firmware *state.Firmware `json:"firmware,omitempty"`
 }
 
 // newLabel returns a label for files on a host. The caller sets its subject.
@@ -39,14 +41,14 @@ func newLabel(st state.State, host spec.Address) Label {
 // SnapshotLabel returns the label of a snapshot.
 func SnapshotLabel(st state.State, s *state.DiskSnapshot) Label {
 	l := newLabel(st, s.Host)
-	l.Snapshot = s
+	l.Snapshot, l.Firmware = s, st.FirmwareIn(s)
 	return l
 }
 
 // ShelvedLabel returns the label of the images of a shelved instance.
 func ShelvedLabel(st state.State, s *state.Shelved) Label {
 	l := newLabel(st, s.Host)
-	l.Shelved = s
+	l.Shelved, l.Firmware = s, st.FirmwareOf(s.Instance.UUID)
 	return l
 }
 

@@ -16,6 +16,7 @@ func rebootSteps(end ...Step) []Step {
 			Is: wasStopped, Do: forceOff, Committed: true,
 		},
 		Step{Name: "redefine", Does: "Regenerate the domain's definition.", Is: mustKeepDefinition, Do: defineDomain},
+		bootFirmwareStep(),
 		Step{
 			Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),
 			Do: startGuest,

@@ -18,9 +18,10 @@ func restoreSteps() []Step {
 		astrayStep(),
 		lostFilesStep(),
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
-		findTPMStep(),
+		giveTPMStep(),
 		{Name: "define", Does: "Define the domain with its stamp. If its pool holds no files, write the config " +
 			"drive again first.", Is: isDefined, Do: defineRestored, Undo: removeOwnDomain, Committed: true},
+		giveFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted, Do: verifyRunning},
 	}

@@ -23,12 +23,10 @@ func restoreElsewhereSteps() []Step {
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
 			"destination. Create swap and a config drive.",
 			Is: orMoved(areDisksFetched), Do: advisingOtherPool(fetchDisksToDest), Undo: deleteDestFiles},
-		{Name: "tpm", Does: "Give the guest's TPM the state of the backup.",
-			Is: orMoved(hasNoTPMToRestore), Do: restoreTPM, Undo: endTPMWrites},
+		giveTPMStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated},
-		{Name: "firmware", Does: "Give a UEFI guest that has no firmware variables those of the backup.",
-			Is: hasMoved, Do: atDest(restoreFirmware)},
+		giveFirmwareStep(),
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.",
 			Is: orMoved(hasLeftFencedSource), Do: leaveFencedSource},
 		{Name: state.StepMoved, Does: "Check once more that the source is fenced. The old disks go to the trash.",
@@ -39,8 +37,6 @@ func restoreElsewhereSteps() []Step {
 			Is: isEvacuated, Do: startRestored},
 	}
 }
-
-func hasMoved(_ context.Context, r *Runner) (bool, error) { return r.isCommitted(state.StepMoved), nil }
 
 // orMoved wraps a step's check so that it also holds once the move is committed.
 func orMoved(is func(context.Context, *Runner) (bool, error)) func(context.Context, *Runner) (bool, error) {

@@ -78,6 +78,7 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}
+	r.saveFirmwareAtEnd(ctx)
 	return r.complete(Outcome{Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached})
 }
 
@@ -86,6 +87,9 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
 			return err
 		}
+	}
+	if err := r.retryUnanswered(ctx, func() error { return r.salvageAtDest(ctx) }); err != nil {
+		return err
 	}
 	return r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) })
 }

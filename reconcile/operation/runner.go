@@ -54,6 +54,9 @@ type Runner struct {
 	cached   *state.CachedImage  // the image that was precached
 	uploaded *state.CachedImage  // the image that a create had to upload
 	backing  Image               // the backing file for a new root disk
+
+	firmware      *givenFirmware // see firmwareToGive
+	sourceAnswers bool           // the fenced source has answered in this run
 }
 
 // RunKind says whether an earlier run may have worked on an operation.
@@ -266,7 +269,11 @@ func (r *Runner) checkLeader() error {
 
 // commit proposes a command that must take effect.
 func (r *Runner) commit(ctx context.Context, command state.Command) error {
-	result, err := r.env.Record.Propose(ctx, command)
+	return r.env.commit(ctx, command)
+}
+
+func (w *Env) commit(ctx context.Context, command state.Command) error {
+	result, err := w.Record.Propose(ctx, command)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrLost, err)
 	}

@@ -21,6 +21,7 @@ func shelveSteps() []Step {
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
 			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		saveFirmwareStep(),
 		{Name: "copy", Does: "Copy each disk, including its backing chain, into a separate image.", Is: hasDiskImages,
 			Do: createDiskImages, Undo: retireFiles},
 		{Name: "verify", Does: "Verify that the images are complete, standalone and of the right size, and " +

@@ -214,7 +214,7 @@ func (r *Runner) observeCold(ctx context.Context, s *Sides) {
 		s.Stage = newest.Copying
 	}
 	// Neither the kept disks of a revert nor a TPM have fingerprints.
-	hasTPM, isCopied := !r.inst.TPM().IsZero(), true
+	hasTPM, isCopied := r.tpmVersion() != "", true
 	if s.Stage == newest.Current && s.Old.isReadable() && (s.Old.Found != nil || s.Old.Revived) {
 		isCopied, s.Old.Err = isTPMCopied(ctx, r)
 	}

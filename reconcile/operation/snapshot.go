@@ -168,19 +168,22 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 // hardwareProperties returns the image properties that a copy of the instance needs to boot. An adopted guest has no
 // image, so its domain tells them.
 func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, error) {
-	if r.inst.Found == nil {
+	if r.inst.Found == nil && len(r.inst.Setup.OrNone().Patch) == 0 {
 		return r.imageProperties(r.inst), nil
 	}
 	d, err := r.requireDomain(ctx)
 	if err != nil {
 		return nil, err
 	}
+	properties := r.firmwareProperties(d)
+	if r.inst.Found == nil {
+		return spec.MergeProperties(r.imageProperties(r.inst), properties), nil
+	}
 	h, err := r.host(ctx, r.inst.Host)
 	if err != nil {
 		return nil, err
 	}
 	found, err := h.InspectDomain(ctx, r.inst.UUID)
-	properties := map[string]string{}
 	if d.NVRAM != "" {
 		properties["hw_firmware_type"] = "uefi"
 	}

@@ -88,6 +88,9 @@ func takeParts(ctx context.Context, r *Runner) error {
 		return err
 	}
 	parts, err := r.beginParts(ctx)
+	if err == nil {
+		err = r.snapshotFirmware(ctx, disk.NameOf(parts[0].to.Path()))
+	}
 	if err != nil {
 		return err
 	}

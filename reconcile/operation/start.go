@@ -12,6 +12,7 @@ func startSteps() []Step {
 		checkDomainStep(),
 		{Name: "redefine", Does: "Regenerate the domain's definition if the guest is shut off.",
 			Is: mustKeepDefinition, Do: defineDomain},
+		bootFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),
 			Do: startGuest},
 		verifyRunningStep(),

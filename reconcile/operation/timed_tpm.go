@@ -13,3 +13,9 @@ func (t timedHost) SwapTPM(ctx context.Context, uuid, version string, old, next 
 		return t.host.SwapTPM(ctx, uuid, version, old, next)
 	})
 }
+
+func (t timedHost) ReadVariables(ctx context.Context, file string) ([]byte, error) {
+	return callWithin(ctx, t, "ReadVariables", t.slow, func(ctx context.Context) ([]byte, error) {
+		return t.host.ReadVariables(ctx, file)
+	})
+}

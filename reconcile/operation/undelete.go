@@ -17,7 +17,6 @@ func undeleteSteps() []Step {
 		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
 			Do: failDisksMissing},
 		sameFilesStep(),
-		findTPMStep(),
 	}, bootAgainSteps()...)
 }
 
@@ -67,8 +66,10 @@ func bootAgainSteps() []Step {
 	return []Step{
 		{Name: "config-drive", Does: "Write a config drive under a new name.", Is: wasDefined,
 			Do: recreateConfigDrive, Undo: retireFiles},
+		giveTPMStep(),
 		{Name: "define", Does: "Define the domain with the next generation.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+		giveFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted,
 			Do: (func(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) })},

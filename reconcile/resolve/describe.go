@@ -260,7 +260,7 @@ func (s *survey) deletionWarnings(c *guestCopy) (all []string) {
 
 // firmwareEffects says where the TPM and the UEFI variables of a kept copy come from, unless they are plainly its own.
 func (s *survey) firmwareEffects(c *guestCopy) (all []string) {
-	if !c.in.TPM().IsZero() && len(s.copies) > 1 {
+	if s.st.TPMVersion(c.in) != "" && len(s.copies) > 1 {
 		all = append(all, fmt.Sprintf("Its TPM has the state that %s has now, which is blank if the guest or its "+
 			"state never got there. Other hosts keep theirs.", s.hostName(c.in.Host)))
 	}

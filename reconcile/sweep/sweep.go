@@ -23,6 +23,8 @@ type Sweeper struct {
 	*reach.Fleet
 	// Relocate records an instance on another host.
 	Relocate func(context.Context, state.Instance, ...state.Command) error
+	// Salvage keeps the firmware state that a guest has left on a host that died.
+	Salvage func(ctx context.Context, h hypervisor.Host, host, instance spec.Address, uuid string) error
 }
 
 // Domains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
@@ -160,6 +162,10 @@ func (w *Sweeper) undefineStale(
 	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err
+	}
+	// Without a key the definition goes all the same. The state of a TPM outlives it.
+	if err := w.Salvage(ctx, h, address, instance, seen.UUID); err != nil && !errors.Is(err, operation.ErrUnsealed) {
+		return fmt.Errorf("%s: %w", instance, err)
 	}
 	d, err := h.GetDomain(ctx, seen.UUID)
 	if errors.Is(err, hypervisor.ErrNotFound) {

@@ -57,6 +57,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 	}
 	for _, a := range slices.Sorted(maps.Keys(newest)) {
 		newest[a].addTo(&found)
+		t.takeFirmware(newest[a])
 	}
 	for i := range found.Shelved {
 		t.checkReplica(&found.Shelved[i])
@@ -249,4 +250,15 @@ func (t *takeover) skipLabel(l *foundLabel, reason string) {
 	t.notes = append(t.notes,
 		fmt.Sprintf("%s, %s in %s, was left alone: %s",
 			subject, strings.Join(files, ", "), t.describePool(l.in), reason))
+}
+
+// takeFirmware notes the UEFI variables and TPM state in a label that is recorded, unless their key is missing.
+func (t *takeover) takeFirmware(l *foundLabel) {
+	switch f := l.Firmware; {
+	case f == nil || t.st.Level < state.LevelRealSize:
+	case t.Operations.CanOpen(f):
+		t.firmware = append(t.firmware, state.Command{NoteFirmware: &state.NoteFirmware{Put: f}})
+	default:
+		t.Log.Warn("a label's "+f.Noun()+" were sealed with another key", "file", l.Files()[0])
+	}
 }

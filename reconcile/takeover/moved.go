@@ -19,7 +19,7 @@ func (t *takeover) mergeMovedByHand(recorded, found *state.Instance) *state.Inst
 	moved.Host, moved.Phase, moved.Why, moved.Disks = found.Host, found.Phase, found.Why, slices.Clone(found.Disks)
 	moved.SetAssignments(found.Assignments())
 	if moved.Found != nil { // The stamp may be older than its disks. Without a digest, it is inspected again.
-		moved.Found = &state.Found{Document: moved.Found.Document}
+		moved.Found = &state.Found{Document: moved.Found.Document, TPM: moved.Found.TPM}
 	}
 	for i := range moved.Disks {
 		volume := &moved.Disks[i].Volume

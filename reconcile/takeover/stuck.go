@@ -59,7 +59,7 @@ func (t *takeover) skipBusy(ctx context.Context) {
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
 		in, _ := t.st.Instances.Get(string(address))
 		op := t.stuck[address]
-		hasTwoTPMs := !in.TPM().IsZero() && op.Kind == state.Cold && slices.Contains(op.Steps, state.StepMoved) &&
+		hasTwoTPMs := t.st.TPMVersion(in) != "" && op.Kind == state.Cold && slices.Contains(op.Steps, state.StepMoved) &&
 			t.found[in.UUID] != nil
 		if (in.NeedsCopy() || hasTwoTPMs) && !t.hasNewestDisk(ctx, t.found[in.UUID], op) {
 			advice := advise.Resolve(address)

@@ -90,6 +90,8 @@ type takeover struct {
 	pools     map[string]*foundPool  // by state.PoolKey
 	volumes   volumeIndex            // made once all hosts are read
 	notes     []string               // history notes about skipped files
+
+	firmware []state.Command // see takeFirmware
 }
 
 func newTakeover(env Env, desired *spec.Spec) *takeover {
@@ -166,6 +168,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	if images.By = by; images.Found() > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
+	commands = append(commands, t.firmware...)
 	t.survey.By, t.survey.Whole = by, len(t.unread) == 0 && len(t.errs) == 0
 	t.survey.Read = slices.DeleteFunc(t.survey.Read, func(a spec.Address) bool { return t.incomplete[a] })
 	commands = append(commands, state.Command{Survey: &t.survey})

@@ -22,6 +22,9 @@ type Failover struct {
 	Back      int             `json:"back" doc:"those that come back once it is fenced"`
 	Waiting   map[string]int  `json:"waiting,omitempty" doc:"the others, by outcome"`
 	Guests    []GuestFailover `json:"guests,omitempty" doc:"only if the request names the host"`
+
+	FirmwareAge int `json:"firmware_age_seconds,omitempty" doc:"of the oldest copy of UEFI variables or TPM state"`
+	NoFirmware  int `json:"without_firmware_copy,omitempty" doc:"the guests that have either, and no copy of it"`
 }
 
 // GuestFailover is one guest of a Failover.

@@ -37,7 +37,7 @@ type Ask struct {
 	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a snapshot or restore also that of a volume; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
-	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a scan: the folder"`
+	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a reboot: the firmware state that was set aside. Of a scan: the folder"`
 	Disk     string `json:"disk,omitempty" doc:"of a restore: the only disks to bring back, separated by commas; A=B puts the backup's disk A into the instance's B"`
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses. Of a scan or restore: the one that has the local pool"`
 	From     string `json:"from,omitempty" doc:"of a restore: the folder, or the address of the pool, in which a scan has found the backup"`

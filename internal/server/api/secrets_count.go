@@ -68,12 +68,12 @@ func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) 
 	return inForce, waiting, older
 }
 
-// secretsOfClients returns the secrets that no revision has: those of access keys and of objects.
+// secretsOfClients returns the secrets that no revision has: those of access keys, objects and firmware state.
 func secretsOfClients(st state.State) (secrets []spec.Secret) {
 	for _, key := range st.LiveAccessKeys(time.Now()) {
 		secrets = append(secrets, key.Secret)
 	}
-	return slices.AppendSeq(secrets, st.ObjectSecrets())
+	return slices.AppendSeq(slices.AppendSeq(secrets, st.ObjectSecrets()), st.FirmwareSecrets())
 }
 
 // distinctSecrets returns the sealed secrets of revisions and among others, each once.

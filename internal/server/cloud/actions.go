@@ -49,9 +49,6 @@ func (t Transition) Check(s *Server) error {
 	if !s.faultAllows(t.Action) || s.AwaitsConfirmation() || !slices.Contains(t.From, s.Power) {
 		return wrongState(s, t.Action, "vm_state", s.VMState())
 	}
-	if t.Action == Shelve.Action && !s.Have.TPM().IsZero() {
-		return Errorf(Conflict, "Instance %s can't be shelved: the state of its TPM would stay behind.", s.ID)
-	}
 	return nil
 }
 
@@ -91,6 +88,9 @@ func (v *View) Begin(s *Server, t Transition) (state.Put, error) {
 	p, err := v.PutOf(s)
 	if err = cmp.Or(err, t.Check(s)); err != nil {
 		return p, err
+	}
+	if t.Action == Shelve.Action && v.State.HasUnsavedTPM(s.Have) {
+		return p, Errorf(Conflict, "Instance %s can't be shelved: there is no copy of the state of its TPM.", s.ID)
 	}
 	// The guest may have powered itself off, and must then stay off.
 	p.Action, p.Task, p.Was, p.Block.Instance.State = t.Action, string(t.Task), s.Power, cmp.Or(t.To, s.Power)

@@ -89,7 +89,7 @@ func (t *trial) dropBound(given *input.Given, l *loss) {
 		have, recorded := given.State.Instances.Get(string(q.Instance))
 		isLocal := !q.Pool.Shared || recorded && have.HasLocalData()
 		if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 ||
-			!isLocal && !have.TPM().IsZero() {
+			!isLocal && given.State.HasUnsavedTPM(have) {
 			t.result.Local++
 		}
 	}

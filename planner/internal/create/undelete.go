@@ -53,7 +53,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	q.Existing = c.given.HasLevel(state.LevelRealSize)
 	q.Demand = placement.NewDemand(trash.Was.Assignment.Asked(), nil, nil)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
-	keepsTPM := !trash.Was.TPM().IsZero() && !in.GivesUpTPM()
+	keepsTPM := !trash.Was.TPM().IsZero() && !in.GivesUpTPM() && !c.given.State.FirmwareOf(trash.UUID).IsFinal()
 	if !trash.Pool.Shared || trash.Was.Found != nil || keepsTPM { // These may have left more than disks there.
 		q.Host = trash.Host
 	}
@@ -84,9 +84,5 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	j.Op.Kind, j.Op.Reason = state.Undelete, draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
 	j.Change.Details = append([]string{"from its own disks, terminated " + phrase.Time(trash.At)}, j.Change.Details...)
-	if keepsTPM {
-		j.Change.Details = append(j.Change.Details,
-			"with its TPM, but any UEFI variables are new: BitLocker may ask for its recovery key")
-	}
 	return true
 }

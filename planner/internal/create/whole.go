@@ -38,6 +38,10 @@ func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
 	q := c.picker.MoveRequest(inst)
 	q.Volumes = c.volumes.Needs(inst.Want) // Unlike a migration, an unshelve takes no local volume along.
 	q.Tried = c.given.Failures(inst.Address(), state.Create).Tried
+	if was := &inst.Shelved.Instance; !was.TPM().IsZero() && !inst.Want.GivesUpTPM() &&
+		!c.given.State.FirmwareOf(was.UUID).IsFinal() {
+		q.Host = was.Host // Only that has the state of its TPM.
+	}
 	return q
 }
 

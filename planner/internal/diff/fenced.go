@@ -95,7 +95,7 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 }
 
 // tieOf returns what an adopted guest has on its host besides disks, or nil. Elsewhere its block device would be
-// another one, and its TPM blank.
+// another one.
 func tieOf(inst *fleet.Instance) *state.Obstacle {
 	tie := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
 	for _, d := range inst.Have.Disks {
@@ -141,8 +141,9 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
 	isRebuilt := have.HasLocalData() && !have.IsVolumeBacked()
-	if !have.TPM().IsZero() && inst.Restore == nil && !isRebuilt && !inst.Want.GivesUpTPM() {
-		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host"}
+	if (inst.Restore == nil || have.Found != nil) && !isRebuilt && !inst.Want.GivesUpTPM() && !inst.Want.PatchesTPM() &&
+		guard.FindSavedFirmware(given, have).LacksTPM {
+		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
 	if why := writerRisk(given, inst); why != "" {
 		return state.Reason{Code: plan.WaitsPower, Message: why}

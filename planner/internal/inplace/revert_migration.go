@@ -46,7 +46,7 @@ func (u *Updater) revertMigration(inst *fleet.Instance, reason state.Reason) {
 			j.Change.Details = append(j.Change.Details, "its volumes keep what they hold now")
 		}
 	}
-	if op.Kind == state.Evacuate && !have.TPM().IsZero() {
+	if op.Kind == state.Evacuate && guard.FindSavedFirmware(u.given, have).LacksTPM {
 		j.Change.Details = append(j.Change.Details, "its TPM loses the keys that it got since the migration")
 	}
 }
@@ -61,7 +61,7 @@ func (u *Updater) revertObstacle(inst *fleet.Instance, op *state.Operation) stri
 		return to.Name() + " can't be looked at"
 	case op.Kind == state.Evacuate && len(carried) > 0:
 		return fmt.Sprintf("%s is on the fenced host %s", carried[0].Address, inst.Host.Name())
-	case op.Kind == state.Evacuate && !inst.Have.TPM().IsZero() && !inst.Want.GivesUpTPM() &&
+	case op.Kind == state.Evacuate && guard.FindSavedFirmware(u.given, inst.Have).LacksTPM && !inst.Want.GivesUpTPM() &&
 		(len(inst.Have.Kept.Source.Disks) == 0 || inst.Have.IsVolumeBacked()): // The older state may not unlock them.
 		return fmt.Sprintf("its disks would stay as they are, but the state of its TPM is on the fenced host %s",
 			inst.Host.Name())

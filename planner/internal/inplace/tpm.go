@@ -3,6 +3,7 @@ package inplace
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -60,9 +61,9 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 	return want
 }
 
-// refuseShelvingTPM refuses, as Nova does, to shelve an instance with a TPM, and reports whether it did.
+// refuseShelvingTPM refuses to shelve an instance with a TPM if the record takes no copies, and reports whether it did.
 func (u *Updater) refuseShelvingTPM(inst *fleet.Instance) bool {
-	if inst.Have.TPM().IsZero() {
+	if inst.Have.TPM().IsZero() || u.given.HasLevel(state.LevelRealSize) {
 		return false
 	}
 	u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),

@@ -30,7 +30,7 @@ func Answer(
 	}
 	switch ask.Action {
 	case plan.AskReboot:
-		planReboot(out, inst, ask)
+		planReboot(given, out, inst, ask)
 	case plan.AskStart, plan.AskStop:
 		planPower(given, out, inst, ask)
 	case plan.AskMigrate:
@@ -84,12 +84,17 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 }
 
 // planReboot plans to restart a running guest.
-func planReboot(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+func planReboot(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	if guard.RefuseLocked(out, inst, inst.Want.Locked, "reboot") {
 		return
 	}
 	if inst.Domain.Power != observed.PowerRunning && !(ask.Hard && inst.Domain.Power == observed.PowerPaused) {
 		guard.ReportWrongPower(out, inst, "be rebooted", "running")
+		return
+	}
+	firmware := given.State.KeptFirmware(inst.Have.UUID, state.FirmwareAside, ask.Name)
+	if ask.Name != "" && firmware == nil {
+		guard.ReportUnknownFirmware(given, out, inst.Have, ask.Name)
 		return
 	}
 	j := out.Act(inst, state.Reboot, plan.ActReboot, draft.AskReason(ask))
@@ -100,6 +105,11 @@ func planReboot(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	}
 	if ask.Hard {
 		j.Op.Kind, j.Change.Details = state.Hard, []string{"hard: its power is cut"}
+	}
+	if firmware != nil {
+		j.Op.Firmware = ask.Name
+		j.Change.Details = append(j.Change.Details, fmt.Sprintf("with the %s read on %s; what it has now is set aside",
+			firmware.Noun(), phrase.Time(firmware.At)))
 	}
 	j.Change.Kind = j.Op.Kind
 }

@@ -92,12 +92,12 @@ func (r *relocator) describeEvacuation(m *move) string {
 	}
 	if inst.Have.Found != nil { // Its autostart can't be switched off on a dead host.
 		detail += ", as it was last seen, without display passwords"
-		if m.kind != state.RestoreElsewhere {
+		if m.kind != state.RestoreElsewhere && r.given.State.FirmwareOf(inst.Have.UUID) == nil {
 			detail += " and UEFI variables"
 		}
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
-	if inst.Want.PatchesTPM() || !inst.Have.TPM().IsZero() && m.kind != state.RestoreElsewhere {
+	if inst.Want.PatchesTPM() && r.given.State.TPMVersion(inst.Have) == "" {
 		detail += "; it loses the keys in its TPM"
 	}
 	if inst.Want.Priority != 0 {

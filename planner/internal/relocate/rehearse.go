@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/planner/internal/diff"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -20,6 +22,13 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 		g := plan.GuestFailover{Address: inst.Address(), Outcome: outcome, To: to, Detail: detail}
 		if inst.Want != nil {
 			g.Priority = inst.Want.Priority
+		}
+		saved := guard.FindSavedFirmware(m.given, inst.Have)
+		if g.LacksFirmware = saved.LacksTPM || saved.LacksVariables; saved.Noun != "" {
+			g.FirmwareAge = max(time.Minute, m.given.Now.Sub(saved.At))
+		}
+		if to != "" && inst.Restore == nil {
+			g.Detail = strings.Join(append([]string{detail}, saved.Describe(m.given.Now)...), "; ")
 		}
 		guests = append(guests, g)
 	}

@@ -32,6 +32,9 @@ func testFirmware(t *testing.T, s *suite) {
 		if content.Len() == 0 {
 			t.Errorf("%s: the file is empty", label)
 		}
+		if read, err := host.ReadVariables(ctx, file); err != nil || len(read) != content.Len() {
+			t.Errorf("%s: read %d of %d bytes: %v", label, len(read), content.Len(), err)
+		}
 	}
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	if now := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning).NVRAM; now != file {
@@ -48,4 +51,7 @@ func testFirmware(t *testing.T, s *suite) {
 	must(t, s.b.UndefineDomain(ctx, def.UUID))
 	_, err := s.b.GetVolume(ctx, pool, name)
 	wantErr(t, "read it when the domain is gone", err, hypervisor.ErrNotFound)
+	if read, err := s.b.ReadVariables(ctx, file); err != nil || len(read) > 0 {
+		t.Errorf("read %d bytes when the domain is gone: %v", len(read), err)
+	}
 }

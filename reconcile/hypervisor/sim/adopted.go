@@ -33,7 +33,7 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 		def := &d.Def
 		f := hypervisor.Found{
 			VirtType: def.VirtType, Arch: def.Arch, Machine: def.Machine, CPU: def.CPU, VCPUs: def.VCPUs,
-			MemoryMiB: def.MemoryMiB,
+			MemoryMiB: def.MemoryMiB, TPM: tpmOf(def).Version,
 		}
 		if f.Document, f.Digest = documentOf(*def); d.Power.Active() {
 			f.Running = f.Document

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"path"
 	"strings"
 
@@ -57,4 +59,19 @@ func (t *txn) putNVRAM(h *host, file string, v *volume) {
 		p.used += v.Allocated
 	}
 	t.logVolume(p, name)
+}
+
+// ReadVariables implements hypervisor.TPMs.
+func (c *conn) ReadVariables(ctx context.Context, file string) ([]byte, error) {
+	return call(ctx, c, "ReadVariables", func(t *txn) ([]byte, error) {
+		f := t.w.findFile(c.host, file)
+		if f.volume == nil {
+			return nil, nil
+		}
+		content, err := f.reader(path.Base(file))
+		if err != nil {
+			return nil, err
+		}
+		return io.ReadAll(io.LimitReader(content, content.size))
+	})
 }

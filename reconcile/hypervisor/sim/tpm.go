@@ -8,6 +8,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+func tpmOf(def *hypervisor.Definition) spec.TPM {
+	tpm, _ := spec.ParseTPM(nil, def.Properties) // The planner has checked them.
+	return tpm
+}
+
 // tpmKey returns the key of a guest's TPM in hostState.TPMs, or "" if it has none.
 func tpmKey(def *hypervisor.Definition) string {
 	if version := def.Properties[spec.PropertyTPMVersion]; version != "" {

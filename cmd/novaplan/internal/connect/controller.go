@@ -30,6 +30,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Controller is a controller in this process, together with its API. The command reaches the API through a pipe, and
@@ -131,6 +132,7 @@ type Record interface {
 // backend, but not the record.
 func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Images = b.Images
+	opts.Seal = func(plain string) (spec.Secret, error) { return secrets.SealText(rec.State(), plain) }
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
@@ -149,11 +151,24 @@ func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.
 		identity: wire.Identity{
 			Version: loc.version, PID: os.Getpid(), Command: loc.command,
 			Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,
-			Secrets: st.Desired != nil && secrets.InSpec(st.Desired.Spec),
+			Secrets: secrets.InRecord(st),
 		},
 	}
 	c.run, c.closers = c.Run, []func() error{c.Controller.Close, b.Close}
 	return c
+}
+
+// Housekeeping also completes a rotation of the key, as a server does by itself.
+func (c *Controller) Housekeeping(ctx context.Context) error {
+	failed := c.Controller.Housekeeping(ctx)
+	if key, err := seal.Load(c.State().ClusterID); err == nil && len(key.Keys()) > 1 {
+		for _, command := range secrets.ResealCommands(key, c.State()) {
+			if _, err := c.Record.Propose(ctx, command); err != nil {
+				return errors.Join(failed, err)
+			}
+		}
+	}
+	return failed
 }
 
 // serve creates the API handler and serves it on the pipe.

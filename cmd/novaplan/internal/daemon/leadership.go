@@ -159,7 +159,9 @@ func (s *server) lead(ctx context.Context) error {
 }
 
 func (s *server) controllerOptions() reconcile.Options {
-	return reconcile.Options{Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check, Cluster: s}
+	return reconcile.Options{
+		Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check, Cluster: s, Seal: s.sealer.Seal,
+	}
 }
 
 // finishOperations halts the controller and gives running operations the grace period to end. The rest is left to the

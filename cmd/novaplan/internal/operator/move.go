@@ -42,7 +42,7 @@ func adviseOnKey(st state.State) string {
 	if err != nil {
 		return ""
 	}
-	if _, err := os.Stat(path); err != nil && !secrets.InSpec(st.Whole()) {
+	if _, err := os.Stat(path); err != nil && !secrets.InRecord(st) {
 		return ""
 	}
 	return "\nThe fleet's secrets are sealed with " + path + ", on the machine that applied it.\n" +

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -54,6 +55,7 @@ func (t *planText) writeFailover(all []wire.Failover) {
 	for _, cause := range slices.Sorted(maps.Keys(causes)) {
 		t.line("  %d would wait (%s): on %s", waiting[cause], cause, listSubjects(causes[cause], maxListedHosts))
 	}
+	t.writeFirmwareCopies(all)
 	texts := slices.SortedFunc(maps.Keys(obstacles), func(a, b string) int {
 		return cmp.Or(len(obstacles[b])-len(obstacles[a]), cmp.Compare(a, b))
 	})
@@ -66,6 +68,24 @@ func (t *planText) writeFailover(all []wire.Failover) {
 	if len(all) > 0 {
 		worst := slices.MaxFunc(all, func(a, b wire.Failover) int { return (a.Total - a.Back) - (b.Total - b.Back) })
 		t.line("%s lists a host's guests.", advise.Command("capacity -host %s", worst.Name))
+	}
+}
+
+func (t *planText) writeFirmwareCopies(all []wire.Failover) {
+	var seconds, lacking int
+	var hosts []string
+	for _, f := range all {
+		if seconds, lacking = max(seconds, f.FirmwareAge), lacking+f.NoFirmware; f.NoFirmware > 0 {
+			hosts = append(hosts, f.Name)
+		}
+	}
+	if seconds > 0 {
+		age := (time.Duration(seconds) * time.Second).Round(time.Minute)
+		t.line("  The copies of UEFI variables and TPM state are up to %s old.", strings.TrimSuffix(age.String(), "0s"))
+	}
+	if lacking > 0 {
+		t.line("  There is no copy of the UEFI variables or TPM state of %s: on %s", Count(lacking, "guest"),
+			listSubjects(hosts, maxListedHosts))
 	}
 }
 

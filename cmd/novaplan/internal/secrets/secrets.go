@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
@@ -27,7 +28,7 @@ var PreviewKey = sync.OnceValue(seal.NewKey)
 // Seal seals every secret of s in place. It reports whether the cluster's key is lost, meaning that the record has
 // secrets but the key is not on this machine.
 func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error) {
-	if !InSpec(s) {
+	if !InSpec(s) && (purpose != ForTakeover || !id.Secrets) {
 		return false, nil
 	}
 	key, err := seal.Load(id.Cluster)
@@ -85,6 +86,29 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 
 // InSpec reports whether s has secrets: user data, fence options, Ceph keys or image logins.
 func InSpec(s *spec.Spec) bool { return len(s.Secrets()) > 0 }
+
+// InRecord reports whether a record has secrets: those of its spec, or copies of UEFI variables and TPM state.
+func InRecord(st state.State) bool {
+	for range st.FirmwareSecrets() {
+		return true
+	}
+	return st.Desired != nil && InSpec(st.Desired.Spec)
+}
+
+// SealText seals a text with this user's key of a cluster. The record's first secret creates the key.
+func SealText(st state.State, plain string) (spec.Secret, error) {
+	key, err := seal.Load(st.ClusterID)
+	if errors.Is(err, seal.ErrNoKey) && InRecord(st) {
+		err = fmt.Errorf("%w; copy it from where this fleet was applied last, or if it is lost, "+
+			"`novaplan takeover` makes a new one", err)
+	} else if errors.Is(err, seal.ErrNoKey) {
+		key, err = seal.LoadOrCreate(st.ClusterID)
+	}
+	if err != nil {
+		return spec.Secret{}, err
+	}
+	return key.Seal(plain), nil
+}
 
 // Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.
 type Keyring func() (*seal.Key, error)

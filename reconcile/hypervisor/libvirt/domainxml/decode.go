@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Decoded holds the parts of an existing domain's XML that novaplan uses.
@@ -29,6 +30,9 @@ type Decoded struct {
 	Binding   *hypervisor.Binding
 
 	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
+
+	TPM                    spec.TPM // see hypervisor.Domain for these three
+	ForeignTPM, SecureBoot bool
 
 	// See hypervisor.Domain for these. They are not among Disks.
 	Drives       []hypervisor.Drive
@@ -62,6 +66,7 @@ type decodedDomain struct {
 	OS struct {
 		Firmware string `xml:"firmware,attr"`
 		NVRAM    string `xml:"nvram"`
+		Loader   loader `xml:"loader"`
 	} `xml:"os"`
 	Memory struct {
 		Unit  string `xml:"unit,attr"`
@@ -86,7 +91,8 @@ type decodedDomain struct {
 			Alias  alias       `xml:"alias"`
 			Port   typed       `xml:"virtualport"`
 		} `xml:"interface"`
-		Graphics []typed `xml:"graphics"`
+		Graphics []typed      `xml:"graphics"`
+		TPMs     []decodedTPM `xml:"tpm"`
 
 		HostDevices []sourceAddress `xml:"hostdev>source>address"`
 	} `xml:"devices"`
@@ -120,6 +126,8 @@ func Decode(text string) (Decoded, error) {
 		Probe:     doc.Metadata.Probe != nil,
 		Binding:   doc.binding(),
 	}
+	out.TPM, out.ForeignTPM = decodeTPMs(doc.Devices.TPMs)
+	out.SecureBoot = doc.OS.Loader.Secure == "yes"
 	out.InvariantTSC = slices.Contains(doc.Features, cpuxml.Feature{Policy: "require", Name: cpuxml.InvariantTSC})
 	if now := doc.VCPU.Current; now > 0 {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count

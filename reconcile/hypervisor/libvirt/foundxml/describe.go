@@ -34,7 +34,7 @@ func Describe(text string) (hypervisor.Found, error) {
 		Title: root.Child("title").Text(), OS: osName(root.Child("metadata", "*:libosinfo", "*:os").Attr("id")),
 		VirtType: decoded.VirtType, Arch: osType.Attr("arch"), Machine: osType.Attr("machine"),
 		CPU: describeCPU(root.Child("cpu")), VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB,
-		Disks: describeDisks(root), NICs: describeNICs(root),
+		Disks: describeDisks(root), NICs: describeNICs(root), TPM: decoded.TPM.Version,
 		Managers: findManagers(root), Obstacles: findObstacles(root),
 	}, nil
 }

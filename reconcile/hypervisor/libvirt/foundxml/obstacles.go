@@ -134,8 +134,8 @@ func (o *obstacles) checkTPM(backend *xmlpatch.Element) {
 		o.add("it uses a TPM of its host", "give it an emulated one", hypervisor.CanMove)
 	case backend.Has("encryption"):
 		o.add("its TPM is encrypted with a secret of its host", "", hypervisor.CanMove)
-	default:
-		o.add("the state of its TPM travels only in a live migration", "move it while it runs", hypervisor.CanMoveCold)
+	case backend.Has("source"), backend.Attr("version") == "":
+		*o = append(*o, hypervisor.TPMStaysBehind())
 	}
 }
 

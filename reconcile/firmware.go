@@ -1,0 +1,114 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// firmwareReads limits the copies that one round renews on a host. Each takes about ten calls.
+const firmwareReads = 32
+
+// refreshFirmware renews the oldest copies of UEFI variables and TPM state on each host, and makes the missing ones.
+func (c *Controller) refreshFirmware(ctx context.Context) error {
+	st, seen := c.rec.State(), c.LastObservation()
+	if st.Level < state.LevelRealSize || seen == nil || !reach.IsSurveyed(st) {
+		return nil
+	}
+	guests := map[spec.Address][]*state.Instance{} // also by the hosts that died under them
+	for _, in := range st.Instances.All() {
+		if operation.MayHaveFirmware(st, in) && st.HasSettledFirmware(in) {
+			guests[in.Host] = append(guests[in.Host], in)
+			for _, left := range st.AllFirmware(in.UUID, state.FirmwareLeft) {
+				if host := st.HostOfFirmware(left); host != in.Host {
+					guests[host] = append(guests[host], in)
+				}
+			}
+		}
+	}
+	var mu sync.Mutex
+	var failed []error
+	c.fleet.ForEachHost(slices.Sorted(maps.Keys(guests)), func(host spec.Address) {
+		if o := seen.Hosts[host]; o == nil || !o.Reachable || !o.Claimed {
+			return
+		}
+		if err := c.refreshFirmwareOn(ctx, st, host, guests[host]); err != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			failed = append(failed, fmt.Errorf("copies of UEFI variables and TPM state on %s: %w",
+				reach.HostName(st, host), err))
+		}
+	})
+	return errors.Join(failed[:min(len(failed), 3)]...) // Without a key, all hosts fail alike.
+}
+
+// refreshFirmwareOn goes on after a guest has failed, and returns the first error.
+func (c *Controller) refreshFirmwareOn(
+	ctx context.Context, st state.State, host spec.Address, guests []*state.Instance,
+) (failed error) {
+	h, err := c.fleet.OpenClaimed(ctx, st, host)
+	if err != nil {
+		return err
+	}
+	readAt := func(in *state.Instance) time.Time { return cmp.Or(st.FirmwareOf(in.UUID), &state.Firmware{}).At }
+	slices.SortStableFunc(guests, func(a, b *state.Instance) int { return readAt(a).Compare(readAt(b)) })
+	same, renewed := &state.NoteFirmware{At: time.Now().UTC()}, 0
+	for _, in := range guests {
+		var note *state.NoteFirmware
+		err := c.env.SalvageFirmware(ctx, h, host, in.Address, in.UUID)
+		if err == nil && in.Host == host && renewed < firmwareReads {
+			note, err = c.readFirmware(ctx, h, in)
+		}
+		if note != nil && !readAt(in).IsZero() {
+			renewed++
+		}
+		if note != nil && note.Put != nil {
+			err = cmp.Or(commit.One(ctx, c.rec, state.Command{NoteFirmware: note}), err)
+		} else if note != nil {
+			same.Unchanged = append(same.Unchanged, in.UUID)
+		}
+		if err != nil && !operation.IsBooting(err) {
+			failed = cmp.Or(failed, fmt.Errorf("%s: %w", in.Address, err))
+		}
+		if ctx.Err() != nil || errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
+			break
+		}
+	}
+	if len(same.Unchanged) > 0 {
+		err = commit.One(ctx, c.rec, state.Command{NoteFirmware: same})
+	}
+	return cmp.Or(failed, err)
+}
+
+func (c *Controller) readFirmware(
+	ctx context.Context, h hypervisor.Host, in *state.Instance,
+) (*state.NoteFirmware, error) {
+	d, err := h.GetDomain(ctx, in.UUID)
+	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+		return nil, err
+	}
+	if err != nil || d.Stamp == nil || d.Stamp.Generation > in.Generation || d.Held {
+		return nil, nil // Plans deal with such a domain.
+	}
+	return c.env.ReadFirmware(ctx, h, in, &d)
+}
+
+// pruneFirmware drops the copies that nothing can use any more.
+func (c *Controller) pruneFirmware(ctx context.Context) error {
+	if st := c.rec.State(); len(st.UnusedFirmware()) == 0 || !reach.IsSurveyed(st) {
+		return nil
+	}
+	return commit.One(ctx, c.rec, state.Command{NoteFirmware: &state.NoteFirmware{Prune: true}})
+}
