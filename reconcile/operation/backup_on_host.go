@@ -83,7 +83,7 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 	reserve, report, looked := min(pool.Available/4, 2<<30), r.copyProgress("compressing", d.Name), time.Now()
 	err = h.CopyLayers(copying, r.inst.UUID, hypervisor.LayerCopy{
 		Layers: []string{from.Path()}, Bytes: d.Bytes, To: hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
-		Compress: true, BytesPerSecond: r.hostBandwidth(),
+		Compress: true, BytesPerSecond: r.backupBandwidth(),
 	}, func(now hypervisor.SendProgress) {
 		if report(now); now.Comparing || v.Allocated+reserve < pool.Available || time.Since(looked) < time.Second {
 			return

@@ -145,9 +145,16 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	if !ok {
 		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	read, err := r.verifyCopy(ctx, r.pool(), image)
+	read, err := r.verifyOnHost(ctx, r.pool(), image)
 	if err != nil {
 		return err
+	}
+	var checksum string
+	if strings.HasPrefix(read.Digest, state.PieceDigestPrefix) {
+		checksum = read.Digest
+		if read.Digest, err = r.snapshotDigest(ctx, read); err != nil {
+			return err
+		}
 	}
 	if read.Digest == "" { // Its name is unique and it never changes, so that identifies it in caches.
 		read.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(image.Path)))
@@ -155,6 +162,7 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	r.snapshot = &state.DiskSnapshot{
 		Host: r.inst.Host, Pool: r.inst.Pool, Disk: image, Digest: read.Digest, FileBytes: read.FileBytes,
 		Still: r.isCommitted(stepQuiesced), Running: r.isCommitted(stepQuiesced) || r.isCommitted(stepUnquiesced),
+		Checksum: checksum,
 	}
 	if built := r.wantedImage(r.inst.Image); built != nil {
 		r.snapshot.MinRAM, r.snapshot.Properties = built.MinRAM, built.Properties
@@ -245,8 +253,8 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 		}
 		return image, err
 	}
-	if !s.Pool.Traits().Files {
-		return r.cacheRawSnapshot(ctx, h, to, s)
+	if !s.Pool.Traits().Files || s.Checksum != "" {
+		return r.cacheSnapshot(ctx, h, to, s)
 	}
 	got, err := r.env.Images.Find(ctx, h, r.cachePool(), spec.CacheKey(s.Address, s.Digest), s.Disk.Format)
 	if !errors.Is(err, hypervisor.ErrNotFound) {
@@ -260,8 +268,8 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 	return got, err
 }
 
-// cacheRawSnapshot is sendSnapshot for a snapshot that is no file.
-func (r *Runner) cacheRawSnapshot(
+// cacheSnapshot is sendSnapshot for a snapshot that the hosts copy by themselves.
+func (r *Runner) cacheSnapshot(
 	ctx context.Context, h hypervisor.Host, to spec.Address, s *state.DiskSnapshot,
 ) (Image, error) {
 	from, pool := content{disk.At(s.Host, s.Pool, s.Disk.Path), s.Disk.Format}, r.cachePool()
@@ -271,13 +279,20 @@ func (r *Runner) cacheRawSnapshot(
 	copier.claimChecked, copier.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
 	copier.inst = nil // Its steps leave the recorded instance alone.
 	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
-		err := copier.fillContent(ctx, from, content{disk.Named(to, pool, volume), format})
+		var err error
+		if into := (content{disk.Named(to, pool, volume), format}); s.Checksum == "" {
+			err = copier.fillContent(ctx, from, into)
+		} else {
+			err = copier.fillFromPart(ctx, s, s.AllParts()[0], into)
+		}
 		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
 			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
 		}
 		return err
 	})
-	file.Of = s.Address
+	if file.Of = s.Address; s.Checksum != "" {
+		file.Size = s.FileBytes
+	}
 	return r.env.Images.EnsureFile(ctx, h, pool, file, nil)
 }
 

@@ -234,7 +234,7 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			taken.Of.Bytes = min(p.Bytes, recorded)
 		}
 		if !p.isInstant() && !r.op.Snapshot.Temporary {
-			read, err := r.verifyCopy(ctx, p.to.Pool, taken.Disk)
+			read, err := r.verifyOnHost(ctx, p.to.Pool, taken.Disk)
 			if err != nil {
 				return fmt.Errorf("%s: %w", p.Name, err)
 			}

@@ -55,7 +55,7 @@ func (r *Runner) checksumFile(ctx context.Context, at disk.Ref) (none hypervisor
 		return none, err
 	}
 	progress := r.transferProgress("verifying " + at.Name)
-	read, err := h.ChecksumFile(ctx, uuid, at.Pool, at.Name, r.hostBandwidth(), progress)
+	read, err := h.ChecksumFile(ctx, uuid, at.Pool, at.Name, r.backupBandwidth(), progress)
 	if !errors.Is(err, hypervisor.ErrUnsupported) {
 		return read, err
 	}
@@ -72,11 +72,6 @@ func (r *Runner) checksumFile(ctx context.Context, at disk.Ref) (none hypervisor
 		return none, fmt.Errorf("%d of the %d bytes of %s have arrived", read.Bytes, v.FileBytes, at.Name)
 	}
 	return read, nil
-}
-
-// hostBandwidth returns the limit for the host's work on stored files, in bytes per second. Restores have none.
-func (r *Runner) hostBandwidth() int64 {
-	return 0
 }
 
 // describeFile reads a new qcow2 file for a disk of d.Bytes, and gives d its length and checksum.
