@@ -24,6 +24,7 @@ func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup,
 // diskCopy asks for the n-th disk of a backup, or for its changes since parent. The caller sets To.
 func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running && r.tracksRawDisks()}
+	c.BytesPerSecond = r.backupBandwidth() / int64(len(b.Disks))
 	if parent != nil && slices.ContainsFunc(parent.Disks, b.Disks[n].Continues) {
 		c.Since = hypervisor.MarkPrefix + parent.ID
 	}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"html"
-	"path"
 	"slices"
 	"strings"
 
@@ -37,11 +35,11 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
 	if err := d.vetLayers(copies); err != nil {
 		return err
 	}
-	folder, err := d.privateFolder()
+	socket, err := monitor(d).privateSocket("push.sock")
 	if err != nil {
 		return err
 	}
-	server := `<server transport="unix" socket="` + html.EscapeString(path.Join(folder, "push.sock")) + `"/>`
+	server := `<server transport="unix" socket="` + html.EscapeString(socket) + `"/>`
 	if err := d.beginPull(copies, mark, server); err != nil { // Nobody connects to the server.
 		return err
 	}
@@ -88,18 +86,6 @@ func (d bitmaps) vetLayers(copies []backupCopy) error {
 		}
 	}
 	return err
-}
-
-// privateFolder returns the folder in which QEMU may create sockets. That of its monitor is there.
-func (d bitmaps) privateFolder() (string, error) {
-	var chardevs []struct{ Label, Filename string }
-	err := monitor(d).execute("query-chardev", arguments{}, &chardevs)
-	for _, c := range chardevs {
-		if file, ok := strings.CutPrefix(c.Filename, "unix:"); ok && c.Label == "charmonitor" {
-			return path.Dir(file), nil
-		}
-	}
-	return "", cmp.Or(err, fmt.Errorf("%w: QEMU names no folder for a socket", hypervisor.ErrAborted))
 }
 
 // pushJob is one of our jobs as QEMU describes it.
@@ -153,10 +139,18 @@ func (h *host) awaitOwnJobs(
 	if reply.HasCode(err, golibvirt.ErrNoDomainBackup, golibvirt.ErrOperationInvalid) {
 		err = errCopyEnded
 	}
-	if err = cmp.Or(err, h.endOwnJobs(ctx, dom)); err != nil {
-		return err
+	if err != nil { // libvirt's job never ends by itself, and a controller that is stopping won't call EndCopy.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
+		defer cancel()
 	}
-	if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.rpc.DomainAbortJob(dom) }); err != nil {
+	abort := func(d bitmaps) error {
+		if _, err := d.targetNode(copies[0]); err != nil { // It may be another job by now.
+			return err
+		}
+		return d.rpc.DomainAbortJob(dom)
+	}
+	if err = cmp.Or(err, h.endOwnJobs(ctx, dom), h.onBitmaps(ctx, dom, abort)); err != nil {
 		return err
 	}
 	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {

@@ -72,8 +72,12 @@ func (h *host) startConnector(ctx context.Context, s *session, id, socket string
 // privateSocket returns a path in an active domain's private folder. Its QEMU may listen there under every security
 // policy, and the folder is deleted when the domain stops.
 func (h *host) privateSocket(ctx context.Context, dom golibvirt.Domain, name string) (string, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return monitor{rpc, dom}.privateSocket(name) })
+}
+
+func (m monitor) privateSocket(name string) (string, error) {
 	var chardevs []struct{ Label, Filename string }
-	if err := h.monitor(ctx, dom).Execute(`{"execute":"query-chardev"}`, &chardevs); err != nil {
+	if err := m.execute("query-chardev", arguments{}, &chardevs); err != nil {
 		return "", err
 	}
 	for _, c := range chardevs {
