@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -166,7 +165,7 @@ func TestBackupComesLast(t *testing.T) {
 }
 
 // TestBackupsNeedNoWord: backups need no approval, and one becoming due doesn't make a plan stale. The drift controller
-// starts a few at a time.
+// starts one on each host.
 func TestBackupsNeedNoWord(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 9)...)
 	for i := range s.Instances {
@@ -188,7 +187,7 @@ func TestBackupsNeedNoWord(t *testing.T) {
 	}
 	p := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
 	if v := Judge(p, Policy{Auto: AutoNone, Cap: Cap{Count: 1}}); !v.Auto ||
-		len(p.Operations) != snapshot.BackupsAtOnce {
+		len(p.Operations) != len(s.Hosts) {
 		t.Errorf("%d operations, %+v", len(p.Operations), v)
 	}
 }

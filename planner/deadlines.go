@@ -15,8 +15,20 @@ func NextBackup(st state.State, now time.Time) time.Time { return snapshot.NextB
 
 // BackupDueTimes yields each placed instance that has a backup block, with the time at which its next backup is due.
 func BackupDueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
-	return snapshot.DueTimes(st)
+	return func(yield func(*spec.Instance, time.Time) bool) {
+		for turn := range snapshot.Turns(st) {
+			if in := st.Desired.Index.Instances[turn.Address]; in != nil && !yield(in, turn.Due) {
+				return
+			}
+		}
+	}
 }
+
+// BackupTurn says when something with a backup block is backed up.
+type BackupTurn = snapshot.Turn
+
+// BackupTurns yields the turn of everything that exists and has a backup block in the spec in force.
+func BackupTurns(st state.State) iter.Seq[BackupTurn] { return snapshot.Turns(st) }
 
 // EndOfWindow returns how and when an unconfirmed resize ends by itself. end is "" if the instance has none.
 func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd, at time.Time) {

@@ -186,11 +186,13 @@ func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 			l.spec.Instances[i].Backup = &spec.Backup{Interval: 6 * time.Hour, Keep: 1}
 		}
 		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
 		if err := l.world.Do("delay * CopyDisk 30m"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(6*time.Hour + 10*time.Minute)
+		time.Sleep(6 * time.Hour)
+		l.approve() // The drift controller wouldn't queue them.
+		defer l.startDriftController(driftcontrol.Options{})()
+		time.Sleep(10 * time.Minute)
 		if now, later := len(l.backups(state.Running)), len(l.backups(state.Pending)); now != 2 || later != 2 {
 			t.Fatalf("%d backups are under way and %d wait\n%s", now, later, l.dump())
 		}

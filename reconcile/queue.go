@@ -16,6 +16,8 @@ type queue struct {
 	ready      readyHeap
 	urgent     readyHeap                        // ready evacuations; they have workers of their own
 	evacuating int                              // those of running that are evacuations
+	backups    readyHeap                        // ready scheduled backups; they take hours, so they have workers too
+	backingUp  map[*item]bool                   // those of running that are scheduled backups
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int
@@ -24,7 +26,7 @@ type queue struct {
 	fetching   map[*item]context.CancelFunc
 	// lines holds, by block, the operations that wait their turn under the update limit. The first in a line becomes
 	// ready whenever another operation of its block starts, ends or is dropped, so a block with a line always has one
-	// that is ready or running.
+	// that is ready or running. Scheduled backups wait in the same way, by host.
 	lines map[spec.Address]*readyHeap
 
 	scanned   state.Map[*state.Operation] // the operations at the last scan
@@ -56,7 +58,7 @@ const (
 	waiting status = iota // has unfinished prerequisites
 	ready                 // can be tried
 	held                  // refused by the record for now
-	inLine                // waits under its block's update limit
+	inLine                // waits under its block's update limit, or its host's limit of backups
 	running
 	parked   // waits for an unresponsive host
 	fetching // waits for its images
@@ -64,7 +66,7 @@ const (
 
 func newQueue() *queue {
 	return &queue{
-		items: map[string]*item{}, dependents: map[string][]string{},
+		items: map[string]*item{}, dependents: map[string][]string{}, backingUp: map[*item]bool{},
 		refused: map[spec.Address]map[string]bool{}, held: map[string]bool{}, interrupts: map[spec.Address]int{},
 		parked: map[string]*item{}, lines: map[spec.Address]*readyHeap{}, fetching: map[*item]context.CancelFunc{},
 	}
@@ -126,16 +128,20 @@ func (q *queue) add(st state.State, op *state.Operation) {
 
 func (q *queue) makeReady(it *item) {
 	it.status = ready
-	if it.op.Kind == state.Evacuate {
+	switch {
+	case it.op.Kind == state.Evacuate:
 		heap.Push(&q.urgent, it)
-	} else {
+	case it.op.MakesBackup():
+		heap.Push(&q.backups, it)
+	default:
 		heap.Push(&q.ready, it)
 	}
 }
 
-func (q *queue) countReady() int { return q.ready.Len() + q.urgent.Len() }
+func (q *queue) countReady() int { return q.ready.Len() + q.urgent.Len() + q.backups.Len() }
 
 // nextWithin is next for a limit on the running evacuations, and the same limit on all other operations.
+// Scheduled backups have the limit of the spec instead.
 func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
 	if q.evacuating < limit {
 		if it := q.pop(&q.urgent, wanted); it != nil {
@@ -143,7 +149,15 @@ func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
 			return it
 		}
 	}
-	if q.running-q.evacuating >= limit {
+	// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
+	if q.backups.Len() > 0 &&
+		(q.backups[0].resumed || len(q.backingUp) < wanted.Spec.Backup.WithDefaults().ParallelTotal) {
+		if it := q.pop(&q.backups, wanted); it != nil {
+			q.backingUp[it] = true
+			return it
+		}
+	}
+	if q.running-q.evacuating-len(q.backingUp) >= limit {
 		return nil
 	}
 	return q.next(wanted)
@@ -161,7 +175,12 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 		block := it.op.Block
 		if block != "" && !it.resumed && q.interrupts[block] >= max(1, wanted.Interruptions(block)) {
 			// The record enforces this limit too, but would admit concurrent starts in any order.
-			q.lineUp(it)
+			q.lineUp(it, block)
+			continue
+		}
+		if it.op.MakesBackup() && !it.resumed && it.op.From != "" &&
+			q.countBackups(it.op.From) >= wanted.Spec.Backup.WithDefaults().ParallelPerHost {
+			q.lineUp(it, it.op.From) // For the same reason: those that have missed a night are to come first.
 			continue
 		}
 		it.status, it.wanted = running, wanted
@@ -173,12 +192,22 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 	return nil
 }
 
-func (q *queue) lineUp(it *item) {
-	if q.lines[it.op.Block] == nil {
-		q.lines[it.op.Block] = &readyHeap{}
+// countBackups returns how many scheduled backups are running on a host.
+func (q *queue) countBackups(host spec.Address) (n int) {
+	for it := range q.backingUp {
+		if it.op.From == host {
+			n++
+		}
+	}
+	return n
+}
+
+func (q *queue) lineUp(it *item, at spec.Address) {
+	if q.lines[at] == nil {
+		q.lines[at] = &readyHeap{}
 	}
 	it.status = inLine
-	heap.Push(q.lines[it.op.Block], it)
+	heap.Push(q.lines[at], it)
 }
 
 // advanceLine makes the first operation in a block's line ready.
@@ -196,6 +225,9 @@ func (q *queue) advanceLine(block spec.Address) {
 func (q *queue) freeSlot(it *item) {
 	if q.running--; it.op.Kind == state.Evacuate {
 		q.evacuating--
+	} else if it.op.MakesBackup() {
+		delete(q.backingUp, it)
+		q.advanceLine(it.op.From)
 	}
 	if q.interrupts[it.op.Block]--; q.interrupts[it.op.Block] == 0 {
 		delete(q.interrupts, it.op.Block)
@@ -341,6 +373,7 @@ func (q *queue) drop(id string) {
 	}
 	delete(q.items, id)
 	q.advanceLine(it.op.Block)
+	q.advanceLine(it.op.From)
 }
 
 // contentionKeys lists the hosts, block and instance for which an operation may contend with others.

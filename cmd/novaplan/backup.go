@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -22,8 +23,9 @@ type backupCommand struct {
 	c     *cli.Context
 	cmd   *cobra.Command
 	flags apply.Options
-	host  string // through which to read a pool
-	level uint32 // of the record, once status was called
+	host  string            // through which to read a pool
+	level uint32            // of the record, once status was called
+	next  []wire.NextBackup // once find was called
 }
 
 func newBackupCommand(c *cli.Context, cmd *cobra.Command) *backupCommand {
@@ -108,6 +110,10 @@ func (b *backupCommand) find(names []string) ([]wire.Backup, error) {
 	for i := range names {
 		names[i] = render.LocalText(b.c.Tenant, cli.RequoteKey(strings.TrimSuffix(names[i], "[*]")))
 	}
+	b.next = slices.DeleteFunc(s.NextBackups, func(n wire.NextBackup) bool {
+		return len(names) > 0 && !slices.Contains(names, n.Of) &&
+			!slices.Contains(names, string(spec.Address(n.Of).Block()))
+	})
 	return selectBackups(s.Backups, names)
 }
 
@@ -131,7 +137,9 @@ func (b *backupCommand) list(names []string) error {
 	case b.flags.JSON:
 		return render.WriteJSON(b.c.Out, append([]wire.Backup{}, all...))
 	}
-	return listBackups(b.c.Out, all)
+	err = listBackups(b.c.Out, all)
+	fmt.Fprint(b.c.Err, render.NextBackups(b.next)) // Scripts read the table's last line.
+	return err
 }
 
 func (b *backupCommand) tend(action planner.AskAction, names []string) error {

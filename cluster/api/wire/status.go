@@ -28,6 +28,8 @@ type Status struct {
 	Backups []Backup `json:"backups,omitempty"`
 	// BackupProblems lists why the next backup or scheduled snapshot of instances would fail.
 	BackupProblems []BackupProblem `json:"backup_problems,omitempty"`
+	// NextBackups says when the next backups and scheduled snapshots are due.
+	NextBackups []NextBackup `json:"next_backups,omitempty"`
 	// Volumes are disks that outlive the instances that they are attached to.
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Folder describes the watched folder, if there is one.
@@ -42,6 +44,16 @@ type Status struct {
 	AutoFencing bool `json:"auto_fencing,omitempty"`
 	// Attention lists what needs attention, the gravest first.
 	Attention []Attention `json:"attention,omitempty"`
+}
+
+// NextBackup is the next backup or scheduled snapshot that a backup block asks for.
+type NextBackup struct {
+	Of      string    `json:"of" doc:"the address of an instance or a volume"`
+	Last    time.Time `json:"last,omitzero" doc:"when its newest usable one was made"`
+	Due     time.Time `json:"due"`
+	Begins  time.Time `json:"begins,omitzero" doc:"the earliest time at which it may begin, unless that is now"`
+	Running bool      `json:"running,omitempty"`
+	Overdue bool      `json:"overdue,omitempty" doc:"it has missed its window, or is late by half its interval"`
 }
 
 // BackupProblem is a reason why an instance's backups will fail.

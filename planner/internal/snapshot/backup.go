@@ -2,12 +2,12 @@ package snapshot
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -16,41 +16,34 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// BackupsAtOnce limits the backups that the drift controller has open. An instance with a queued backup gets no other
-// operation, so the rest waits for a later plan.
-const BackupsAtOnce = 4
-
 // backup is a backup that is due.
 type backup struct {
+	Turn
 	want      *spec.Instance
 	have      *state.Instance
-	last      time.Time // the time of the last backup, or zero
-	dueAt     time.Time
+	host      spec.Address
+	full      bool         // see spreadFullCopies
 	reachable bool         // the instance is where its disk can be copied
 	jobs      []*draft.Job // the other jobs of the instance
 }
 
-// Backups plans to back up the instances whose last backup is older than their interval. A backup runs after the other
+// Backups plans the backups that are due, if their windows are open. A backup runs after the other
 // jobs of its instance, unless one of them replaces the disk. backingUp is the result of pending.Resume.
 func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backingUp map[spec.Address]bool) {
-	warnDelayed(out, backingUp)
+	warnDelayed(given, out, backingUp)
 	if len(given.Options.Asks) > 0 {
 		return
 	}
+	warnBandwidth(given, out)
 	if warnProblems(given, out); given.Leaves(plan.ReasonBackup) {
 		return
 	}
-	due := dueBackups(given, out, kept)
-	if given.Options.Unasked {
-		open := 0
-		for _, j := range out.Jobs {
-			if j.Op.MakesBackup() {
-				open++
-			}
-		}
-		slices.SortStableFunc(due, func(a, b *backup) int { return a.dueAt.Compare(b.dueAt) })
-		due = due[:min(len(due), max(0, BackupsAtOnce-open))]
+	tt := newTimetable(given.State)
+	due := dueBackups(given, out, tt, kept)
+	if sortByUrgency(due); given.Options.Unasked {
+		due = selectStartable(given, due)
 	}
+	spreadFullCopies(given, tt, due)
 	taken := map[spec.Address]bool{}
 	for _, b := range due {
 		address := backupName(given, b.want, taken)
@@ -60,24 +53,45 @@ func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backi
 }
 
 // warnDelayed warns about jobs that have to wait for a backup in progress.
-func warnDelayed(out *draft.Draft, backingUp map[spec.Address]bool) {
-	warned := map[spec.Address]bool{}
+func warnDelayed(given *input.Given, out *draft.Draft, backingUp map[spec.Address]bool) {
+	warned, backups := map[spec.Address]bool{}, map[spec.Address]string{}
+	for op := range given.State.Open() {
+		if op.MakesBackup() {
+			backups[op.Instance] = op.ID
+		}
+	}
 	for _, j := range out.Jobs {
 		if a := j.Op.Instance; backingUp[a] && !warned[a] {
 			warned[a] = true
 			out.Warn(plan.Message{
 				Code: plan.CodeBackingUp, Address: a,
 				Summary: fmt.Sprintf("the disks of %s are being copied: what is done to it begins after that", a),
+				Detail:  []string{advise.Command("cancel %s", backups[a]) + " ends the copy, which is made again later."},
 			})
 		}
 	}
 }
 
+// warnBandwidth warns if a tenant asks for more than the fleet allows.
+func warnBandwidth(given *input.Given, out *draft.Draft) {
+	for i := range given.Spec.Instances {
+		in := &given.Spec.Instances[i]
+		if in.Backup == nil || in.Address.Tenant() != given.Options.Tenant {
+			continue
+		}
+		if most := given.Spec.Backup.BandwidthOf(in.Address, in.Backup); most < in.Backup.BandwidthMiBps {
+			out.Warn(plan.Message{Code: plan.CodeBackingUp, Address: in.Address, Source: in.Source,
+				Summary: fmt.Sprintf("the fleet limits the backups of %s to %d MiB/s: write bandwidth = %[2]d, or less",
+					in.Address, most)})
+			return
+		}
+	}
+}
+
 // dueBackups returns the backups that are due and can be made, in spec order.
-func dueBackups(given *input.Given, out *draft.Draft, kept []*fleet.Instance) []*backup {
+func dueBackups(given *input.Given, out *draft.Draft, tt *timetable, kept []*fleet.Instance) []*backup {
 	var due []*backup
 	of := map[spec.Address]*backup{}
-	last := lastBackups(given.State)
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
 		if in.Backup == nil || !given.Owns(in.Address) || slices.Contains(given.Options.NoBackup, in.Address) {
@@ -95,8 +109,8 @@ func dueBackups(given *input.Given, out *draft.Draft, kept []*fleet.Instance) []
 				Summary: fmt.Sprintf("%s gets no %ss, it %s", in.Address, in.Backup.Noun(), o)})
 			continue
 		}
-		b := &backup{want: in, have: have, last: last[have.UUID]}
-		if b.dueAt = dueTime(in, have, b.last); !b.dueAt.After(given.Now) {
+		if turn := tt.turnOf(in.Address, in.Backup, have.UUID, have.CreatedAt); !turn.Next(given.Now).After(given.Now) {
+			b := &backup{Turn: turn, want: in, have: have, host: have.Host}
 			of[in.Address], due = b, append(due, b)
 		}
 	}
@@ -135,8 +149,8 @@ func (b *backup) isPossible() bool {
 // planBackup adds the job that makes a backup.
 func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Address) {
 	reason := state.Reason{Code: plan.ReasonBackup, Message: "the first one"}
-	if !b.last.IsZero() {
-		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.last)))
+	if !b.Last.IsZero() {
+		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.Last)))
 	}
 	op := state.Operation{Action: state.TakeSnapshot, Instance: b.want.Address, From: b.have.Host, Reason: reason}
 	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(b.have.Size.DiskMiB<<20))
@@ -144,6 +158,7 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		op.Snapshot = &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}
 	} else if store, ok := storeOf(given, out, b.want); ok {
 		op.Kind, op.Backup, detail = state.Elsewhere, &state.BackupJob{Store: store}, describeCopy(b.want, b.have)
+		op.Backup.Full = b.full
 	} else {
 		return
 	}
@@ -169,41 +184,6 @@ func backupName(given *input.Given, in *spec.Instance, taken map[spec.Address]bo
 			return address
 		}
 	}
-}
-
-// NextBackup returns the earliest time after now at which a backup becomes due, or the zero time.
-func NextBackup(st state.State, now time.Time) (next time.Time) {
-	for _, at := range DueTimes(st) {
-		if at.After(now) && (next.IsZero() || at.Before(next)) {
-			next = at
-		}
-	}
-	return next
-}
-
-// DueTimes yields each placed instance that has a backup block, with the time at which its next backup is due.
-func DueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
-	return func(yield func(*spec.Instance, time.Time) bool) {
-		last, instances := lastBackups(st), st.Whole().Instances
-		for i := range instances {
-			in := &instances[i]
-			if in.Backup == nil {
-				continue
-			}
-			if have, ok := st.Instances.Get(string(in.Address)); ok && !yield(in, dueTime(in, have, last[have.UUID])) {
-				return
-			}
-		}
-	}
-}
-
-// dueTime returns one interval after the last backup, or after the instance's creation, when its disk still equalled
-// its image.
-func dueTime(in *spec.Instance, have *state.Instance, last time.Time) time.Time {
-	if last.Before(have.CreatedAt) {
-		last = have.CreatedAt
-	}
-	return last.Add(in.Backup.Interval)
 }
 
 // lastBackups returns when the last backup of each instance was made, by UUID.

@@ -12,6 +12,7 @@ import (
 type group struct {
 	sign    sign
 	block   string
+	mixed   bool // the rows are of several blocks
 	rows    []*wire.Change
 	details []string // common to all rows
 }
@@ -43,12 +44,14 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 			k.text += s.word
 		case c.Reason.Code == "new":
 			k.text = flavorOf(c) + fmt.Sprint(slices.ContainsFunc(c.Details, mentionsTrash))
+		case isBackupEdit(c): // One edit of the stack's block reaches all its instances.
+			k.subject, alike = kindOf(c.Address), true
 		case renamedFrom(c) != "":
 			k.text, alike = oldBlock(c)
 			k.reason = ""
 		}
 		if g := at[k]; g != nil && !o.Wide && alike {
-			g.rows = append(g.rows, c)
+			g.rows, g.mixed = append(g.rows, c), g.mixed || block != g.block
 			g.details = intersect(g.details, c.Details)
 			continue
 		}
@@ -60,6 +63,20 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 	}
 	slices.SortStableFunc(out, func(a, b *group) int { return a.sign.rank - b.sign.rank })
 	return out
+}
+
+func isBackupEdit(c *wire.Change) bool {
+	return c.Action == "update" && len(c.Attributes) > 0 && !slices.ContainsFunc(c.Attributes,
+		func(a wire.Attribute) bool { return !strings.HasPrefix(a.Name+".", "backup.") })
+}
+
+// addresses names the first few rows.
+func (g *group) addresses() string {
+	var names []string
+	for _, c := range g.rows {
+		names = append(names, c.Address)
+	}
+	return listSubjects(names, 3)
 }
 
 func isMove(c *wire.Change) bool {
@@ -108,6 +125,9 @@ func intersect(a, b []string) []string {
 func (g *group) label() string {
 	if len(g.rows) == 1 {
 		return g.rows[0].Address
+	}
+	if g.mixed {
+		return Count(len(g.rows), kindOf(g.block))
 	}
 	return g.block + "[*]"
 }

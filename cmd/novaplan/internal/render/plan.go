@@ -112,14 +112,16 @@ func (t *planText) writeGroup(g *group, width int) {
 func (t *planText) groupText(g *group) string {
 	first := g.rows[0]
 	var parts []string
-	if len(g.rows) > 1 {
+	if g.mixed {
+		parts = append(parts, g.addresses())
+	} else if len(g.rows) > 1 {
 		parts = append(parts, fmt.Sprint(len(g.rows)))
 	}
 	keys := fewKeys
 	if g.sign.rank == rankTerminate || len(first.Weakens) > 0 || first.Irreversible != "" {
 		keys = sortedKeyRanges
 	}
-	if names := keys(g.rows); names != "" && first.Action != "create" {
+	if names := keys(g.rows); names != "" && first.Action != "create" && !g.mixed {
 		parts = append(parts, names)
 	}
 	if g.sign.word != "" {

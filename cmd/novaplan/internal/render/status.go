@@ -38,6 +38,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 		b.WriteString(pendingTable(s, o))
 	}
 	b.WriteString(driftSection(s))
+	b.WriteString(NextBackups(s.NextBackups))
 	b.WriteString(backupProblemSection(s))
 	b.WriteString(outdatedSection(s))
 	b.WriteString(trashSection(s, o))

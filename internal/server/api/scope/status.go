@@ -24,6 +24,7 @@ func (s Scope) Status(st state.State, status *wire.Status) {
 	status.Snapshots = own(s, status.Snapshots, func(d *wire.DiskSnapshot) string { return d.Address })
 	status.Backups = own(s, status.Backups, func(b *wire.Backup) string { return b.Instance })
 	status.BackupProblems = own(s, status.BackupProblems, func(p *wire.BackupProblem) string { return p.Instance })
+	status.NextBackups = own(s, status.NextBackups, func(n *wire.NextBackup) string { return n.Of })
 	status.Volumes = own(s, status.Volumes, func(v *wire.Volume) string { return v.Address })
 	if k := status.Keeping; k != nil {
 		k.Drift = slices.DeleteFunc(k.Drift, func(d wire.Drift) bool {
@@ -44,6 +45,7 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 		Revision: all.Revision, AppliedAt: all.AppliedAt, AppliedBy: all.AppliedBy, Owner: all.Owner,
 		Hosts: all.Hosts, Instances: all.Instances, Pending: all.Pending, Waiting: all.Waiting, Trash: all.Trash,
 		Snapshots: all.Snapshots, Backups: all.Backups, BackupProblems: all.BackupProblems, Volumes: all.Volumes,
+		NextBackups: all.NextBackups,
 	}
 	for i := range status.Backups {
 		b := &status.Backups[i]

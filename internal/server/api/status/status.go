@@ -2,6 +2,7 @@ package status
 
 import (
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -51,7 +52,7 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	for _, one := range st.Snapshots.All() {
 		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
 	}
-	s.Backups = describeBackups(st, "")
+	s.Backups, s.NextBackups = describeBackups(st, ""), describeNextBackups(view.st, time.Now())
 	if seen != nil {
 		for _, p := range planner.BackupProblems(st, desired, seen) {
 			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})

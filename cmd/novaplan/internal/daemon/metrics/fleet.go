@@ -61,6 +61,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	collectCapacity(c.capacity.get(st, seen), set)
 	if in, ok := c.Attention(); ok {
 		collectAttention(attention.Find(in), set)
+		collectBackups(st, in.Now, set)
 	}
 	collectRoll(st.Roll, set)
 	collectFencing(st, set)
