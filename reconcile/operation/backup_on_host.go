@@ -40,9 +40,31 @@ func (s verifyingStore) Checksum(ctx context.Context, name string) (hypervisor.F
 	return hypervisor.FileSum{}, errors.ErrUnsupported
 }
 
-// packScratch has the host compress the temporary files into the files of the backup, which lie beside them. Those of a
-// failed attempt are deleted by deleteBackupAttempts.
+// These steps are followed by the ID of a backup, before its first plain file is made and after the last is complete.
+const (
+	stepPackingPrefix = "packing "
+	stepPackedPrefix  = "packed "
+)
+
+// unpackedFiles returns the plain files of backups that the host has not finished. Finished ones belong to the store,
+// where only deleteBackup deletes them.
+func (j *Journal) unpackedFiles() (files []File) {
+	for _, id := range j.stepsWith(stepPackingPrefix) {
+		if j.isCommitted(stepPackedPrefix + id) {
+			continue
+		}
+		for n := range j.inst.BackedUpDisks() {
+			files = append(files, scratchFile(disk.Named(j.inst.Host, j.scratchPool(), backup.PlainFile(id, n))))
+		}
+	}
+	return files
+}
+
+// packScratch has the host compress the temporary files into the files of the backup, which lie beside them.
 func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string) error {
+	if err := r.commitStep(ctx, stepPackingPrefix+b.ID); err != nil {
+		return err
+	}
 	for n := range b.Disks {
 		d, from := &b.Disks[n], r.scratchRef(token, n)
 		to := from.Sibling(backup.PlainFile(b.ID, n))
@@ -60,7 +82,7 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 			return fmt.Errorf("disk %s: %w", d.Name, err)
 		}
 	}
-	return nil
+	return r.commitStep(ctx, stepPackedPrefix+b.ID)
 }
 
 // packFile compresses one file. Nobody knows beforehand how long the result is, and guests may write to the same file

@@ -12,7 +12,7 @@ import (
 // Files returns the files that the operation may have made on its present hosts. Those of one disk are in the order of
 // their attempts. Only the host knows which of them exist.
 func (j *Journal) Files() []File {
-	files := slices.Concat(j.createdFiles(), j.filledFiles(), j.movedFiles(), j.sharedProbes())
+	files := slices.Concat(j.createdFiles(), j.filledFiles(), j.movedFiles(), j.sharedProbes(), j.unpackedFiles())
 	for _, token := range j.attempts() {
 		for _, f := range j.attemptFiles(token) {
 			f.Attempt, f.Latest = token, token == j.lastAttempt()
