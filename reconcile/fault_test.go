@@ -27,7 +27,7 @@ func TestLostAnswers(t *testing.T) {
 			"DeleteVolume"},
 		"terminate": {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
 
-		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "DropMarks"},
+		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "StreamDisks", "DropMarks"},
 		"restore a backup":                    {"CreateVolume", "UploadVolume", "MergeCopies", "DeleteVolume"},
 
 		"stop":    {"ShutdownDomain"},

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 )
 
 // touchesNoDisk says of each operation that the kill matrix leaves out why it may.
@@ -356,6 +357,9 @@ func copyScenarios() []killScenario {
 			prepare: after(backedUp(adopted))(backup...),
 			then: inTurn(works, runs(backup...), marks, works, goesBack("root", "data", "extra"), runs(restore...),
 				compares)},
+		{name: "backup-streamed", sequence: "elsewhere snapshot", then: nextIsWhole,
+			prepare: after(has(made, "# more", strings.Replace(backsUp, "pool = pool.shared", `folder = "backups"`, 1)),
+				runs(backup...), marks, works)(backup...)},
 		{name: "discard-backup", sequence: "discard backups", then: nextIsWhole,
 			prepare: after(backedUp(made))("backup", "-discard", trialDB)},
 		{name: "restore", sequence: "backup rebuild", sample: "start",

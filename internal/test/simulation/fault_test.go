@@ -19,6 +19,7 @@ var faultMethods = []string{
 
 // storageMethods lists further such calls, which only chores lead to.
 var storageMethods = []string{
+	"StreamDisks",
 	"CopyDisk", "BackUpDisks", "MergeCopies", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
 	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
 	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot",

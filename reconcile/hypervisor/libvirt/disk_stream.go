@@ -3,6 +3,7 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"html"
@@ -181,7 +182,8 @@ func (s *streaming) pull(
 	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, begin func(server string) error,
 	read func(int, *nbd.Client) error,
 ) error {
-	socket, err := s.h.privateSocket(ctx, dom, "pull.sock")
+	// If the name could be guessed, a QEMU that was broken into could link its socket to that of another guest.
+	socket, err := s.h.privateSocket(ctx, dom, rand.Text()[:16]+".sock")
 	if err != nil {
 		return err
 	}
