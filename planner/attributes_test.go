@@ -78,6 +78,13 @@ server_group "apart" {
   policy = "anti-affinity"
   # server_group
 }
+backup_key "k" { private_key = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX" }
+bucket "b" {
+  endpoint   = "https://localhost"
+  bucket     = "backups"
+  access_key = "id"
+  secret_key = "secret"
+}
 keypair "k" {
   public_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA ops"
   # keypair
@@ -181,6 +188,7 @@ var attributeEdits = map[string]attributeEdit{
 	"quota.min_backup_interval": add("quota", `min_backup_interval = "5m"`),
 	"quota.max_priority":        add("quota", `max_priority = 5`),
 	"quota.share":               add("quota", `share = true`),
+	"quota.backup_buckets":      add("quota", `backup_buckets = true`),
 	"quota.backup_folders":      add("quota", `backup_folders = true`),
 	"quota.hold_hosts":          add("quota", `hold_hosts = true`),
 	"quota.pools":               add("quota", `pools = [pool.p]`),
@@ -371,6 +379,9 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.backup.keep":         add("instance", "backup {\n interval = \"24h\"\n keep = 2\n}"),
 	"instance.backup.pool":         add("instance", "backup {\n interval = \"24h\"\n pool = pool.p\n}"),
 	"instance.backup.folder":       add("instance", backupTo+"}"),
+	"instance.backup.bucket":       add("instance", "backup {\n interval = \"24h\"\n bucket = bucket.b\n}"),
+	"instance.backup.copy_to":      add("instance", backupTo+"copy_to = bucket.b\n}"),
+	"instance.backup.encrypt_with": add("instance", backupTo+"encrypt_with = backup_key.k\n}"),
 	"instance.backup.full_every":   add("instance", backupTo+"full_every = 2\n}"),
 	"instance.backup.keep_daily":   add("instance", backupTo+"keep_daily = 2\n}"),
 	"instance.backup.keep_weekly":  add("instance", backupTo+"keep_weekly = 2\n}"),
@@ -447,6 +458,9 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		// The script pool_ceph edits the ceph block.
 		if testedSeparately.MatchString(name) || strings.HasPrefix(name, "pool.ceph.") {
 			continue
+		}
+		if strings.HasPrefix(name, "bucket.") || strings.HasPrefix(name, "backup_key.") {
+			continue // They act on the next backup; see the script backup_offsite, and the tests of package s3.
 		}
 		e, ok := attributeEdits[name]
 		if !ok {

@@ -59,7 +59,7 @@ func TestConsent(t *testing.T) {
 	all := spec.Quota{Stack: "*", Pools: []spec.Address{"pool.q"}, PhysicalNetworks: []string{"n0", "n1"}}
 	all.Limits = limits{
 		spec.QuotaShare: 1, spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 60, spec.QuotaMaxPriority: 5,
-		spec.QuotaMaxRetention: spec.Unlimited, spec.QuotaMaxTimeout: spec.Unlimited,
+		spec.QuotaMaxRetention: spec.Unlimited, spec.QuotaMaxTimeout: spec.Unlimited, spec.QuotaBackupBuckets: 1,
 	}
 	backup := func(b spec.Backup) func(*spec.Spec, int) {
 		return func(s *spec.Spec, i int) { s.Instances[i].Backup = &b }
@@ -76,6 +76,8 @@ func TestConsent(t *testing.T) {
 		"pools = [pool.q]":      func(s *spec.Spec, i int) { s.Instances[i].Pool = "pool.q" },
 		"backups in pool.q":     backup(spec.Backup{Interval: long, Keep: 1, Pool: "pool.q"}),
 		"backup_folders = true": backup(spec.Backup{Interval: long, Keep: 1, Folder: "daily"}),
+		"backup_buckets = true": backup(spec.Backup{Interval: long, Keep: 1, Bucket: "bucket.b"}),
+		"backups in a bucket":   backup(spec.Backup{Interval: long, Keep: 1, Pool: "pool.p", CopyTo: "bucket.b"}),
 		"min_backup_interval":   backup(spec.Backup{Interval: time.Minute, Keep: 1}),
 		"max_retention above":   func(s *spec.Spec, i int) { s.Instances[i].TrashRetention = long },
 		"max_priority = 5":      func(s *spec.Spec, i int) { s.Instances[i].Priority = 5 },
@@ -89,6 +91,7 @@ func TestConsent(t *testing.T) {
 	} {
 		base, shop := fleetSpec(2), tenantSpec("shop", many("web", "small", 2)...)
 		base.Pools = append(base.Pools, spec.Pool{Address: "pool.q", Name: "q", Type: spec.PoolDir, Path: "/q"})
+		base.Buckets = []spec.Bucket{{Address: "bucket.b", Name: "b", Endpoint: "https://localhost", Bucket: "far"}}
 		shop.Instances[0].Pool, shop.Instances[1].Pool = "pool.p", "pool.p"
 		w := newTestFleet(t, base)
 		w.converge(base)

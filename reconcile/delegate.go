@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/apistack"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/doctor"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -29,7 +30,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, doctor.Request{
 		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer,
 		Served: c.watchesHosts.Load(), Blocklist: c.opts.Blocklist, CephLogin: c.hosts.findCephLogin,
-		Servers: c.Servers(ctx),
+		Servers: c.Servers(ctx), ProbeBucket: backup.Access{Spec: s, Unseal: c.unseal, Folders: c.opts.Backups}.ProbeBucket,
 	})
 }
 

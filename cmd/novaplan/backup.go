@@ -40,7 +40,7 @@ func newBackup(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup [ADDRESS|ID]...",
 		Short: "Back up all disks of instances now; list, verify and discard backups",
-		Long: `Backup copies all disks of an instance, from one instant, to the pool or folder that its backup
+		Long: `Backup copies all disks of an instance, from one instant, to the pool, folder or bucket that its backup
 block names. The guest isn't stopped. Where it can, the backup holds only what has changed since the one before.
 
 -list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. -discard never deletes
@@ -52,9 +52,10 @@ those of another fleet. novaplan restore brings a backup back.`,
 	}
 	b := newBackupCommand(c, cmd)
 	list := cmd.Flags().Bool("list", false, "list backups")
-	verify := cmd.Flags().Bool("verify", false, "read the files of backups, and compare them with their checksums")
+	verify := cmd.Flags().Bool("verify", false, "read backups and their copies, and compare them with their checksums")
 	discard := cmd.Flags().Bool("discard", false, "delete backups for good")
-	scan := cmd.Flags().String("scan", "", "record the backups in `PLACE`: a folder on the controller, or pool.NAME")
+	scan := cmd.Flags().String("scan", "",
+		"record the backups in `PLACE`: a folder on the controller, pool.NAME or bucket.NAME")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		switch modes := slices.DeleteFunc([]bool{*list, *verify, *discard, *scan != ""}, func(on bool) bool {
 			return !on
@@ -169,7 +170,9 @@ func (b *backupCommand) scan(place string) error {
 	if a, err := spec.ParseAddress(place); err == nil && a.Kind() == "pool" {
 		ask.Instance, ask.Name, ask.Host = string(a), "", b.host
 	} else if b.host != "" {
-		return cli.UsageError(b.cmd, "-host goes with a pool, and "+place+" is a folder on the controller")
+		return cli.UsageError(b.cmd, "-host goes with a pool, and "+place+" is read by the controller")
+	} else if err == nil && a.Kind() == "bucket" {
+		ask.Instance, ask.Name = string(a), ""
 	}
 	return b.ask(ask)
 }

@@ -38,6 +38,8 @@ type Request struct {
 
 	Blocklist hypervisor.Blocklist // if nil, it isn't checked
 	CephLogin func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
+
+	ProbeBucket func(ctx context.Context, url string) (waste string, err error) // if nil, buckets aren't checked
 }
 
 // Run checks each host of the spec, and whether the hosts can migrate to each other. It returns the results in spec
@@ -60,6 +62,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	checks = append(checks, c.checkGuestCPUs(ctx)...)
 	checks = append(checks, c.checkBackups(ctx)...)
+	checks = append(checks, c.checkBuckets(ctx)...)
 	checks = append(checks, c.checkBlocklists(ctx)...)
 	checks = append(checks, c.checkFailover()...)
 	checks = append(checks, c.checkServers()...)

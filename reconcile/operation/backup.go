@@ -22,6 +22,8 @@ func backupSteps() []Step {
 			"backup.",
 			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
 		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
+		{Name: "copy", Does: "With copy_to, send what the bucket lacks of the backup's chain, and one older backup. " +
+			"Read them back and record the copies.", Do: copyBackups},
 		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
 			"they have to stand in for broken ones.", Do: pruneBackups},
 	}
@@ -46,7 +48,7 @@ func isBackedUp(_ context.Context, r *Runner) (bool, error) { return r.madeBacku
 // backupStore returns where the backup goes. A pool is reached through the instance's host.
 func (r *Runner) backupStore() state.BackupStore {
 	where := r.op.Backup.Store
-	if where.Folder == "" {
+	if where.InPool() {
 		where.Host = r.inst.Host
 	}
 	return where
@@ -54,7 +56,7 @@ func (r *Runner) backupStore() state.BackupStore {
 
 // scratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
 func (j *Journal) scratchPool() hypervisor.Pool {
-	if where := j.op.Backup.Store; where.Folder == "" {
+	if where := j.op.Backup.Store; where.InPool() {
 		return disk.HostPool(where.Pool)
 	}
 	return disk.HostPool(j.inst.Pool.FilePool())
@@ -73,7 +75,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkStoreIsThere(ctx, store); err != nil {
+	if err := r.checkStoreIsThere(ctx); err != nil {
 		return err
 	}
 	b, err := r.describeBackup(ctx)
@@ -126,7 +128,7 @@ func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *s
 
 // checkStoreIsThere fails if the store lacks the newest backup that the record has there, as an empty mount point
 // does. That is the instance's own, or else one of its stack. One that is known to be damaged proves nothing.
-func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) error {
+func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 	var newest *state.Backup
 	for _, b := range r.env.Record.State().Backups.All() {
 		switch own := b.UUID == r.inst.UUID; {
@@ -139,9 +141,8 @@ func (r *Runner) checkStoreIsThere(ctx context.Context, store backup.Store) erro
 	if newest == nil || newest.Damage != "" {
 		return nil
 	}
-	files, err := store.List(ctx)
-	if err != nil || backup.HasAny(files, newest) {
-		return err
+	if store := r.newBackupInspector().list(ctx, newest.Store); store.err != nil || backup.HasAny(store.files, newest) {
+		return store.err
 	}
 	return fmt.Errorf("%w: %w", ErrInvalid, backup.Unmounted(newest))
 }
@@ -201,7 +202,7 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	}
 	inspector := r.newBackupInspector()
 	for _, b := range chain {
-		if !b.Store.Same(r.backupStore()) {
+		if !b.Store.Same(r.backupStore()) || b.Store.Key != r.backupStore().Key {
 			return r.noParent(next, state.FullPlace)
 		}
 		if flaw, err := inspector.findFlaw(ctx, b); err != nil {

@@ -41,7 +41,7 @@ func pruneBackups(ctx context.Context, r *Runner) error {
 		}
 	}
 	for _, b := range old {
-		if r.env.Record.State().Dependent([]string{b.ID}) != nil {
+		if r.env.Record.State().Dependent([]string{b.ID}) != nil || r.keepsForItsCopy(made, b) {
 			continue
 		}
 		if err := r.pruneBackup(ctx, b); err != nil {
@@ -69,16 +69,21 @@ func (r *Runner) newBackupInspector() backupInspector {
 	return backupInspector{r, map[state.BackupStore]listedStore{}}
 }
 
+func (i backupInspector) list(ctx context.Context, where state.BackupStore) listedStore {
+	store, known := i.stores[where]
+	if !known {
+		if store.Store, store.err = i.r.openStore(ctx, where, false); store.err == nil {
+			store.files, store.err = store.List(ctx)
+		}
+		i.stores[where] = store
+	}
+	return store
+}
+
 // findFlaw returns why a backup can't be relied on, or "". It records damage, unless the store can't be read or has
 // nothing of the backup: then it may only be unmounted.
 func (i backupInspector) findFlaw(ctx context.Context, b *state.Backup) (string, error) {
-	store, known := i.stores[b.Store]
-	if !known {
-		if store.Store, store.err = i.r.openStore(ctx, b.Store, false); store.err == nil {
-			store.files, store.err = store.List(ctx)
-		}
-		i.stores[b.Store] = store
-	}
+	store := i.list(ctx, b.Store)
 	found, read := store.err, false
 	if found == nil && !backup.HasAny(store.files, b) {
 		found = fmt.Errorf("it is not in %s", b.Store)
@@ -119,6 +124,9 @@ func (r *Runner) pruneBackup(ctx context.Context, b *state.Backup) error {
 		if err := r.commitStep(ctx, stepPruningPrefix+b.ID); err != nil {
 			return err
 		}
+	}
+	if err := r.deleteCopies(ctx, b); err != nil {
+		return err
 	}
 	return r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks))
 }

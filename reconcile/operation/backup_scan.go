@@ -19,9 +19,14 @@ func scanBackupSteps() []Step {
 // backupScan is one look at a store.
 type backupScan struct {
 	*Runner
-	where  state.BackupStore
-	store  backup.Store
-	files  map[string]int64
+	plain, encrypted listedStore // both have the same Store
+	locked           []string    // the backups that no key opens
+
+	// These three have the key of the backup that is being judged.
+	where state.BackupStore
+	store backup.Store
+	files map[string]int64
+
 	listed map[state.BackupStore]map[string]int64 // the files of other stores
 }
 
@@ -34,16 +39,19 @@ func scanBackups(ctx context.Context, r *Runner) (err error) {
 	if s.files, err = s.store.List(ctx); err != nil {
 		return err
 	}
-	ids := backup.IDs(s.files)
-	if len(ids) == 0 {
+	s.plain, s.encrypted = listedStore{s.store, s.files, nil}, listedStore{s.store, backup.Decrypted(s.files), nil}
+	ids := append(backup.IDs(s.plain.files), backup.IDs(s.encrypted.files)...)
+	found := len(ids)
+	if found == 0 {
 		return fmt.Errorf("%w: there are no backups in %s", ErrInvalid, s.where)
 	}
 	for id, b := range st.Backups.All() {
-		if !backup.HasManifest(s.files, id) && slices.ContainsFunc(b.Places(), s.where.Same) {
+		if slices.ContainsFunc(b.Places(), s.where.Same) {
 			ids = append(ids, id)
 		}
 	}
-	for _, id := range ids {
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
 		known, _ := r.env.Record.State().Backups.Get(id)
 		b, err := s.judge(ctx, id, known)
 		if now, _ := r.env.Record.State().Backups.Get(id); err == nil && b != nil && (known == nil || now != nil) &&
@@ -54,13 +62,51 @@ func scanBackups(ctx context.Context, r *Runner) (err error) {
 			return err
 		}
 	}
+	if len(s.locked) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("no key of the spec opens %d of the %d backups in %s, such as %s: add a backup_key block "+
+		"with their key, and apply it", len(s.locked), found, s.where, s.locked[len(s.locked)-1])
+	if len(s.locked) >= found {
+		return fmt.Errorf("%w: %s", ErrInvalid, message)
+	}
+	s.warn(message)
 	return nil
+}
+
+// chooseKey makes the scan read the files of a backup in the form in which the store has them. known may be nil.
+func (s *backupScan) chooseKey(ctx context.Context, id string, known *state.Backup) (err error) {
+	var recorded state.BackupStore
+	if known != nil {
+		if at := slices.IndexFunc(known.Places(), s.where.Same); at >= 0 {
+			recorded = known.Places()[at]
+		}
+	}
+	access, isPlain := s.backupAccess(), backup.HasManifest(s.plain.files, id)
+	switch s.where.Key, s.where.Managed = recorded.Key, recorded.Managed; {
+	case !backup.HasManifest(s.encrypted.files, id), isPlain && recorded.Key == "" && recorded.Same(s.where):
+		s.where.Key = ""
+	case access.Spec.KeyOf(recorded.Key) == nil || known.Damage != "":
+		if s.where.Key, err = access.FindKey(ctx, s.plain.Store, id); isPlain && errors.Is(err, backup.ErrNoKey) {
+			err = nil
+		}
+	}
+	if s.store, s.files = access.WithKey(s.plain.Store, s.where.Key), s.plain.files; s.where.Key != "" {
+		s.files = s.encrypted.files
+	}
+	return err
 }
 
 // judge returns the entry that the record should have for a backup, or nil for none. known may be nil.
 func (s *backupScan) judge(ctx context.Context, id string, known *state.Backup) (*state.Backup, error) {
-	if known != nil && known.Store.Same(s.where) && !known.Pinned && known.Damage == "" &&
-		backup.IsListed(s.files, known) {
+	if err := s.chooseKey(ctx, id, known); errors.Is(err, backup.ErrNoKey) {
+		s.locked = append(s.locked, id)
+		return known, nil
+	} else if err != nil && !errors.Is(err, backup.ErrDamaged) {
+		return nil, err
+	}
+	if known != nil && known.Store.Same(s.where) && known.Store.Key == s.where.Key && !known.Pinned &&
+		known.Damage == "" && backup.IsListed(s.files, known) {
 		return known, nil
 	}
 	m, err := backup.ReadManifest(ctx, s.store, id)
@@ -81,13 +127,17 @@ func (s *backupScan) judge(ctx context.Context, id string, known *state.Backup) 
 	case !backup.IsListed(s.files, &b):
 		return s.withDamage(b, "one of its files is missing or has another length"), nil
 	case !b.Store.Same(s.where) && s.isStillThere(ctx, &b): // Both may be one folder under two names.
-		if !slices.ContainsFunc(b.Copies, s.where.Same) && s.env.Record.State().Level >= state.LevelIdentity {
+		if at := slices.IndexFunc(b.Copies, s.where.Same); at >= 0 {
+			b.Copies = slices.Clone(b.Copies)
+			b.Copies[at].Key = s.where.Key
+		} else if s.env.Record.State().Level >= state.LevelIdentity {
 			b.Copies = append(slices.Clip(b.Copies), s.where)
 		}
 		return &b, nil
 	case !b.Store.Same(s.where):
 		b.Store, b.Copies = s.where, slices.DeleteFunc(slices.Clone(b.Copies), s.where.Same)
 	}
+	b.Store.Key = s.where.Key
 	if b.Damage != "" { // Its files may have been mended, which their lengths don't show.
 		if err = backup.Verify(ctx, s.store, &b); errors.Is(err, backup.ErrDamaged) && ctx.Err() == nil {
 			return s.withDamage(b, describeDamage(err)), nil

@@ -13,19 +13,27 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-func verifyBackupSteps() []Step {
-	return []Step{{Name: "verify", Do: verifyBackups,
-		Does: "Read all files of the backups and of their parents, and record which are damaged."}}
-}
-
 func discardBackupSteps() []Step {
 	return []Step{{Name: "discard", Do: discardBackups,
 		Does: "Delete the files of the backups, the newest first. Those of another fleet are only forgotten."}}
 }
 
-// openStore opens a store of backups, to write to it or only to read. A shared pool is reached through the instance's
-// host, or else any that answers.
+// openStore opens a store of backups, to write to it or only to read. It encrypts and decrypts if where has a key.
 func (r *Runner) openStore(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error) {
+	store, err := r.openFiles(ctx, where, write)
+	return r.backupAccess().WithKey(store, where.Key), err
+}
+
+// openFiles is openStore for the files as they are. A shared pool is reached through the instance's host, or else any
+// that answers.
+func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error) {
+	if where.Bucket != "" {
+		store, err := r.backupAccess().OpenBucket(where.Bucket)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		return abortableStore{store}, nil
+	}
 	if where.Folder != "" {
 		store, err := r.env.Backups.Open(where.Folder, write)
 		if err != nil {
@@ -98,50 +106,18 @@ func (r *Runner) noteDamage(ctx context.Context, id string, found error) error {
 	return r.commitBackups(ctx, &state.BackupNews{Checked: map[string]string{id: damage}})
 }
 
-func verifyBackups(ctx context.Context, r *Runner) error {
-	st, read := r.env.Record.State(), map[string]bool{}
-	for _, named := range r.namedBackups(st) {
-		chain, _ := st.Chain(named)
-		for _, b := range chain {
-			if read[b.ID] {
-				continue
-			}
-			if read[b.ID] = true; r.isAborted() {
-				return ErrAborted
-			}
-			r.report(planner.Progress{Step: "verifying " + b.ID})
-			store, err := r.openStore(ctx, b.Store, false)
-			if err != nil {
-				return err
-			}
-			if err := r.noteDamage(ctx, b.ID, backup.Verify(ctx, verifyingStore{store, r, b}, b)); err != nil {
-				return err
-			}
-		}
-	}
-	var flaws []string
-	st = r.env.Record.State()
-	for _, b := range r.namedBackups(st) {
-		if _, flaw := st.Chain(b); flaw != "" {
-			flaws = append(flaws, flaw)
-		}
-	}
-	if len(flaws) > 0 {
-		return fmt.Errorf("%d of %d can't be restored: %s", len(flaws), len(r.op.Backup.IDs), flaws[0])
-	}
-	return nil
-}
-
 func discardBackups(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
 	if b := st.Dependent(r.op.Backup.IDs); b != nil {
 		return fmt.Errorf("%w: %s depends on %s by now", ErrInvalid, b.ID, b.Parent)
 	}
 	for _, b := range r.namedBackups(st) {
-		// Files of another fleet, or on a host that has left this fleet, can only be forgotten.
+		// Files of another fleet, or in a place that has left this fleet, can only be forgotten.
 		if origin := st.OriginOf(b); origin != nil {
 			r.warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
-		} else if b.Store.Folder == "" && !b.Store.Pool.Shared && r.desired.Index.Hosts[b.Store.Host] == nil {
+		} else if err := r.deleteCopies(ctx, b); err != nil {
+			return err
+		} else if r.hasLeftSpec(b.Store) {
 			r.warn(fmt.Sprintf("the files of %s stay in %s, which is not in the spec", b.ID, b.Store))
 		} else if err := r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
 			return err

@@ -74,6 +74,12 @@ func (p *protections) weakenedBy(b specdiff.Block) weakenings {
 		w.note(was.Checksum != "" && is.Checksum == "" && spec.IsURL(is.Location), "checksum",
 			"its download is no longer verified")
 		w.note(losesTLS(was.Location, is.Location) && is.Checksum == "", "source", "it is downloaded without TLS")
+	case *spec.Bucket:
+		was := b.Old.(*spec.Bucket)
+		w.note(was.Key != "" && is.Key == "", "encrypt_with", "backups may go there unencrypted")
+		w.note(losesTLS(was.Endpoint, is.Endpoint), "endpoint", "it is reached without TLS")
+	case *spec.BackupKey:
+		w.note(b.Old.(*spec.BackupKey).Recipient != is.Recipient, "private_key", "it no longer opens earlier backups")
 	case *spec.Network:
 		was := b.Old.(*spec.Network)
 		w.note(was.StrictFilters && !is.StrictFilters, "strict_filters", "older NICs are filtered less strictly")
@@ -123,6 +129,8 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 		return
 	}
 	w.note(now.Interval > old.Interval, "backup", "it is backed up less often")
+	w.note(old.Key != "" && now.Key == "", "backup", "its backups may be stored unencrypted")
+	w.note(old.Bucket+old.CopyTo != "" && now.Bucket+now.CopyTo == "", "backup", "its backups no longer go to a bucket")
 	w.note(old.Elsewhere() && !now.Elsewhere(), "backup", "only its root disk is copied, within its own pool")
 	w.note(now.Keep < old.Keep || now.KeepDaily < old.KeepDaily || now.KeepWeekly < old.KeepWeekly ||
 		now.KeepMonthly < old.KeepMonthly, "backup", "fewer backups are kept, and the others will be deleted")

@@ -165,6 +165,9 @@ func (w *hasher) operation(op *state.Operation) {
 	}
 	if job := op.Backup; job != nil {
 		w.strings(append([]string{"backup", job.Disk, job.Store.Folder, job.Store.Pool.Path}, job.IDs...))
+		if job.Store.Bucket+job.Store.Key+job.CopyTo.Bucket != "" {
+			w.strings([]string{job.Store.Bucket, job.Store.Key, job.CopyTo.Bucket, job.CopyTo.Key})
+		}
 		if job.Snapshot != nil {
 			w.text(job.Snapshot.Disk.Path)
 		}

@@ -156,8 +156,8 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(b.have.Size.DiskMiB<<20))
 	if !b.want.Backup.Elsewhere() {
 		op.Snapshot = &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}
-	} else if store, ok := storeOf(given, out, b.want); ok {
-		op.Kind, op.Backup, detail = state.Elsewhere, &state.BackupJob{Store: store}, describeCopy(b.want, b.have)
+	} else if job, ok := backupJobOf(given, out, b.want); ok {
+		op.Kind, op.Backup, detail = state.Elsewhere, job, describeCopy(b.want, b.have, job)
 		op.Backup.Full = b.full
 	} else {
 		return

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,27 +19,18 @@ import (
 // listHint ends the messages about a backup that was not found.
 const listHint = "`novaplan backup -list` shows what there is, and -scan adds the backups of a folder or pool."
 
-// storeOf returns where an instance's backups go. A pool's host is the instance's host at the time of the backup. On
-// failure it adds an error.
-func storeOf(given *input.Given, out *draft.Draft, in *spec.Instance) (state.BackupStore, bool) {
-	b, tenant := in.Backup, in.Address.Tenant()
-	if p := given.Index.Pools[b.Pool]; p != nil {
-		return state.BackupStore{Pool: state.NewPool(*p)}, true
-	}
-	err := spec.CheckBackupFolder(b.Folder, tenant) // A spec may come through the API, unchecked by the language.
-	if b.Pool != "" {
-		err = fmt.Errorf("there is no %s", b.Pool)
-	}
+// backupJobOf returns the job that backs up an instance. On failure it adds an error.
+func backupJobOf(given *input.Given, out *draft.Draft, in *spec.Instance) (*state.BackupJob, bool) {
+	job, err := newBackupJob(given.Index, in.Backup, in.Address.Tenant())
 	if err != nil {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s can't be backed up: %s", in.Address, err)})
 	}
-	return state.FolderStore(b.Folder, tenant), err == nil
+	return job, err == nil
 }
 
-func describeCopy(want *spec.Instance, have *state.Instance) string {
-	return fmt.Sprintf("%s to %s", phrase.Count(len(have.BackedUpDisks()), "disk", "disks"),
-		cmp.Or(string(want.Backup.Pool), "folder "+want.Backup.Folder))
+func describeCopy(want *spec.Instance, have *state.Instance, job *state.BackupJob) string {
+	return phrase.Count(len(have.BackedUpDisks()), "disk", "disks") + " to " + describePlaces(want.Backup, job)
 }
 
 // BackUpOnRequest plans the backup that a one-off command requests.
@@ -59,10 +49,10 @@ func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance,
 		guard.ReportWrongPower(out, inst, "be backed up", "there")
 		return
 	}
-	if store, ok := storeOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
+	if job, ok := backupJobOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
 		j := out.Act(inst, state.TakeSnapshot, plan.ActSnapshot, draft.AskReason(ask))
-		j.Op.Kind, j.Op.Backup = state.Elsewhere, &state.BackupJob{Store: store, Asked: true}
-		j.Change.Details = []string{"a backup of " + describeCopy(inst.Want, inst.Have)}
+		j.Op.Kind, j.Op.Backup, job.Asked = state.Elsewhere, job, true
+		j.Change.Details = []string{"a backup of " + describeCopy(inst.Want, inst.Have, job)}
 	}
 }
 

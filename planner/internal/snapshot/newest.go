@@ -41,7 +41,7 @@ func RestoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
 // restoreUnasked sets Restore or returns why not. skipped is the flaw of the newest backup, if this is an older one.
 func (r *restorer) restoreUnasked(skipped string) (why string) {
 	// An older backup would cost data that a moment's patience may save.
-	if at := r.source.StoreNear(r.job.Store); at.Folder == "" && !at.Pool.Shared {
+	if at := r.source.StoreNear(r.job.Store); at.InPool() && !at.Pool.Shared {
 		if h := r.given.Observed.Hosts[at.Host]; h == nil || !h.Reachable {
 			return fmt.Sprintf("%s is on %s, which doesn't answer", r.source.ID, r.given.HostName(at.Host))
 		}

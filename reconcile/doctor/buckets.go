@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/planner"
+)
+
+// checkBuckets tries each bucket from this controller.
+func (c *checker) checkBuckets(ctx context.Context) []planner.Check {
+	if c.ProbeBucket == nil {
+		return nil
+	}
+	checks := make([]planner.Check, len(c.Spec.Buckets))
+	c.forEach(len(checks), func(i int) {
+		ctx, cancel := context.WithTimeout(ctx, 4*c.Timeout)
+		defer cancel()
+		check := planner.Check{Host: "controller", Name: string(c.Spec.Buckets[i].Address)}
+		switch waste, err := c.ProbeBucket(ctx, c.Spec.Buckets[i].URL()); {
+		case err != nil:
+			check.Status, check.Detail = planner.CheckFailed, err.Error()
+			check.Fix = "every controller needs a route to the endpoint, and a key that may list, write and read"
+		case waste != "":
+			check.Status, check.Detail = planner.CheckWarning, waste
+			check.Fix = "give the key that right, or the bucket a lifecycle rule that does the work"
+		default:
+			check.Status, check.Detail = planner.CheckOK, "a test file was written, read and deleted"
+		}
+		checks[i] = check
+	})
+	return checks
+}
