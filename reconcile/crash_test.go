@@ -69,6 +69,11 @@ var scenarios = []scenario{
 		l.wantInstances(0)
 	}, 0},
 	{"evacuate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
+	{"evacuate with a TPM", true, func(l *lab) { windows(l); l.applyOnFirst() }, func(l *lab) { l.killHost(1) }, 1},
+	{"shelve with a TPM", true, windows, func(l *lab) { l.setPower(spec.Shelved) }, 0},
+	{"unshelve with a TPM", true, func(l *lab) { windows(l); l.applyOnFirst(); l.setPower(spec.Shelved) },
+		func(l *lab) { l.setMode(1, spec.ModeDrain); l.setPower(spec.Running) }, 1},
+	{"restore with a TPM", true, func(l *lab) { windows(l); l.keepBackups(); l.do(backUp) }, ask(restoreLatest), 1},
 	{"evacuate", true, func(l *lab) { l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
 	{"replace the images of a dead host", false, shelvedGuests, func(l *lab) { l.killHost(1) }, 0},
 	{"unshelve from the replica", false, shelvedGuests, func(l *lab) { l.killHost(1); l.setPower(spec.Running) }, 2},
@@ -385,8 +390,8 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 
 	bomb := newCrashPoint(k)
 	l.opts.Trace = bomb.trace
-	s.change(l)
 	firmware, tpms := l.firmware(), l.tpms()
+	s.change(l)
 	l.startController()
 	ids := l.approve()
 	ctx, cancel := context.WithCancel(t.Context())

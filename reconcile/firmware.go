@@ -27,9 +27,17 @@ func (c *Controller) refreshFirmware(ctx context.Context) error {
 	if st.Level < state.LevelRealSize || seen == nil || !reach.IsSurveyed(st) {
 		return nil
 	}
+	hasFirmware := map[string]bool{}
+	for _, o := range seen.Hosts {
+		for i := range o.Domains {
+			if d := &o.Domains[i]; d.HasFirmware {
+				hasFirmware[d.UUID] = true
+			}
+		}
+	}
 	guests := map[spec.Address][]*state.Instance{} // also by the hosts that died under them
 	for _, in := range st.Instances.All() {
-		if operation.MayHaveFirmware(st, in) && st.HasSettledFirmware(in) {
+		if (hasFirmware[in.UUID] || st.FirmwareOf(in.UUID).HasContent()) && st.HasSettledFirmware(in) {
 			guests[in.Host] = append(guests[in.Host], in)
 			for _, left := range st.AllFirmware(in.UUID, state.FirmwareLeft) {
 				if host := st.HostOfFirmware(left); host != in.Host {

@@ -46,7 +46,7 @@ func (l *lab) firmware() map[string]string {
 
 func isFirmware(d sim.DiskTruth) bool { return path.Base(path.Dir(d.Path)) == "nvram" }
 
-// checkFirmwareKept checks that guests still have their UEFI variables, unless those were lost with a host.
+// checkFirmwareKept checks that guests still have their UEFI variables.
 func (l *lab) checkFirmwareKept(before map[string]string) {
 	l.t.Helper()
 	now := l.firmware()

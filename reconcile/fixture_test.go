@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
@@ -75,6 +76,7 @@ func newLab(t testing.TB, hosts int, shared bool) *lab {
 	l.opts.Images = reconcile.Images{
 		Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
 	}
+	l.useKey(seal.NewKey())
 	// Few tests make backups, so the folder is made when the first one needs it.
 	l.opts.Backups = backup.Folders{Root: filepath.Join(os.TempDir(), "novaplan-test-"+rand.Text()), Simulated: true}
 	t.Cleanup(func() { _ = os.RemoveAll(l.opts.Backups.Root) })

@@ -26,9 +26,9 @@ func (l *lab) tpms() map[string]string {
 // checkTPMsKept checks that each TPM's state descends from the one that it had.
 func (l *lab) checkTPMsKept(before map[string]string) {
 	l.t.Helper()
-	for uuid, was := range before {
-		if is := l.tpms()[uuid]; !strings.HasPrefix(is, was) {
-			l.t.Errorf("the TPM of %s has %q, and had %q", uuid, is, was)
+	for _, in := range l.rec.State().Instances.All() {
+		if is, was := l.tpms()[in.UUID], before[in.UUID]; !strings.HasPrefix(is, was) {
+			l.t.Errorf("the TPM of %s has %q, and had %q", in.UUID, is, was)
 		}
 	}
 }
@@ -64,11 +64,12 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 	}
 }
 
-// The source has an outdated state, which will do only for the disks that it has kept.
+// Without a key there is no copy. The source has an outdated state, which will do only for the disks that it has kept.
 func TestTPMInARevertedMigration(t *testing.T) {
 	for _, c := range []struct{ shared, dead bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, c.shared)
+			l.useKey(nil)
 			l.startController()
 			defer l.kill()
 			l.tpm()

@@ -18,6 +18,7 @@ type Domain struct {
 	Autostart   bool // libvirt starts it with its host
 	Unstarted   bool // an adopted guest has been off since its host booted, or since it was defined
 	SPICE       bool // it serves SPICE, or will once it is started
+	HasFirmware bool // it has UEFI variables, or a TPM whose state can be copied
 	VCPUs       int
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize

@@ -98,8 +98,8 @@ func (w *Env) ReadFirmware(
 // IsBooting reports whether ReadFirmware failed only because the guest is busy with its variables.
 func IsBooting(err error) bool { return errors.Is(err, errUnsteady) }
 
-// MayHaveFirmware reports whether a guest's domain has to be looked at for UEFI or a TPM.
-func MayHaveFirmware(st state.State, in *state.Instance) bool {
+// mayHaveFirmware reports whether a guest's domain has to be looked at for UEFI or a TPM.
+func mayHaveFirmware(st state.State, in *state.Instance) bool {
 	return in.Found != nil || len(in.Setup.OrNone().Patch) > 0 || !in.TPM().IsZero() || st.UsesUEFI(in)
 }
 

@@ -67,7 +67,7 @@ func givesNoFirmware(_ context.Context, r *Runner) (bool, error) {
 	if r.isCommitted(state.StepMoved) || r.isCommitted("booted") || r.isCommitted("firmware") {
 		return true, nil
 	}
-	return !MayHaveFirmware(r.env.Record.State(), r.inst) && !r.op.RestoresFirmware(r.inst), nil
+	return !mayHaveFirmware(r.env.Record.State(), r.inst) && !r.op.RestoresFirmware(r.inst), nil
 }
 
 // noteLeftFirmware marks the dead host that a guest leaves; see SalvageFirmware. If that answers, it is read first.

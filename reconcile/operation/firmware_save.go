@@ -16,10 +16,12 @@ import (
 // copiesFirmware reports whether the record takes copies, and the operation's guest may have anything to copy.
 func (r *Runner) copiesFirmware() bool {
 	st := r.env.Record.State()
-	return st.Level >= state.LevelRealSize && r.op.Instance != "" && r.inst != nil && MayHaveFirmware(st, r.inst)
+	return st.Level >= state.LevelRealSize && r.op.Instance != "" && r.inst != nil && mayHaveFirmware(st, r.inst)
 }
 
-func (r *Runner) currentFirmware() *state.Firmware { return r.env.Record.State().FirmwareOf(r.inst.UUID) }
+func (r *Runner) currentFirmware() *state.Firmware {
+	return r.env.Record.State().FirmwareOf(r.inst.UUID)
+}
 
 func (r *Runner) commitFirmware(ctx context.Context, note *state.NoteFirmware) error {
 	note.Operation, note.Epoch = r.op.ID, r.op.Epoch
@@ -142,12 +144,18 @@ func (r *Runner) addFirmware(ctx context.Context, m *backup.Manifest) error {
 	if err != nil {
 		return err
 	}
-	if d.ForeignTPM {
+	version := r.inst.TPM().Version
+	if r.copiesFirmware() {
+		version = cmp.Or(version, d.TPM.Version)
+	}
+	if version == "" && !d.TPM.IsZero() {
+		r.warn("backups lack the state of its TPM until all servers are upgraded")
+	} else if d.ForeignTPM {
 		r.warn("the backup lacks the state of its TPM, which is its host's, encrypted, or kept in a place of its own")
 	}
 	var s firmwareState
 	err = r.whileBooting(ctx, func() (err error) {
-		s, err = r.readFirmwareState(ctx, d.NVRAM, cmp.Or(r.inst.TPM().Version, d.TPM.Version))
+		s, err = r.readFirmwareState(ctx, d.NVRAM, version)
 		return err
 	})
 	if IsBooting(err) {

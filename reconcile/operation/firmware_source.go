@@ -56,7 +56,7 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 	if err != nil {
 		return nil, err
 	}
-	if g.tpm != nil && g.version != r.tpmVersion() {
+	if g.tpm != nil && (g.version == "" || g.version != r.tpmVersion()) {
 		if g.tpm = nil; g.over != fillOnly {
 			r.warn(fmt.Sprintf("the saved TPM is not restored: that takes hw_tpm_version = %q", g.version))
 		}
@@ -133,7 +133,8 @@ func (r *Runner) findLostFirmware(ctx context.Context) (firmwareState, error) {
 			s = backedUp.or(s)
 		}
 	}
-	keepsDisks := r.op.Kind == state.Evacuate && len(r.keptDisks()) == 0 ||
+	goesBack := r.op.Reverts && lost.KeptSource() != nil && len(lost.KeptSource().Disks) > 0
+	keepsDisks := r.op.Kind == state.Evacuate && !goesBack ||
 		r.op.Kind == state.RebuildElsewhere && lost.IsVolumeBacked()
 	if s = restored.or(s); s.tpm == nil && keepsDisks && r.wantsTPM() && !st.HasUnusedTPM(lost) {
 		return s, r.refuseBlankTPM(cmp.Or(closed, unread, fmt.Errorf("only %s has its state", r.hostName(r.op.From))))
@@ -170,5 +171,6 @@ func (r *Runner) firmwareInBackup(ctx context.Context, b *state.Backup, in state
 	if err != nil {
 		return firmwareState{}, err
 	}
-	return firmwareState{wholeOrNil(m.Firmware), wholeOrNil(m.TPM), m.Backup.Guest.Properties[spec.PropertyTPMVersion]}, nil
+	version := m.Backup.Guest.Properties[spec.PropertyTPMVersion]
+	return firmwareState{wholeOrNil(m.Firmware), wholeOrNil(m.TPM), version}, nil
 }

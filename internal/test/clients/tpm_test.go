@@ -25,7 +25,8 @@ func TestServerWithTPM(t *testing.T) {
 	admin.do(200, "DELETE "+specs+"/os:secure_boot", "")
 	server := admin.launch(202, "sealed", "")
 	admin.await(server, "ACTIVE")
-	admin.says(409, "TPM", "POST /servers/"+server+"/action", `{"shelve": null}`)
+	admin.do(202, "POST /servers/"+server+"/action", `{"shelve": null}`)
+	admin.await(server, "SHELVED_OFFLOADED")
 	admin.do(204, "DELETE /servers/"+server, "")
 	admin.do(202, "DELETE /flavors/sealed", "")
 }

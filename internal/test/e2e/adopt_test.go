@@ -59,8 +59,8 @@ func TestAdoptFleet(t *testing.T) {
 
 	f.editSpec(`(?s)(host "kvm1" \{.*?)"active"`, `$1"drain"`)
 	f.run("apply", "-auto-approve", "-allow-partial").exits(1).
-		says("instance.kernel  can't move", "instance.tpm  can't move while off", "11 operations done")
-	same(f, "left on kvm1", strings.Fields(f.lab.Virsh("kvm1", "list", "--all", "--name")), []string{"kernel", "tpm"})
+		says("instance.kernel  can't move", "12 operations done")
+	same(f, "left on kvm1", strings.Fields(f.lab.Virsh("kvm1", "list", "--all", "--name")), []string{"kernel"})
 	f.ranOn(counters)
 	resized["db"] = `backingStore|^<format |^<source file=.*base` // Its copy is flat.
 	resized["terraform"] = `^<disk type=|^<source (pool|file)=`

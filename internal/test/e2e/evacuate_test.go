@@ -29,7 +29,7 @@ func (f *fleet) marker(address string) string {
 	return found[len(found)-1][1]
 }
 
-// TestDeadHost powers off a host and declares it dead. Its guest boots on another host from the same disk, without its
+// TestDeadHost powers off a host and declares it dead. Its guest boots on another host from the same disk, with its
 // UEFI variables. When the host returns, it starts nothing and its stale definition is removed. The guest is then
 // terminated and undeleted, again with the same disk.
 func TestDeadHost(t *testing.T) {

@@ -59,6 +59,7 @@ type trial struct {
 	approved  map[string][]content // by disk, what may replace it
 	replaced  []content            // what must be in the trash
 	marked    map[string]content   // what the disks held when a copy was taken
+	tpm       []string             // see tpmIdentity
 }
 
 func sequenceName(kind, action string) string { return strings.TrimSpace(kind + " " + action) }

@@ -141,7 +141,7 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
 	isRebuilt := have.HasLocalData() && !have.IsVolumeBacked()
-	if (inst.Restore == nil || have.Found != nil) && !isRebuilt && !inst.Want.GivesUpTPM() && !inst.Want.PatchesTPM() &&
+	if inst.Restore == nil && !isRebuilt && !inst.Want.GivesUpTPM() && !inst.Want.PatchesTPM() &&
 		guard.FindSavedFirmware(given, have).LacksTPM {
 		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
