@@ -30,6 +30,9 @@ func TestLostAnswers(t *testing.T) {
 		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "StreamDisks", "DropMarks"},
 		"restore a backup":                    {"CreateVolume", "UploadVolume", "MergeCopies", "DeleteVolume"},
 
+		"back up into a pool, and prune":   {"CopyLayers", "ChecksumFile"},
+		"restore from another host's pool": {"ChecksumFile", "SendVolume", "CopyLayers"},
+
 		"stop":    {"ShutdownDomain"},
 		"start":   {"DefineDomain", "StartDomain"},
 		"suspend": {"SaveDomain"},

@@ -123,6 +123,9 @@ func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *s
 	if err := r.copyToScratch(ctx, b, parent, token); err != nil {
 		return err
 	}
+	if r.staysOnHost() {
+		return r.packScratch(ctx, b, token)
+	}
 	return r.saveScratch(ctx, store, b, token)
 }
 
@@ -204,6 +207,9 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	for _, b := range chain {
 		if !b.Store.Same(r.backupStore()) || b.Store.Key != r.backupStore().Key {
 			return r.noParent(next, state.FullPlace)
+		}
+		if b.IsPlain() != r.staysOnHost() {
+			return r.noParent(next, state.FullFormat)
 		}
 		if flaw, err := inspector.findFlaw(ctx, b); err != nil {
 			return nil, err

@@ -47,12 +47,13 @@ func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write b
 	pool := disk.HostPool(where.Pool)
 	h, err := r.storageHostFor(ctx, where.Host, pool)
 	for i := 0; err != nil && pool.Shared && r.inst == nil && i < len(r.desired.Spec.Hosts); i++ {
-		h, err = r.storageHostFor(ctx, r.desired.Spec.Hosts[i].Address, pool)
+		where.Host = r.desired.Spec.Hosts[i].Address
+		h, err = r.storageHostFor(ctx, where.Host, pool)
 	}
 	if err != nil && (r.inst == nil || where.Host != r.inst.Host) {
 		err = asDefinite(err) // Nothing is left half done on that host, so there is no reason to wait for it.
 	}
-	return backup.InPool(h, pool), err
+	return hostStore{backup.InPool(h, pool), r, disk.Named(where.Host, pool, "")}, err
 }
 
 // commitBackups records news about backups.

@@ -22,6 +22,7 @@ var storageMethods = []string{
 	"StreamDisks",
 	"CopyDisk", "BackUpDisks", "MergeCopies", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
 	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
+	"ChecksumFile", "CopyLayers",
 	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot",
 }
 
