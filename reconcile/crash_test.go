@@ -108,6 +108,8 @@ var scenarios = []scenario{
 	{"back up what has changed, and prune", true, backedUpTwice, ask(backUp), 1},
 	{"tend backups", false, backedUpTwice, tendBackups, 1},
 	{"restore a backup", false, backedUpTwice, ask(restoreLatest), 1},
+	{"back up into a pool, and prune", true, backedUpIntoPool, ask(backUp), 1},
+	{"restore from another host's pool", false, movedAwayFromBackups, ask(restoreLatest), 1},
 	{"restore an adopted guest", false, adoptedAndBackedUp, ask(restoreLatest), 1},
 	{"rebuild", false, func(l *lab) { l.wantInstances(2) }, (*lab).newImage, 2},
 	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}),

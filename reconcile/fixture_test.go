@@ -272,6 +272,9 @@ func (l *lab) checkInvariants() {
 			used[l.poolPrefix(p.Pool.Shared, s.Host)+p.Disk.Path] = true
 		}
 	}
+	for _, file := range l.backupFilesInPools() {
+		used[file] = true
+	}
 	for _, v := range st.Volumes.All() {
 		used[l.poolPrefix(v.Pool.Shared, v.Host)+v.Path] = true
 	}

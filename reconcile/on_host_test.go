@@ -63,3 +63,18 @@ func TestChangedFileInAPoolDisplacesNoGoodOne(t *testing.T) {
 		l.wantKept(good, true)
 	})
 }
+
+// backupFilesInPools returns the files of the recorded backups in pools, each after its poolPrefix.
+func (l *lab) backupFilesInPools() (files []string) {
+	for id, b := range l.rec.State().Backups.All() {
+		if !b.Store.InPool() {
+			continue
+		}
+		dir := l.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Pool.Dir() + "/"
+		files = append(files, dir+"np-backup-"+id+".json")
+		for n := range b.Disks {
+			files = append(files, dir+backup.FileOf(b, n))
+		}
+	}
+	return files
+}
