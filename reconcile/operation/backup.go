@@ -205,10 +205,10 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	}
 	inspector := r.newBackupInspector()
 	for _, b := range chain {
-		if !b.Store.Same(r.backupStore()) || b.Store.Key != r.backupStore().Key {
+		if !b.Store.Same(r.backupStore()) {
 			return r.noParent(next, state.FullPlace)
 		}
-		if b.IsPlain() != r.staysOnHost() {
+		if b.IsPlain() != r.staysOnHost() || b.Store.Key != r.backupStore().Key {
 			return r.noParent(next, state.FullFormat)
 		}
 		if flaw, err := inspector.findFlaw(ctx, b); err != nil {

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"html"
 	"slices"
@@ -35,7 +36,7 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
 	if err := d.vetLayers(copies); err != nil {
 		return err
 	}
-	socket, err := monitor(d).privateSocket("push.sock")
+	socket, err := monitor(d).privateSocket(rand.Text()[:16] + ".sock") // No other guest may guess it.
 	if err != nil {
 		return err
 	}
