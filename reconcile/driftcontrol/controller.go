@@ -52,6 +52,7 @@ type driftController struct {
 
 	index         uint64 // index of the record at the last readRecord
 	revision      uint64
+	operations    state.Map[*state.Operation]
 	idleApprovals uint64         // state.Approvals when the record last had no open operation
 	idleDesired   *state.Desired // as last read while no operation was open
 	settings      state.Settings
@@ -149,7 +150,13 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	if c.idleApprovals != st.Approvals && st.OpenOperations() == 0 {
 		c.idleApprovals, c.needsRound = st.Approvals, true // Finished operations may have left work.
 	}
-	if c.idleDesired != st.Desired && st.OpenOperations() == 0 {
+	isIdle := !hasWorkBesideBackups(st)
+	for _, op := range state.Changed(c.operations, st.Operations) {
+		if op.Phase.Final() && (isIdle || st.BackupHost(op) != "") {
+			c.needsRound = true // What comes next must not wait for the slowest backup.
+		}
+	}
+	if c.operations = st.Operations; c.idleDesired != st.Desired && isIdle {
 		c.idleDesired, c.needsRound = st.Desired, true // Clients change it without a revision, as by an unlock.
 	}
 	if !reflect.DeepEqual(c.settings, st.Settings) {
@@ -158,6 +165,16 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	c.followSite(st.Site)
 	c.index, c.readAt, c.revision = st.Index, time.Now(), st.Revision
 	return nil
+}
+
+// hasWorkBesideBackups reports whether operations other than scheduled backups are open. Those go on all night.
+func hasWorkBesideBackups(st state.State) bool {
+	for op := range st.Open() {
+		if !op.MakesBackup() {
+			return true
+		}
+	}
+	return false
 }
 
 // nextWake returns the time until the next scheduled work.

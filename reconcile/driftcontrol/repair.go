@@ -299,7 +299,7 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 // addressesToHold returns the addresses of the changes that may not be made automatically now, and adds the reasons to
 // out. st is the state from which the plan was computed.
 func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *repairResult) []spec.Address {
-	open := st.OpenOperations() > 0
+	open := hasWorkBesideBackups(st)
 	uncapped := r.policy
 	uncapped.Cap.Off = true
 	ops := map[string]*state.Operation{}
