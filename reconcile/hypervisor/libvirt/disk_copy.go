@@ -48,6 +48,8 @@ func (h *host) copyActiveDisk(
 		return false, err
 	}
 	h.keepSparse(ctx, dom, disk.Path, to)
+	limited := []hypervisor.DiskCopy{{To: to, BytesPerSecond: hypervisor.CopyBandwidth(ctx)}}
+	progress = h.pacePush(ctx, dom, limited, progress)
 	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
 		return pollBackup(rpc, dom, progress)
 	})
