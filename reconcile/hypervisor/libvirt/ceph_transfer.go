@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// libvirt has no streams for Ceph, so data passes through a file on the host, Options.StagingBytes at a time.
+// libvirt has no streams for Ceph, so data passes through a file on the host, up to Options.StagingBytes at a time.
 
 // stagedPart is a part of a volume, and a raw file for it. Both are whole sectors long.
 type stagedPart struct {
@@ -29,16 +29,33 @@ type stagedPart struct {
 func (h *host) inParts(
 	ctx context.Context, copier func() uuid.UUID, volume string, size int64, fn func(stagedPart) error,
 ) (err error) {
-	for offset := int64(0); offset < size && err == nil; offset += h.opts.StagingBytes {
-		bytes := min(h.opts.StagingBytes, size-offset)
-		part := domainxml.CopierSource{Path: volume, Offset: offset, Length: wholeSectors(bytes)}
+	for offset, bytes := int64(0), int64(0); offset < size && err == nil; offset += bytes {
 		err = h.withStaging(ctx, copier(), func(s staging) error {
+			bytes = s.limitToRoom(ctx, min(h.opts.StagingBytes, size-offset))
+			part := domainxml.CopierSource{Path: volume, Offset: offset, Length: wholeSectors(bytes)}
 			return s.withFile(ctx, "raw", part.Length, func(file domainxml.CopierSource, ref golibvirt.StorageVol) error {
 				return fn(stagedPart{s, part, file, ref, bytes})
 			})
 		})
 	}
 	return err
+}
+
+// limitToRoom shortens a part to a quarter of the free room, so that the host and other transfers keep some.
+func (s staging) limitToRoom(ctx context.Context, bytes int64) int64 {
+	const unit = 1 << 20
+	if bytes <= unit {
+		return bytes
+	}
+	_ = s.h.refreshPool(ctx, s.pool) // A busy pool keeps its last figures.
+	free, err := query(ctx, s.h, func(rpc *golibvirt.Libvirt) (int64, error) {
+		_, _, _, available, err := rpc.StoragePoolGetInfo(s.pool)
+		return int64(available), err
+	})
+	if err != nil { // The creation of the file reports it.
+		return bytes
+	}
+	return min(bytes, max(free/4/unit, 1)*unit)
 }
 
 func progressFrom(offset int64, progress func(int64)) func(int64) {
