@@ -28,7 +28,7 @@ func TestLostAnswers(t *testing.T) {
 		"terminate": {"ShutdownDomain", "UndefineDomain", "DeleteVolume"},
 
 		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "StreamDisks", "DropMarks"},
-		"restore a backup":                    {"CreateVolume", "UploadVolume", "MergeCopies", "DeleteVolume"},
+		"restore a backup":                    {"CreateVolume", "LoadCopies", "DeleteVolume"},
 
 		"back up into a pool, and prune":   {"CopyLayers", "ChecksumFile"},
 		"restore from another host's pool": {"ChecksumFile", "SendVolume", "CopyLayers"},

@@ -15,7 +15,13 @@ func (at Ref) CopyFrom(
 		func(now hypervisor.JobProgress) { progress.report(now.BytesDone, now.BytesTotal) })
 }
 
-// EndCopy ends a CopyFrom whose caller is gone.
+// Load fills the volume, which load names, from the files of a backup; see hypervisor.Loads.
+func (at Ref) Load(ctx context.Context, h hypervisor.Host, load hypervisor.LoadRequest, zeroing Progress) error {
+	return h.LoadCopies(ctx, at.Copier(), load,
+		func(now hypervisor.JobProgress) { zeroing.report(now.BytesDone, now.BytesTotal) })
+}
+
+// EndCopy ends a Load or a CopyFrom whose caller is gone.
 func (at Ref) EndCopy(ctx context.Context, h hypervisor.Host) error {
 	return h.EndCopy(ctx, at.Copier())
 }

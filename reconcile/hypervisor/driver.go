@@ -42,6 +42,7 @@ type Host interface {
 	Domains
 	Storage
 	RawPools
+	Loads
 	Files
 	Backups
 	Snapshots

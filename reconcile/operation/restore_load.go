@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -14,95 +15,131 @@ import (
 
 // loadDisk makes a volume from the files of a chain, which pass through the controller.
 func (r *Runner) loadDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, to content) error {
-	at := to.Ref
 	layers, err := layersOf(chain, one.From)
 	if err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
 	if err != nil {
 		return err
 	}
-	if err := checkRoomForLayers(ctx, h, at, layers); err != nil {
-		return err
+	size := one.From.Bytes
+	if !disk.TraitsOf(to.Pool).Grows {
+		size = max(size, one.To.Bytes)
 	}
-	if len(layers) == 1 && areFiles(at.Pool) {
-		err = r.uploadLayer(ctx, h, layers[0], at)
-	} else {
-		err = r.mergeLayers(ctx, h, layers, to, one.To.Bytes)
+	if err = r.createEmpty(ctx, to.Ref, to.format, size); err == nil {
+		err = r.loadLayers(ctx, h, layers, to)
 	}
-	if err == nil && one.To.Bytes > one.From.Bytes {
-		err = at.Grow(ctx, h, one.To.Bytes)
+	if err == nil && one.To.Bytes > size {
+		err = to.Grow(ctx, h, one.To.Bytes)
 	}
-	return err
+	return r.explainLoad(ctx, err)
 }
 
-func checkRoomForLayers(ctx context.Context, h hypervisor.Host, at disk.Ref, layers []layer) error {
-	pool := layerRef(at, 0).Pool
-	var needed int64
-	for _, l := range layers {
-		needed += l.Disks[l.n].FileBytes
-	}
-	if len(layers) > 1 && pool == at.Pool {
-		needed += min(needed, layers[0].Disks[layers[0].n].Bytes)
-	}
-	info, err := h.EnsurePool(ctx, pool)
-	if err == nil && needed > info.Available {
-		err = fmt.Errorf("%w: %w: restoring it takes up to %d MiB, pool %s has %d left",
-			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, pool.Path, info.Available/mib)
-	}
-	return err
-}
-
-// mergeLayers creates a volume from layers. One that can't grow afterwards gets its final size at once.
-func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []layer, to content, final int64) error {
-	at, size := to.Ref, layers[0].Disks[layers[0].n].Bytes
-	if !disk.TraitsOf(at.Pool).Grows {
-		size = max(size, final)
-	}
-	var files []string
-	for n, l := range layers {
-		if err := r.uploadLayer(ctx, h, l, layerRef(at, n)); err != nil {
+func (r *Runner) loadLayers(ctx context.Context, h hypervisor.Host, layers []layer, to content) error {
+	if r.op.Backup.Snapshot == nil && r.env.Record.State().Level >= state.LevelRealSize {
+		err := r.streamLayers(ctx, h, layers, to)
+		if !errors.Is(err, hypervisor.ErrUnsupported) {
 			return err
 		}
-		files = append(files, layerRef(at, n).Path())
+		r.warn("the restore takes room for the backup's files on the host: " + err.Error())
 	}
-	if err := r.createEmpty(ctx, at, to.format, size); err != nil {
+	return r.mergeLayers(ctx, h, layers, to.Ref)
+}
+
+// streamLayers writes the data of layers straight into a new volume.
+func (r *Runner) streamLayers(ctx context.Context, h hypervisor.Host, layers []layer, to content) (err error) {
+	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: to.Path(), Format: to.format}}
+	name, total := layers[0].Disks[layers[0].n].Name, int64(0)
+	progress := r.transferProgress("restoring " + name)
+	for _, l := range layers {
+		before := total
+		read, err := r.openLayer(ctx, l, func(done, _ int64) { progress(before+done, total) })
+		if err != nil {
+			return err
+		}
+		load.Copies, total = append(load.Copies, read), total+l.Disks[l.n].FileBytes
+	}
+	if load.Room, err = r.findScarceRoom(ctx, h, to.Pool, layers); err != nil {
 		return err
 	}
-	err := h.MergeCopies(ctx, r.inst.UUID, files, at.Path(), func(now hypervisor.JobProgress) {
-		r.reportBytes("merging", now)
-	})
-	for n := 0; n < len(layers) && err == nil; n++ {
-		err = r.deleteFile(ctx, layerRef(at, n))
+	if err := r.commitConversion(ctx, to.Ref); err != nil {
+		return err
+	}
+	err = to.Load(ctx, h, load, r.transferProgress("zeroing the rest of "+name))
+	if errors.Is(err, hypervisor.ErrNoSpace) && load.Room > 0 {
+		return fmt.Errorf("%w, and pool %s has %d MiB left", err, to.Pool.Path, load.Room/mib)
 	}
 	return err
 }
 
-// uploadLayer decompresses a file of a backup into a new volume. Damage in its recorded store is noted, so that the
-// next restore chooses another backup.
-func (r *Runner) uploadLayer(ctx context.Context, h hypervisor.Host, l layer, at disk.Ref) error {
+// findScarceRoom returns the bytes that a pool has for the data of layers, or 0 if that fits for sure. Their lengths
+// don't tell how far they overlap, and a pool that runs full stops its other guests.
+func (r *Runner) findScarceRoom(
+	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, layers []layer,
+) (int64, error) {
+	info, err := h.EnsurePool(ctx, pool)
+	if err != nil || info.Capacity == 0 || !disk.TraitsOf(pool).Thin {
+		return 0, err
+	}
+	room, most := info.Available-info.Available/100, int64(0) // The rest is for tables.
+	if ceph := r.desired.Spec.CephOf(pool.Path); ceph != nil {
+		room = int64(float64(room) / ceph.Copies())
+	}
+	for _, l := range layers {
+		d := l.Disks[l.n]
+		if most += d.FileBytes; most > d.Bytes || d.IsPlain() { // A plain file has compressed clusters.
+			most = d.Bytes
+		}
+	}
+	if most <= room {
+		return 0, nil
+	}
+	return max(room, 1), nil
+}
+
+// damagedLayer is the error of a file of a backup that is missing or corrupt.
+type damagedLayer struct {
+	error
+	of *state.Backup
+}
+
+func (e damagedLayer) Unwrap() error { return e.error }
+
+// openLayer returns the reader of a file of a backup.
+func (r *Runner) openLayer(ctx context.Context, l layer, progress Progress) (hypervisor.StoredCopy, error) {
 	d := l.Disks[l.n]
-	if err := r.createEmpty(ctx, at, disk.CopyFormat, d.Bytes); err != nil {
+	store, err := r.openStore(ctx, l.StoreNear(r.op.Backup.Store), false)
+	return func(ctx context.Context, use func(io.Reader) error) error {
+		err := backup.LoadDisk(ctx, store, backup.FileOf(l.Backup, l.n), d, func(content io.Reader) error {
+			var shown int64
+			return use(io.TeeReader(content, &progressWriter{total: d.FileBytes, progress: func(done, total int64) {
+				if (done >= shown+4*mib || done == total) && ctx.Err() == nil {
+					progress(done, total)
+					shown = done
+				}
+			}}))
+		})
+		if errors.Is(err, backup.ErrDamaged) {
+			return damagedLayer{err, l.Backup}
+		}
 		return err
+	}, err
+}
+
+// explainLoad completes the error of loadDisk, which may be nil. Damage in a backup's recorded store is noted, so that
+// the next restore chooses another backup.
+func (r *Runner) explainLoad(ctx context.Context, err error) error {
+	if damaged, ok := errors.AsType[damagedLayer](err); ok {
+		where := damaged.of.StoreNear(r.op.Backup.Store)
+		if where.Same(damaged.of.Store) {
+			err = errors.Join(err, r.noteDamage(ctx, damaged.of.ID, damaged.error))
+		}
+		return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
 	}
-	if s := r.op.Backup.Snapshot; s != nil {
-		return r.uploadSnapshot(ctx, h, s, s.AllParts()[l.n], at)
+	if errors.Is(err, hypervisor.ErrNoSpace) && !errors.Is(err, ErrInvalid) {
+		return fmt.Errorf("%w: %w; a restore keeps the old disks, so free some room: %s shows what can go",
+			ErrInvalid, err, advise.Command("trash"))
 	}
-	where := l.StoreNear(r.op.Backup.Store)
-	store, err := r.openStore(ctx, where, false)
-	if err != nil {
-		return err
-	}
-	progress := r.transferProgress("restoring " + d.Name)
-	err = backup.LoadDisk(ctx, store, backup.DiskFile(l.ID, l.n), d, func(content io.Reader) error {
-		return at.Upload(ctx, h, content, d.FileBytes, func(n int64) { progress(n, d.FileBytes) })
-	})
-	if !errors.Is(err, backup.ErrDamaged) {
-		return err
-	}
-	if where.Same(l.Store) {
-		err = errors.Join(err, r.noteDamage(ctx, l.ID, err))
-	}
-	return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
+	return err
 }

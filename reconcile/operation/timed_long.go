@@ -69,6 +69,14 @@ func (t timedHost) MergeCopies(
 	})
 }
 
+func (t timedHost) LoadCopies(
+	ctx context.Context, uuid string, load hypervisor.LoadRequest, progress func(hypervisor.JobProgress),
+) error {
+	return t.doCopy(ctx, "LoadCopies", func(ctx context.Context) error {
+		return t.host.LoadCopies(ctx, uuid, load, progress)
+	})
+}
+
 func (t timedHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {

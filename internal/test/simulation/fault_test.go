@@ -12,7 +12,7 @@ import (
 // faultMethods lists the calls into which faults are injected.
 var faultMethods = []string{
 	"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "ListDomains",
-	"CreateVolume", "UploadVolume", "SendVolume",
+	"CreateVolume", "UploadVolume", "SendVolume", "LoadCopies",
 	"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "Migrate", "SetClaim", "GetClaim", "SetStamp",
 	"SaveDomain", "ResumeDomain", "*",
 }

@@ -39,6 +39,7 @@ func testPools(t *testing.T, s *suite) {
 			}
 			t.Run("Volumes", p.checkLifecycle)
 			t.Run("Fill", p.checkFill)
+			t.Run("Load", p.checkLoad)
 			if p.Clones {
 				t.Run("Clone", p.checkClone)
 			}

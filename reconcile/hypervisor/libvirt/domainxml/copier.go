@@ -17,6 +17,8 @@ type CopierSource struct {
 	Base *CopierSource
 	// Sparse makes zeros holes in the target of a mirror, where that reads holes as zeros.
 	Sparse bool
+	// Served lets QEMU's NBD server write to the first disk. libvirt's <shareable/> would do that only for a raw one.
+	Served bool
 }
 
 // CopierDisk returns the device name of the n-th disk in CopierXML, counted from 0.
@@ -79,12 +81,15 @@ func (s CopierSource) MirrorXML() string {
 // machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory. It also
 // limits the wait for Ceph, which is otherwise endless.
 func CopierXML(virtType, uuid string, disks []CopierSource) string {
-	var cpu, devices string
+	var cpu, devices, args string
 	for n, d := range disks {
 		devices += d.xml(CopierDisk(n))
 	}
 	if len(disks) > 0 && disks[0].Length > 0 { // for Export.DiskXML; a machine without ACPI can't hot-plug PCI devices
 		devices += `<controller type="scsi" model="virtio-scsi"/>`
+	}
+	if len(disks) > 0 && disks[0].Served {
+		args = `<qemu:arg value="-global"/><qemu:arg value="virtio-blk-device.share-rw=on"/>`
 	}
 	if virtType == "kvm" { // KVM on Arm refuses QEMU's default CPU.
 		cpu = `<cpu mode="host-passthrough"/>`
@@ -95,7 +100,7 @@ func CopierXML(virtType, uuid string, disks []CopierSource) string {
 		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +
 		`<memory unit="MiB">16</memory><vcpu>1</vcpu><os><type>hvm</type></os>` + cpu + `<devices>` +
 		devices + `</devices>` +
-		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
+		`<qemu:commandline>` + args + `<qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
 		`<qemu:env name="CEPH_ARGS" value="--client_mount_timeout=30 --rados_mon_op_timeout=30 ` +
 		`--rados_osd_op_timeout=60"/>` +
 		`<qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`

@@ -1,0 +1,225 @@
+package libvirt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/flatten"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
+)
+
+// LoadCopies implements hypervisor.Loads. This process decodes the files, and writes their data to a copier that
+// serves the volume.
+func (h *host) LoadCopies(
+	ctx context.Context, id string, load hypervisor.LoadRequest, progress func(hypervisor.JobProgress),
+) error {
+	volume, err := h.volumeAt(ctx, load.To.Path)
+	if err != nil {
+		return err
+	}
+	l := &loading{LoadRequest: load, progress: progress}
+	if err = l.checkRoom(ctx, volume.Bytes); err == nil {
+		err = h.withServedVolume(ctx, id, load.To, func(c *nbd.Client) error { return l.fill(ctx, c) })
+	}
+	if own := l.copyErr.Load(); own != nil && ctx.Err() == nil {
+		return *own
+	}
+	return h.failChange("fill "+load.To.Path, err)
+}
+
+// withServedVolume calls fn with write access to a volume that no domain uses.
+func (h *host) withServedVolume(ctx context.Context, id string, v hypervisor.Content, fn func(*nbd.Client) error) error {
+	ctx, copier := h.apartIfOnCeph(ctx, "", v.Path), copierID(id)
+	if err := h.endCopier(ctx, copier); err != nil {
+		return err
+	}
+	disks := []domainxml.CopierSource{{Path: v.Path, Format: v.Format, Sparse: true, Served: true}}
+	return h.withCopier(ctx, copier, disks, func(dom golibvirt.Domain) error {
+		socket, err := h.privateSocket(ctx, dom, "np-load.sock")
+		if err == nil {
+			err = h.monitor(ctx, dom).ServeForWriting(socket)
+		}
+		opened := false
+		if err == nil {
+			err = h.withExport(ctx, copier.String(), socket, storagexml.WritableExport, nil, func(c *nbd.Client) error {
+				opened = true
+				return fn(c)
+			})
+		}
+		if !opened && isRefusal(err) {
+			return fmt.Errorf("%w: QEMU's NBD server is out of reach: %v", hypervisor.ErrUnsupported, err)
+		}
+		return err
+	})
+}
+
+// loading is one run of LoadCopies.
+type loading struct {
+	hypervisor.LoadRequest
+	progress func(hypervisor.JobProgress)
+	copyErr  atomic.Pointer[error] // of a copy, for which the host is not to blame
+}
+
+// decode passes the data of the copies to write.
+func (l *loading) decode(ctx context.Context, size int64, write func([]byte, int64) error) (*flatten.Disk, error) {
+	var writeErr error
+	disk := flatten.NewDisk(size, func(p []byte, offset int64) error {
+		writeErr = write(p, offset)
+		return writeErr
+	})
+	for _, read := range l.Copies {
+		if err := disk.Add(func(use func(io.Reader) error) error { return read(ctx, use) }); err != nil {
+			if writeErr == nil {
+				l.copyErr.Store(&err)
+			}
+			return nil, cmp.Or(writeErr, err)
+		}
+	}
+	return disk, nil
+}
+
+func (l *loading) checkRoom(ctx context.Context, size int64) error {
+	if l.Room == 0 {
+		return nil
+	}
+	var data int64
+	_, err := l.decode(ctx, size, func(p []byte, _ int64) error {
+		data += int64(len(p))
+		return nil
+	})
+	if err == nil && data > l.Room {
+		return fmt.Errorf("%w: the data takes %d MiB", hypervisor.ErrNoSpace, data>>20)
+	}
+	return err
+}
+
+func (l *loading) fill(ctx context.Context, to blockDevice) error {
+	w := newComparingWriter(ctx, to)
+	disk, err := l.decode(ctx, to.Size(), w.write)
+	if err == nil {
+		err = w.sendBatch()
+	}
+	if err == nil && !hypervisor.TypeOf(l.To.Path).Traits().Thin {
+		err = l.zeroRest(w, disk)
+	}
+	if err = cmp.Or(w.requests.Wait(), err); err != nil {
+		return err
+	}
+	return to.Flush()
+}
+
+// zeroRest removes what a volume that was not blank still has of its old content.
+func (l *loading) zeroRest(w *comparingWriter, disk *flatten.Disk) error {
+	for at, length := range disk.Zeros() {
+		for end := at + length; at < end; at += zeroBytes {
+			if err := w.zero(at, min(zeroBytes, end-at)); err != nil {
+				return err
+			}
+			if size := w.to.Size(); l.progress != nil {
+				l.progress(hypervisor.JobProgress{BytesTotal: size, BytesDone: at, BytesRemaining: size - at})
+			}
+		}
+	}
+	return nil
+}
+
+// blockDevice is the part of an nbd.Client that fills a volume.
+type blockDevice interface {
+	io.ReaderAt
+	io.WriterAt
+	Size() int64
+	Zero(offset, length int64) error
+	Flush() error
+}
+
+const (
+	writesAtOnce = 12
+	// A device may have to write every zero, and a flush all that the host has cached. These keep each request short.
+	zeroBytes  = 32 << 20
+	flushBytes = 512 << 20
+)
+
+// comparingWriter has several writes under way, and reads each of them back. A failure shows in a later call.
+type comparingWriter struct {
+	to        blockDevice
+	requests  *errgroup.Group
+	failure   func() error
+	spare     chan []byte
+	batch     []byte // adjacent writes that aren't sent yet
+	batchAt   int64
+	unflushed int64
+}
+
+func newComparingWriter(ctx context.Context, to blockDevice) *comparingWriter {
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(writesAtOnce)
+	return &comparingWriter{to: to, requests: requests, failure: ctx.Err, spare: make(chan []byte, writesAtOnce+2)}
+}
+
+func (w *comparingWriter) write(p []byte, offset int64) (err error) {
+	if offset != w.batchAt+int64(len(w.batch)) || len(w.batch)+len(p) > flatten.MaxWrite {
+		err = w.sendBatch()
+		w.batchAt = offset
+	}
+	w.batch = append(w.batch, p...)
+	return err
+}
+
+func (w *comparingWriter) sendBatch() error {
+	data, at := w.batch, w.batchAt
+	if len(data) == 0 {
+		return nil
+	}
+	select {
+	case w.batch = <-w.spare:
+	default:
+		w.batch = nil
+	}
+	return w.start(int64(len(data)), func() error {
+		both := append(data, make([]byte, len(data))...)
+		defer func() { w.spare <- both[:0] }()
+		if _, err := w.to.WriteAt(data, at); err != nil {
+			return err
+		}
+		return w.compare(data, both[len(data):], at)
+	})
+}
+
+// zero reads back only the end of its range, or the whole volume would cross the network.
+func (w *comparingWriter) zero(offset, length int64) error {
+	return w.start(length, func() error {
+		if err := w.to.Zero(offset, length); err != nil {
+			return err
+		}
+		n := min(length, 512)
+		return w.compare(make([]byte, n), make([]byte, n), offset+length-n)
+	})
+}
+
+// start runs a request that changes length bytes, as soon as it has its turn.
+func (w *comparingWriter) start(length int64, request func() error) error {
+	w.requests.Go(request)
+	if w.unflushed += length; w.unflushed >= flushBytes {
+		w.unflushed = 0
+		w.requests.Go(w.to.Flush)
+	}
+	return w.failure()
+}
+
+func (w *comparingWriter) compare(want, buffer []byte, offset int64) error {
+	_, err := w.to.ReadAt(buffer, offset)
+	if err == nil && !bytes.Equal(buffer, want) {
+		return fmt.Errorf("%w: %w, in the %d bytes at %d", hypervisor.ErrAborted, errReadBackDiffers, len(want), offset)
+	}
+	return err
+}
