@@ -15,6 +15,14 @@ func BackupProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProble
 	return snapshot.Problems(st, s, seen)
 }
 
+// RestoreProblems is like BackupProblems, for what a restore of the backups would lack.
+func RestoreProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProblem {
+	return snapshot.RestoreProblems(st, s, seen)
+}
+
+// IsBackupStreamed reports whether a backup block needs no room for its BackupCopy.
+func IsBackupStreamed(st state.State, b *spec.Backup) bool { return snapshot.IsStreamed(st, b) }
+
 // BackupCopy returns the disks that a backup block of s has QEMU copy, and the pool that needs room for them.
 func BackupCopy(s *spec.Spec, b *spec.Backup, have *state.Instance) ([]state.Disk, state.Pool) {
 	return snapshot.CopyOf(s, b, have)

@@ -135,6 +135,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	updater.Replicate(holds)
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
+	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	survey.WarnLostStorage(given, hosts, out)
 	dropUnneededClaims(given, out)

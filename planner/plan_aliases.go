@@ -240,6 +240,7 @@ const (
 	CodeStaysOff        = plan.CodeStaysOff
 	CodeBackingUp       = plan.CodeBackingUp
 	CodeBackupFails     = plan.CodeBackupFails
+	CodeRestoreAtRisk   = plan.CodeRestoreAtRisk
 	CodeMissing         = plan.CodeMissing
 	CodeSmallerDisk     = plan.CodeSmallerDisk
 	CodeFirstBoot       = plan.CodeFirstBoot

@@ -112,6 +112,7 @@ const (
 	CodeStaysOff        = "stays-off"         // a guest that should run is off, and is left so
 	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
 	CodeBackupFails     = "backup-fails"      // its next backup or scheduled snapshot would fail
+	CodeRestoreAtRisk   = "restore-at-risk"   // its backups may not be restorable when they are needed
 	CodeMissing         = "missing"           // the domain is gone, but may be on another host
 	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk
 	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only

@@ -37,6 +37,10 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 				Status: planner.CheckFailed, Detail: fmt.Sprintf("%s: %s", p.Instance, p.Why)})
 		}
 	}
+	for _, p := range planner.RestoreProblems(c.State, c.Spec, c.Observed) {
+		checks = append(checks, planner.Check{Host: cmp.Or(p.Host, "controller"), Name: "restores",
+			Status: planner.CheckWarning, Detail: fmt.Sprintf("%s: %s", p.Instance, p.Why)})
+	}
 	return checks
 }
 
@@ -44,7 +48,7 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (problem planner.BackupProblem) {
 	have, placed := c.State.Instances.Get(string(in.Address))
 	at := slices.IndexFunc(c.Spec.Hosts, func(s spec.Host) bool { return placed && s.Address == have.Host })
-	if at < 0 || c.info(&c.Spec.Hosts[at]).UUID == "" {
+	if at < 0 || c.info(&c.Spec.Hosts[at]).UUID == "" || planner.IsBackupStreamed(c.State, in.Backup) {
 		return problem
 	}
 	h, err := c.hosts.Connect(ctx, &c.Spec.Hosts[at])

@@ -28,6 +28,8 @@ type Status struct {
 	Backups []Backup `json:"backups,omitempty"`
 	// BackupProblems lists why the next backup or scheduled snapshot of instances would fail.
 	BackupProblems []BackupProblem `json:"backup_problems,omitempty"`
+	// RestoreProblems lists what a restore of their backups would lack.
+	RestoreProblems []BackupProblem `json:"restore_problems,omitempty"`
 	// NextBackups says when the next backups and scheduled snapshots are due.
 	NextBackups []NextBackup `json:"next_backups,omitempty"`
 	// Volumes are disks that outlive the instances that they are attached to.

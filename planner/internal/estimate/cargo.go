@@ -15,6 +15,8 @@ type cargo struct {
 	disks, largest int64
 	memory         int64
 	holes          int64 // that QEMU visits without sending them
+	limit          int64 // of a backup, in bytes/s; 0: none
+	isRelayed      bool  // it crosses the controller's link
 }
 
 func (c *cargo) bytes() int64 { return c.disks + c.memory }
@@ -23,8 +25,9 @@ func (c *cargo) addDisk(bytes int64) { c.disks, c.largest = c.disks+bytes, max(c
 
 // meter measures cargo by what disks and memory were seen to hold.
 type meter struct {
-	st   state.State
-	seen *observed.Fleet
+	st     state.State
+	seen   *observed.Fleet
+	newest map[string]*state.Backup // by UUID; filled by newestBackup
 }
 
 func (m meter) cargoOf(op *state.Operation) (c cargo) {
@@ -35,7 +38,11 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 				c.addDisk(cmp.Or(image.FileBytes, image.Disk.Bytes))
 			}
 		}
-	case op.Backup != nil && op.Kind != state.Elsewhere && op.Kind != state.DiscardBackups:
+	case op.Backup != nil && op.Kind == state.Elsewhere:
+		return m.backupCargo(op)
+	case op.Backup != nil && op.Action != state.TendBackups && len(op.Backup.IDs) == 1:
+		return m.restoreCargo(op.Backup)
+	case op.Backup != nil && op.Kind != state.DiscardBackups:
 		c.addDisk(m.storedBytes(op.Backup))
 	case op.Action == state.MoveDisks && op.Volume != nil:
 		c.addDisk(m.held(op.Volume.Host, op.Volume.Pool, op.Volume.Path, op.Volume.Bytes))
@@ -95,7 +102,7 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 	return c
 }
 
-// copies reports whether an operation copies the disk at a position. A backup counts as a full one.
+// copies reports whether an operation copies the disk at a position.
 func copies(op *state.Operation, in *state.Instance, i int) bool {
 	switch d := in.Disks[i]; {
 	case d.Role == "config":
@@ -127,7 +134,7 @@ func (m meter) held(host spec.Address, pool state.Pool, path string, size int64)
 	return size
 }
 
-// storedBytes returns the bytes that a restore or a verification reads.
+// storedBytes returns the bytes that the restore of a snapshot or a verification reads.
 func (m meter) storedBytes(job *state.BackupJob) (bytes int64) {
 	if job.Snapshot != nil {
 		for _, part := range job.Snapshot.AllParts() {

@@ -26,7 +26,7 @@ const (
 // closer observation.
 func Plan(st state.State, seen *observed.Fleet, p *plan.Plan) {
 	t := newTimetable(st.Wanted(), len(p.Operations))
-	sizes, copied := meter{st, seen}, map[string]int64{}
+	sizes, copied := meter{st, seen, map[string]*state.Backup{}}, map[string]int64{}
 	add := func(op *state.Operation) {
 		c := sizes.cargoOf(op)
 		if t.add(op, c); c.bytes() > 0 {
@@ -66,7 +66,8 @@ func Plan(st state.State, seen *observed.Fleet, p *plan.Plan) {
 func UploadSeconds(bytes int64) float64 { return float64(bytes) / bytesPerSecond }
 
 // timetable adds up the seconds of operations. A plan takes as long as the slowest of these: a chain of operations
-// that wait for each other, the fleet's or a host's share of parallel operations, and a host's link.
+// that wait for each other, the fleet's or a host's share of parallel operations, and the link of a host or of the
+// controller.
 type timetable struct {
 	perHost, total  int
 	link, bandwidth float64 // in bytes/s; the second is for one migration
@@ -74,6 +75,9 @@ type timetable struct {
 	ends         map[string]float64 // by operation
 	busy, onLink map[spec.Address]float64
 	all, longest float64
+	relayed      float64 // on the controller's link
+
+	backupsPerHost int
 }
 
 func newTimetable(desired *state.Desired, operations int) *timetable {
@@ -82,6 +86,7 @@ func newTimetable(desired *state.Desired, operations int) *timetable {
 		busy: map[spec.Address]float64{}, onLink: map[spec.Address]float64{},
 	}
 	t.perHost, t.total = desired.Parallel()
+	t.backupsPerHost = desired.Spec.Backup.WithDefaults().ParallelPerHost
 	t.bandwidth = float64(cmp.Or(int64(desired.Spec.Migration.BandwidthMiBps)*mib, bytesPerSecond))
 	t.link = max(bytesPerSecond, t.bandwidth) // Nobody sets a limit above the speed of the network.
 	return t
@@ -96,6 +101,12 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 		copying = max(float64(c.largest)/t.bandwidth, float64(c.disks)/t.link) + float64(c.memory)/t.bandwidth
 	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back, within the same limit.
 		copying = 2 * float64(c.disks) / t.bandwidth
+	case c.limit > 0: // A host's other backups wait for it.
+		copying = max(copying, float64(c.disks)/float64(c.limit))
+		onLink = max(onLink, copying/float64(t.backupsPerHost))
+	}
+	if c.isRelayed {
+		t.relayed += float64(c.bytes()) / t.link
 	}
 	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond, 0.0
 	for _, id := range op.After {
@@ -114,7 +125,9 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	}
 }
 
-func (t *timetable) seconds() float64 { return max(t.longest, t.all/float64(max(1, t.total))) }
+func (t *timetable) seconds() float64 {
+	return max(t.longest, t.relayed, t.all/float64(max(1, t.total)))
+}
 
 // fixedSeconds estimates an operation without its copies.
 func fixedSeconds(action state.Action) float64 {

@@ -44,7 +44,7 @@ func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem
 		} else if others := findOtherDisks(st, have, seen); len(others) > 0 {
 			all = append(all, Problem{in.Address, have.Host,
 				fmt.Sprintf("it is frozen, because its domain %s: `novaplan plan` shows how to go on", others[0])})
-		} else if why := findHostProblem(s, in.Backup, have, seen); why != "" {
+		} else if why := findHostProblem(st, s, in.Backup, have, seen); why != "" {
 			all = append(all, Problem{in.Address, have.Host, why})
 		}
 	}
@@ -81,9 +81,17 @@ func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.D
 	return disks, have.Pool
 }
 
+// IsStreamed reports whether the backups of a block leave the host without a copy there.
+func IsStreamed(st state.State, b *spec.Backup) bool {
+	return b.Elsewhere() && (b.Pool == "" || b.Key != "") && (st.Level == 0 || st.Level >= state.LevelRealSize)
+}
+
+// streamMiB is the room that a backup needs to begin, if it IsStreamed.
+const streamMiB = 4
+
 // findHostProblem returns why an instance's host can't make its copy, or "". It counts only the room of the disks'
 // own files, so the operation may still find that there is too little.
-func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *observed.Fleet) string {
+func findHostProblem(st state.State, s *spec.Spec, b *spec.Backup, have *state.Instance, seen *observed.Fleet) string {
 	h := seen.Hosts[have.Host]
 	if h == nil || !h.Reachable {
 		return ""
@@ -103,11 +111,14 @@ func findHostProblem(s *spec.Spec, b *spec.Backup, have *state.Instance, seen *o
 			written += max(h.Written[d.Path], seen.Written[d.Path])
 		}
 	}
+	remedy := "free some, or give the backup block another pool"
+	if IsStreamed(st, b) {
+		written, remedy = streamMiB, "free some"
+	}
 	for _, p := range h.Inventory.Pools {
 		if p.Path == into.Dir() && p.CapacityMiB > 0 && written > p.AvailableMiB {
-			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %d MiB left: free some, or give the "+
-				"backup block another pool",
-				phrase.Bytes(written<<20), p.Path, have.Host, p.AvailableMiB)
+			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %d MiB left: %s",
+				phrase.Bytes(written<<20), p.Path, have.Host, p.AvailableMiB, remedy)
 		}
 	}
 	return ""
@@ -143,17 +154,24 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 		return
 	}
 	var full []spec.Address
+	detail, tracksRunning := `Only disks in a pool of type "dir" keep track of changes`, given.HasLevel(state.LevelRealSize)
+	if tracksRunning {
+		detail += " while their guest is off"
+	}
+	isFull := func(d *state.Desired, in *spec.Instance) bool {
+		return wantsRawIncrements(d, in) && (!tracksRunning || in.State == spec.Stopped || in.State == spec.Suspended)
+	}
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
-		if given.Owns(in.Address) && wantsRawIncrements(given.Desired, in) &&
-			!wantsRawIncrements(given.Base(), given.Base().Index.Instances[in.Address]) {
+		if given.Owns(in.Address) && isFull(given.Desired, in) &&
+			!isFull(given.Base(), given.Base().Index.Instances[in.Address]) {
 			full = append(full, in.Address)
 		}
 	}
 	if len(full) > 0 {
 		out.Warn(plan.Message{Code: plan.CodeUnsupported, Address: full[0], Source: given.Index.Instances[full[0]].Source,
 			Summary: "every backup copies the raw disks of " + phrase.Addresses(full) + " in full",
-			Detail:  []string{`Only disks in a pool of type "dir" keep track of changes. Leave room for that, or keep fewer.`},
+			Detail:  []string{detail + ". Leave room for that, or keep fewer."},
 		})
 	}
 }

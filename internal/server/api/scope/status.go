@@ -25,6 +25,7 @@ func (s Scope) Status(st state.State, status *wire.Status) {
 	status.Backups = own(s, status.Backups, func(b *wire.Backup) string { return b.Instance })
 	status.BackupProblems = own(s, status.BackupProblems, func(p *wire.BackupProblem) string { return p.Instance })
 	status.NextBackups = own(s, status.NextBackups, func(n *wire.NextBackup) string { return n.Of })
+	status.RestoreProblems = own(s, status.RestoreProblems, func(p *wire.BackupProblem) string { return p.Instance })
 	status.Volumes = own(s, status.Volumes, func(v *wire.Volume) string { return v.Address })
 	if k := status.Keeping; k != nil {
 		k.Drift = slices.DeleteFunc(k.Drift, func(d wire.Drift) bool {
@@ -50,6 +51,9 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 	for i := range status.Backups {
 		b := &status.Backups[i]
 		b.Where, b.Flaw = redact(b.Where), redact(b.Flaw)
+	}
+	for _, p := range all.RestoreProblems {
+		status.RestoreProblems = append(status.RestoreProblems, wire.BackupProblem{Instance: p.Instance, Why: redact(p.Why)})
 	}
 	for i := range status.BackupProblems {
 		status.BackupProblems[i].Why = redact(status.BackupProblems[i].Why)

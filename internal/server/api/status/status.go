@@ -54,6 +54,9 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	}
 	s.Backups, s.NextBackups = describeBackups(st, ""), describeNextBackups(view.st, time.Now())
 	if seen != nil {
+		for _, p := range planner.RestoreProblems(st, desired, seen) {
+			s.RestoreProblems = append(s.RestoreProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
+		}
 		for _, p := range planner.BackupProblems(st, desired, seen) {
 			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
 		}
