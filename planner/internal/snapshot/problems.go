@@ -154,7 +154,8 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 		return
 	}
 	var full []spec.Address
-	detail, tracksRunning := `Only disks in a pool of type "dir" keep track of changes`, given.HasLevel(state.LevelRealSize)
+	detail := `Only disks in a pool of type "dir" keep track of changes`
+	tracksRunning := given.HasLevel(state.LevelRealSize)
 	if tracksRunning {
 		detail += " while their guest is off"
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -38,14 +39,16 @@ func (h *host) LoadCopies(
 }
 
 // withServedVolume calls fn with write access to a volume that no domain uses.
-func (h *host) withServedVolume(ctx context.Context, id string, v hypervisor.Content, fn func(*nbd.Client) error) error {
+func (h *host) withServedVolume(
+	ctx context.Context, id string, v hypervisor.Content, fn func(*nbd.Client) error,
+) error {
 	ctx, copier := h.apartIfOnCeph(ctx, "", v.Path), copierID(id)
 	if err := h.endCopier(ctx, copier); err != nil {
 		return err
 	}
 	disks := []domainxml.CopierSource{{Path: v.Path, Format: v.Format, Sparse: true, Served: true}}
 	return h.withCopier(ctx, copier, disks, func(dom golibvirt.Domain) error {
-		socket, err := h.privateSocket(ctx, dom, "np-load.sock")
+		socket, err := h.privateSocket(ctx, dom, rand.Text()[:16]+".sock") // No other QEMU can guess it, and link to it.
 		if err == nil {
 			err = h.monitor(ctx, dom).ServeForWriting(socket)
 		}
