@@ -208,7 +208,8 @@ func TestShortNameStandsInForASnapshot(t *testing.T) {
 		l.opts.Images = earlierImages{l.opts.Images.(reconcile.Images)}
 		l.startController()
 		defer l.kill()
-		l.wantInstances(1)
+		// The releases that made short names took snapshots with the checksum of the whole file.
+		atLevel(scenario{setup: func(l *lab) { l.wantInstances(1) }}, state.LevelTeams).setup(l)
 		l.applyOnFirst()
 		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})
 		snapshot := l.lastOperation(state.TakeSnapshot).Snapshot.Address

@@ -118,6 +118,9 @@ func (s *backupScan) judge(ctx context.Context, id string, known *state.Backup) 
 		return s.withDamage(*known, describeDamage(err)), nil
 	case err != nil:
 		return nil, err
+	case m.Backup.IsPlain() && s.env.Record.State().Level < state.LevelRealSize:
+		s.warn(id + " is left out: upgrade all members of the cluster, and scan again")
+		return nil, nil
 	case m.Mode != s.env.Record.State().Mode:
 		s.warn(fmt.Sprintf("%s is left out: it is of a fleet in mode %.10q", id, m.Mode))
 		return nil, nil

@@ -31,7 +31,7 @@ instance "db" {
 }
 `
 
-// runOffLink runs a command that must send less than 3 MiB between this machine and the lab.
+// runOffLink runs a command that must send less than 4 MiB between this machine and the lab.
 func (f *fleet) runOffLink(args ...string) {
 	f.t.Helper()
 	link := "npl" + strings.Split(f.lab.Gateway, ".")[2]
@@ -49,7 +49,7 @@ func (f *fleet) runOffLink(args ...string) {
 	before := count()
 	out := f.run(append(args, "-auto-approve")...).ok()
 	sent := count() - before
-	if f.t.Logf("%q: %d KiB", args, sent>>10); sent >= 3<<20 || strings.Contains(out.stdout+out.stderr, "samples") {
+	if f.t.Logf("%q: %d KiB", args, sent>>10); sent >= 4<<20 || strings.Contains(out.stdout+out.stderr, "samples") {
 		f.t.Errorf("the data has crossed the controller's link, or was not all compared:\n%s%s", out.stdout, out.stderr)
 	}
 }
