@@ -92,10 +92,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	token := r.attempts()[len(r.attempts())-1]
 	b.ID = r.backupID(token)
 	m := backup.Manifest{Cluster: r.cluster, Fleet: r.fleet, Mode: r.env.Record.State().Mode}
-	if m.Firmware, err = r.readFirmware(ctx, r.inst.Host, r.inst.Generation); err != nil {
-		return err
-	}
-	if m.TPM, err = r.readTPM(ctx, r.inst.Host); err != nil {
+	if err := r.addFirmware(ctx, &m); err != nil {
 		return err
 	}
 	if r.inst.Found != nil {
