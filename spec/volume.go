@@ -21,6 +21,8 @@ type Volume struct {
 	// Snapshot and SourceVolume fill the volume instead of Image. Disk selects a disk of a snapshot that has several.
 	Snapshot     Address `json:"snapshot,omitempty"`
 	SourceVolume Address `json:"source_volume,omitempty"`
+	// Backup schedules backups of the volume alone, attached or not. It has a place of its own.
+	Backup *Backup `json:"backup,omitempty"`
 }
 
 // Attach gives a volume to an instance. A volume is attached to one instance at most.

@@ -116,6 +116,7 @@ type BackupGuest struct {
 	NICs       []NIC             `json:"nics,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // those of an image that shape hardware
 	Adopted    bool              `json:"adopted,omitempty"`
+	Root       *RootImage        `json:"root,omitempty"` // nil if unknown; needs LevelRealSize
 }
 
 // BackupJob holds the parameters of an operation on backups.

@@ -44,6 +44,8 @@ type DiskSnapshot struct {
 	Parts    []SnapshotPart `json:"parts,omitempty"`
 	// Temporary is set if the snapshot only serves to clone its volume, and is discarded once that has ended.
 	Temporary bool `json:"temporary,omitempty"`
+	// Guest describes Instance at that time. It needs LevelRealSize.
+	Guest *BackupGuest `json:"guest,omitempty"`
 }
 
 // Image returns the snapshot as an image that instances can be built from.
@@ -73,6 +75,9 @@ func (st State) Wanted() *Desired {
 			image.MinDisk = spec.MiB(in.Size.DiskMiB)
 			if built := index.Images[in.Image]; built != nil {
 				image.MinRAM, image.Properties = built.MinRAM, built.Properties
+			}
+			if in.KeepsProperties {
+				image.Properties = in.ImageProperties
 			}
 			image.Properties = spec.MergeProperties(image.Properties, in.Setup.OrNone().Properties)
 			index.Images[s.Address] = &image

@@ -56,7 +56,7 @@ func (t *transition) step(c *Step) *Refusal {
 	}
 	if !op.Action.ExchangesDisks() {
 		t.mergeInstance(op.Instance, found)
-		t.recordFirstBoot(op, found)
+		t.recordRoot(op, found)
 	}
 	return nil
 }
@@ -82,7 +82,8 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	in.Generation = max(old.Generation, found.Generation)
 	in.Size.RescueMiB, in.Reverted = found.Size.RescueMiB, old.Reverted
 	t.preserveImageRename(old, &in)
-	if in.ImageProperties = nil; in.Image == old.Image {
+	in.ImageProperties, in.KeepsProperties = nil, old.KeepsProperties
+	if in.Image == old.Image || old.KeepsProperties {
 		in.ImageProperties = old.ImageProperties
 	}
 	if old.Size.DiskMiB == 0 && old.Phase == Building {
@@ -123,7 +124,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.setInstance(op.Recovery.Relocate(before))
 	}
 	t.mergeInstance(op.Instance, found)
-	t.recordFirstBoot(op, found)
+	t.recordRoot(op, found)
 	t.recordSnapshot(op, c.Snapshot)
 	if op.Action == Shelve {
 		t.recordShelve(op, c.Images)

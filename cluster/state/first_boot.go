@@ -133,14 +133,8 @@ func (t *transition) setFirstBoot(old *Instance, boot *FirstBoot) {
 
 // restoredTime returns when the backup or snapshot of a restore was taken, or zero if that is unknown.
 func (t *transition) restoredTime(op *Operation) time.Time {
-	switch job := op.Backup; {
-	case job == nil:
-	case job.Snapshot != nil:
-		return job.Snapshot.At
-	case len(job.IDs) > 0:
-		if b, ok := t.Backups.Get(job.IDs[0]); ok {
-			return b.At
-		}
+	if b := t.SourceOf(op.Backup); b != nil {
+		return b.At
 	}
 	return time.Time{}
 }

@@ -94,6 +94,9 @@ func (in *Instance) Wording() string {
 func (in *Instance) TakeImage(image *spec.Image, level uint32) {
 	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum,
 		image.Content()
+	if in.RootOrigin = ""; in.KeepsProperties {
+		in.KeepsProperties, in.ImageProperties = false, nil
+	}
 	if in.ImageWritten = ""; level >= LevelContent {
 		in.ImageWritten = image.Wording()
 	}
@@ -110,7 +113,7 @@ func (in *Instance) imageRef() imageRef {
 }
 
 func (in *Instance) setImageRef(i imageRef) {
-	if in.Image != i.address {
+	if in.Image != i.address && !in.KeepsProperties {
 		in.ImageProperties = nil // the spec has the properties of the new image
 	}
 	in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten = i.address, i.digest, i.source,
@@ -200,6 +203,9 @@ func (t *transition) updatedTakenBack(in *Instance, want *spec.Instance) *BuiltF
 	if in.TakenBack == nil {
 		return nil
 	}
+	if in.RootOrigin == RootRestored && want.Image == in.Image && t.hasImageOf(in) {
+		return nil // The block agrees with the disk again, so its next edit is a new wish.
+	}
 	then := in.From(*in.TakenBack)
 	then.setImageRef(t.updatedImageRef(then, want))
 	if now := then.BuiltFrom(); now != *in.TakenBack {
@@ -247,7 +253,9 @@ func (st State) KnownContents(tenant string) Contents {
 		}
 	}
 	for _, in := range st.Instances.All() {
-		if in.ImageDigest != "" && in.Image.Tenant() == tenant && (st.Mode != Sim || !in.hasStandInDigest()) {
+		// A restored disk may be of what its source held long ago.
+		if in.ImageDigest != "" && in.Image.Tenant() == tenant && in.RootOrigin != RootRestored &&
+			(st.Mode != Sim || !in.hasStandInDigest()) {
 			note(in.ImageSource, in.ImageWritten, in.ImageChecksum, in.ImageDigest)
 		}
 	}
@@ -288,7 +296,8 @@ func (st State) FetchedFrom(url, tenant string) string {
 
 // fetchedImage returns the URL and digest of the instance's image if it was downloaded without a checksum.
 func (in *Instance) fetchedImage() (url, digest string) {
-	if in.ImageChecksum != "" || in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) || !spec.IsURL(in.ImageSource) {
+	if in.ImageChecksum != "" || in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) ||
+		!spec.IsURL(in.ImageSource) || in.RootOrigin == RootRestored {
 		return "", ""
 	}
 	return spec.WithoutLogins(in.ImageSource), in.ImageDigest

@@ -112,33 +112,11 @@ func (t *transition) preserveRemovedImages(next *spec.Spec) {
 // copyImageProperties copies the properties of images that are about to be removed to the instances built from them,
 // including shelved and trashed ones.
 func (t *transition) copyImageProperties(images map[spec.Address]*spec.Image) {
-	if len(images) == 0 {
-		return
-	}
-	var changed []*Instance
-	for _, old := range t.Instances.All() {
-		if image := images[old.Image]; image != nil && !maps.Equal(image.Properties, old.ImageProperties) {
-			in := *old
-			in.ImageProperties = image.Properties
-			changed = append(changed, &in)
+	t.editBuiltFrom(images, func(in *Instance) {
+		if t.Level < LevelRealSize {
+			in.ImageProperties = images[in.Image].Properties
+		} else { // A later block at the same address may be of another system.
+			in.inherit(in.InheritedProperties(t.WantedImage(in.Image)), nil)
 		}
-	}
-	for _, in := range changed {
-		t.setInstance(in)
-	}
-	for a, old := range t.Shelved.All() {
-		if image := images[old.Instance.Image]; image != nil {
-			s := *old
-			s.Instance.ImageProperties = image.Properties
-			t.Shelved = t.Shelved.With(a, &s)
-		}
-	}
-	for id, old := range t.Trash.All() {
-		if old.Was != nil && images[old.Was.Image] != nil {
-			trash, was := *old, *old.Was
-			was.ImageProperties = images[was.Image].Properties
-			trash.Was = &was
-			t.Trash = t.Trash.With(id, &trash)
-		}
-	}
+	})
 }

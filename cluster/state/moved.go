@@ -33,6 +33,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	if sp.Tenant {
 		t.followBlocks(sp)
 	}
+	t.followEditedImages()
 	t.syncWithSpec()
 	t.renewAwaitingTrash(st)
 	t.rememberDepartedHosts()

@@ -109,16 +109,20 @@ func (t *transition) beginRebuildRevert(op *Operation) {
 	if op.From, op.Pool = in.Host, in.Pool; len(op.Swaps) > 0 {
 		op.Swaps, _ = t.findSwaps(op)
 		op.Build = t.withSwaps(in, op.Swaps)
-		return
+	} else {
+		trash, _ := t.Trash.Get(op.Trash)
+		op.Build = in.withRootDisk(trash)
 	}
-	trash, _ := t.Trash.Get(op.Trash)
-	op.Build = in.withRootDisk(trash)
+	if op.Trash != "" {
+		t.spareRoot(op.Build)
+	}
 }
 
 // withRootDisk returns a copy of the instance that uses the root disk in trash, grown to the size of the current one.
 func (in *Instance) withRootDisk(trash *Trash) *Instance {
 	b, now := *in.From(trash.Was.BuiltFrom()), in.BuiltFrom()
 	b.ImageProperties, b.FirstBoot = trash.Was.ImageProperties, trash.Was.FirstBoot
+	b.KeepsProperties, b.RootOrigin = trash.Was.KeepsProperties, trash.Was.RootOrigin
 	if b.TakenBack = nil; trash.Was.BuiltFrom() != now {
 		b.TakenBack = &now // keeps the next plan from repeating the rebuild
 	}
@@ -144,12 +148,15 @@ func (t *transition) recordRebuildRevert(op *Operation) {
 	}
 	t.Trash = t.Trash.Without(op.Trash)
 	in := *old
-	in.ImageProperties = trash.Was.ImageProperties
+	in.ImageProperties, in.KeepsProperties = trash.Was.ImageProperties, trash.Was.KeepsProperties
 	t.setInstance(&in)
 }
 
 // clearTakenBack forgets a reverted rebuild once the instance has been rebuilt again.
 func (t *transition) clearTakenBack(op *Operation) {
+	if op.Kind == FromBackup && t.Level >= LevelRealSize {
+		return
+	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TakenBack != nil {
 		fresh := *in
 		fresh.TakenBack = nil

@@ -102,7 +102,7 @@ func (in *Instance) InheritedProperties(image *spec.Image) map[string]string {
 	switch {
 	case in.IsVolumeBacked():
 		return in.BootImage.Properties
-	case image != nil:
+	case image != nil && !in.KeepsProperties:
 		return image.Properties
 	}
 	return in.ImageProperties

@@ -58,7 +58,7 @@ func (t *transition) syncShelvedAndTrash() {
 	for _, old := range t.Shelved.All() {
 		s, want := *old, t.Desired.Index.Instances[old.Instance.Address]
 		if want != nil {
-			s.Instance.setImageRef(t.updatedImageRef(&old.Instance, want))
+			t.switchImage(&s.Instance, t.updatedImageRef(&old.Instance, want))
 		}
 		s.Instance.NICs = t.updatedNICs(old.Instance.NICs, want)
 		if s.Instance.imageRef() != old.Instance.imageRef() || !slices.Equal(s.Instance.NICs, old.Instance.NICs) {
@@ -119,7 +119,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 		return nil, false
 	}
 	next := *in
-	next.setImageRef(image)
+	t.switchImage(&next, image)
 	if disks != nil {
 		next.Disks = disks
 	}

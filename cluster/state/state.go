@@ -211,6 +211,10 @@ type Instance struct {
 	// ImageProperties preserves the properties of an image that left the spec, so that the virtual hardware stays the
 	// same.
 	ImageProperties map[string]string `json:"image_properties,omitempty"`
+	// KeepsProperties is set if ImageProperties hold whatever the block of Image says, because they are those of the
+	// root disk. Like RootOrigin, it needs LevelRealSize.
+	KeepsProperties bool       `json:"keeps_properties,omitempty"`
+	RootOrigin      RootOrigin `json:"root_origin,omitempty"`
 	// BootImage is set if the instance boots from a volume. It is the volume's Image, or else empty.
 	BootImage *VolumeImage `json:"boot_image,omitempty"`
 	// Rescue is the image that a rescued instance boots from, and otherwise empty.
@@ -234,7 +238,7 @@ type Instance struct {
 	Kept *Kept `json:"kept,omitempty"`
 	// Reverted is the size of a reverted resize, which is not planned again.
 	Reverted *Size `json:"reverted,omitempty"`
-	// TakenBack is the image of a reverted rebuild. The instance is rebuilt from it again only on request.
+	// TakenBack is the image that a revert or a restore has left. The instance is rebuilt from it only on request.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
 	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch, or the flavor limits I/O.
 	Setup *Setup `json:"setup,omitempty"`
@@ -378,6 +382,8 @@ type Trash struct {
 	Parts int `json:"parts,omitempty"`
 	// PoolLost is set if a recovery left the disk in a pool that couldn't be read. It needs LevelRealSize.
 	PoolLost bool `json:"pool_lost,omitempty"`
+	// RestoredOver is the UUID of the unattached volume that had the disk until a restore. It needs LevelRealSize.
+	RestoredOver string `json:"restored_over,omitempty"`
 }
 
 // Event is one line of the history.

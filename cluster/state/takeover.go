@@ -66,6 +66,9 @@ func (t *transition) restore(c *Restore) *Refusal {
 			in.Phase = Active
 		}
 		in.deriveAssignedSizes()
+		if in.KeepsProperties {
+			t.followImage(&in, nil, t.WantedImage(in.Image))
+		}
 		t.dropStaleShelved(&in)
 		t.restoreKeptSource(&in)
 		if old, ok := t.Instances.Get(string(in.Address)); ok && (old.Host != in.Host || old.UUID != in.UUID) {

@@ -16,7 +16,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -47,6 +46,7 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 		Example: `  novaplan restore instance.db
   novaplan restore instance.db -disk volume.data -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -snapshot before_pg17
+  novaplan restore instance.db_test -snapshot before_pg17
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -from /mnt/backups`,
 	}
@@ -65,8 +65,8 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 		switch {
 		case len(args) != 1 || ask.From == "" && r.host != "":
 			return cli.UsageError(cmd, "restore wants one address, such as instance.db; -host goes only with -from")
-		case ask.Snapshot != "" && ask.Name+ask.From+*pool+*network != "":
-			return cli.UsageError(cmd, "-snapshot doesn't go with -backup, -from, -pool or -network")
+		case ask.Snapshot != "" && ask.Name+ask.From != "":
+			return cli.UsageError(cmd, "-snapshot doesn't go with -backup or -from")
 		case slices.Contains(*disks, ""):
 			return cli.UsageError(cmd, "-disk wants a name, such as root")
 		}
@@ -107,7 +107,7 @@ func (r *restoreCommand) run() (err error) {
 		return fmt.Errorf("-from needs level %d of the record, which is at level %d: upgrade all members, or choose "+
 			"with -backup among those that `novaplan backup -list` shows", state.LevelIdentity, r.level)
 	}
-	if !r.isRecorded(r.at.Status) && r.request.Snapshot == "" {
+	if !r.isRecorded(r.at.Status) && (r.request.Snapshot == "" || r.at.Address.Kind() == "instance") {
 		return r.createAndRestore()
 	}
 	if err := r.checkPlaceUnnamed(); err != nil {
@@ -149,7 +149,7 @@ func (r *restoreCommand) createAndRestore() error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	chosen, notes, err := chooseBackup(r.request, r.at)
+	chosen, notes, err := r.chooseSource()
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,9 @@ func (r *restoreCommand) createAndRestore() error {
 		r.explainFailure(file, chosen)
 		return err
 	}
-	r.request.Name, r.flags.Edits, r.flags.Overlay = chosen.ID, nil, nil
+	if r.flags.Edits, r.flags.Overlay = nil, nil; r.request.Snapshot == "" {
+		r.request.Name = chosen.ID
+	}
 	r.flags.AutoApprove = r.flags.AutoApprove || file != "" // It replaces only the empty disks that were just approved.
 	if err = r.ask(r.request); err != nil {
 		r.noteEmpty(chosen)
@@ -212,9 +214,9 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 		return fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
 	}
 	if file != "" {
-		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, a backup of %s, and stays "+
-			"stopped until "+
-			"that file says otherwise.\n", file, r.at.Address, backup.ID, (*state.BackupOrigin)(backup.Origin))
+		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, a %s of %s, and stays "+
+			"stopped until that file says otherwise.\n",
+			file, r.at.Address, backup.ID, sourceNoun(backup), (*state.BackupOrigin)(backup.Origin))
 	}
 	flags := r.flags
 	flags.Target = []string{r.request.Instance}
@@ -244,6 +246,5 @@ func (r *restoreCommand) explainFailure(file string, backup wire.Backup) {
 }
 
 func (r *restoreCommand) noteEmpty(backup wire.Backup) {
-	r.c.Notef("\n%s has no data yet. To try again: %s", r.at.Address,
-		advise.Command("restore %s -backup %s", r.at.Address, backup.ID))
+	r.c.Notef("\n%s has no data yet. To try again: %s", r.at.Address, adviseRestore(r.at.Address, backup))
 }

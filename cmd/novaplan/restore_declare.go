@@ -9,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
@@ -26,7 +25,7 @@ type restoreTarget struct {
 // declareInstance returns the blocks of an instance that can take the disks of a backup: stopped, with empty disks of
 // the right sizes. Further disks become volumes.
 func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
-	elsewhere := advise.Command("restore %s -backup %s", unusedAddress(at), b.ID)
+	elsewhere := adviseRestore(unusedAddress(at), b)
 	switch {
 	case at.Address.Module() != "":
 		return "", fmt.Errorf("%s is not in the spec, and only its module can declare it; put that back, or "+
@@ -77,8 +76,9 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
 	instance += propertiesLiteral(g.Properties) + at.nics(g.NICs) + attach
-	return fmt.Sprintf("# Written by novaplan restore for the backup %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
-		hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes, hcltext.Quote(label), instance), nil
+	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
+		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes,
+		hcltext.Quote(label), instance), nil
 }
 
 // sizeLiteral rounds up to whole MiB.

@@ -155,9 +155,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 		return b, err
 	}
 	b.Running = d.Power != hypervisor.PowerOff
-	b.Guest = state.BackupGuest{Name: r.inst.Name, Size: r.inst.Nominal(), NICs: inDeviceOrder(r.inst.NICs, d)}
-	b.Guest.Adopted = r.inst.Found != nil
-	if b.Guest.Properties, err = r.hardwareProperties(ctx); err != nil {
+	if b.Guest, err = r.describeGuest(ctx); err != nil {
 		return b, err
 	}
 	var disks []state.Disk

@@ -53,6 +53,7 @@ func DecodeStamp(s hypervisor.Stamp) (*state.Instance, error) {
 
 // stamp returns the stamp for inst, with the request ID of this operation.
 func (r *Runner) stamp(inst *state.Instance) (hypervisor.Stamp, error) {
+	inst = r.env.Record.State().Stamped(inst, r.wantedImage(inst.Image))
 	return Stamp(state.State{ClusterID: r.cluster, Fleet: r.fleet}, inst, r.op.Request)
 }
 

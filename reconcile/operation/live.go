@@ -313,7 +313,7 @@ func (r *Runner) changedNICs() ([]hypervisor.NIC, error) {
 
 // migratedInstance returns the instance as it will be recorded after the migration.
 func (r *Runner) migratedInstance() state.Instance {
-	moved := *r.inst
+	moved := *r.env.Record.State().Restored(r.inst, r.op.Backup)
 	moved.Host, moved.Kept = r.op.To, r.inst.KeptAfter(&r.op, r.op.Started)
 	moved.SetAssignments(r.op.Assignment, r.op.KeptAssignment)
 	moved.Generation++

@@ -127,7 +127,7 @@ func (r *Runner) result() *state.Instance {
 		if len(r.attempts()) == 0 && !r.op.Reverts {
 			return nil
 		}
-		inst := *r.inst // The record sets the host and the generation.
+		inst := *r.env.Record.State().Restored(r.inst, r.op.Backup) // The record sets the host and the generation.
 		inst.Disks = r.destDisks()
 		return &inst
 	case state.Terminate:

@@ -106,6 +106,10 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		wanted := *op.Build
 		wanted.Generation, wanted.Assignment = recorded.Generation, recorded.Assignment
 		return &wanted, nil
+	case found && op.Kind == state.FromBackup && op.Build != nil && st.Level >= state.LevelRealSize:
+		restored := st.Restored(recorded, op.Backup)
+		op.Build = op.Build.From(restored.BuiltFrom())
+		return rebuiltInstance(op, restored), nil
 	case found && op.Action == state.Rebuild && op.Build != nil:
 		return rebuiltInstance(op, recorded), nil
 	case found && (op.Action == state.Rescue || op.Action == state.Unrescue) && op.Build != nil:
@@ -143,6 +147,9 @@ func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instan
 	c.Name, c.UserData = b.Name, b.UserData
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
 		b.ImageChecksum, b.ImageWritten
+	if op.Kind != state.FromBackup {
+		c.KeepsProperties, c.ImageProperties, c.RootOrigin = b.KeepsProperties, b.ImageProperties, ""
+	}
 	if stepsOf(op).isCommitted("disks") {
 		c.Disks, c.FirstBoot = b.Disks, b.FirstBoot
 	}

@@ -165,13 +165,17 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 		Still: r.isCommitted(stepQuiesced), Running: r.isCommitted(stepQuiesced) || r.isCommitted(stepUnquiesced),
 		Checksum: checksum,
 	}
-	if built := r.wantedImage(r.inst.Image); built != nil {
-		r.snapshot.MinRAM, r.snapshot.Properties = built.MinRAM, built.Properties
+	built := r.wantedImage(r.inst.Image)
+	if r.snapshot.Properties = r.inst.InheritedProperties(built); built != nil {
+		r.snapshot.MinRAM = built.MinRAM
 	} else if r.inst.Found != nil {
 		r.snapshot.Properties, err = r.hardwareProperties(ctx)
 	}
 	r.snapshot.Properties = spec.MergeProperties(r.snapshot.Properties, r.inst.Setup.OrNone().Properties)
-	return err
+	if err != nil {
+		return err
+	}
+	return r.noteGuest(ctx)
 }
 
 // hardwareProperties returns the image properties that a copy of the instance needs to boot. An adopted guest has no

@@ -245,5 +245,5 @@ func verifyParts(ctx context.Context, r *Runner) error {
 		}
 	}
 	r.snapshot = s
-	return nil
+	return r.noteGuest(ctx)
 }

@@ -243,6 +243,14 @@ type DiskSnapshot struct {
 	AllDisks bool   `json:"all_disks,omitempty"`
 	Volume   string `json:"volume,omitempty"` // the source volume, if Instance is empty
 	Disks    string `json:"disks,omitempty"`  // their names, separated by commas, as in Ask.Disk
+
+	Contents *SnapshotContents `json:"contents,omitempty"` // unless it is of a volume
+}
+
+// SnapshotContents holds what it takes to declare a new instance for a snapshot.
+type SnapshotContents struct {
+	Disks []BackupDisk `json:"disks"`
+	Guest BackupGuest  `json:"guest" doc:"it has no vCPUs if an earlier release took the snapshot, and its instance is gone"`
 }
 
 // Volume is a disk that outlives the instances that it is attached to.

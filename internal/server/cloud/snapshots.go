@@ -98,10 +98,7 @@ func (v *View) serverToCopy(id string, n NewSnapshot) (*Server, error) {
 	case s.Fault != nil || s.AwaitsConfirmation() || !slices.Contains(onHost, s.Power):
 		return nil, wrongState(s, n.action(), "vm_state", s.VMState())
 	}
-	inherited := s.Have.ImageProperties
-	if built := cmp.Or(s.Have.BootImage.Requirements(), v.State.WantedImage(s.Have.Image)); built != nil {
-		inherited = built.Properties
-	}
+	inherited := s.Have.InheritedProperties(v.State.WantedImage(s.Have.Image))
 	all := map[string]string{}
 	maps.Copy(all, inherited)
 	maps.Copy(all, n.Properties)

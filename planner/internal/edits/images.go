@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -30,7 +31,7 @@ func Images(given *input.Given, out *draft.Draft) {
 		if users == nil {
 			users = instancesByImage(given)
 		}
-		of := users[image.Address]
+		of := warnOtherDisksStay(given, out, was, image, users[image.Address])
 		if len(of) == 0 {
 			continue
 		}
@@ -68,6 +69,30 @@ func warnBootVolumesStay(given *input.Given, out *draft.Draft, was, image *spec.
 			Summary: fmt.Sprintf("%s: its new properties don't reach %s", image.Address, phrase.Addresses(of)),
 			Detail:  []string{"A boot volume keeps those that it was made with. Set properties in the instance's block."}})
 	}
+}
+
+// warnOtherDisksStay warns that edited properties don't reach the guests that keep root disks of other content, and
+// returns the remaining users of an image.
+func warnOtherDisksStay(
+	given *input.Given, out *draft.Draft, was, image *spec.Image, users []spec.Address,
+) (reached []spec.Address) {
+	var kept []spec.Address
+	for _, a := range users {
+		switch in, _ := given.State.Instances.Get(string(a)); {
+		case !in.KeepsProperties || given.State.Compare(in, image) == state.SameImage:
+			reached = append(reached, a)
+		case !slices.ContainsFunc(out.JobsOf(a), func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }):
+			kept = append(kept, a)
+		}
+	}
+	if names := ChangedKeys(was.Properties, image.Properties); len(kept) > 0 && len(names) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
+			Summary: fmt.Sprintf("%s: the change of %s doesn't reach %s", image.Address, strings.Join(names, ", "),
+				phrase.Addresses(kept)),
+			Detail: []string{"A root disk of another version keeps its properties until it is rebuilt. " +
+				"To change them, set properties in the instance's block."}})
+	}
+	return reached
 }
 
 func instancesByImage(given *input.Given) map[spec.Address][]spec.Address {

@@ -40,7 +40,7 @@ func (u *Updater) updateImage(inst *fleet.Instance) {
 	if len(diffs) == 0 || inst.Domain == nil { // A missing domain is restored first.
 		return
 	}
-	if u.warnRebuildReverted(inst) {
+	if u.warnUnknownRoot(inst) || u.warnRebuildReverted(inst) {
 		return
 	}
 	if len(u.sizeChanges(inst)) > 0 && shrinkingDisks(inst.Have.Nominal(), fleet.FlavorSize(u.given, inst)) != "" {
@@ -50,6 +50,18 @@ func (u *Updater) updateImage(inst *fleet.Instance) {
 		diffs = append(diffs, edits.FirstBootValues(edits.FirstBoot(u.given, was, inst.Want), was, inst.Want)...)
 	}
 	u.planRebuild(inst, state.Reason{Code: plan.ReasonImageChanged, Message: "its image changed"}, diffs)
+}
+
+// warnUnknownRoot warns and returns true if a root disk was restored from a copy that doesn't name its image.
+func (u *Updater) warnUnknownRoot(inst *fleet.Instance) bool {
+	if inst.Have.RootOrigin != state.RootUnknown {
+		return false
+	}
+	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s keeps its restored root disk, which may be of %s already", inst.Address(), inst.Want.Image),
+		Detail: []string{fmt.Sprintf("Write `lifecycle { ignore_changes = [image] }` into its block, or say %s to have "+
+			"it built from %s.", advise.Command("rebuild %s", inst.Address()), inst.Want.Image.Short())}})
+	return true
 }
 
 // warnRebuildReverted warns and returns true if the wanted image is one whose rebuild was reverted. Only an explicit
@@ -67,10 +79,15 @@ func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
 	if inst.Have.Image == inst.Want.Image { // The image's block was edited, not the instance's.
 		kept, undone = inst.Have.Wording(), then.Have.Wording()
 		advice = fmt.Sprintf("Put the source and checksum of %s back as they were", inst.Have.Image)
+	} else if u.given.Index.Images[inst.Have.Image] == nil {
+		advice = "Write `lifecycle { ignore_changes = [image] }` into its block"
+	}
+	why := fmt.Sprintf("its rebuild from %s was taken back", undone)
+	if inst.Have.RootOrigin == state.RootRestored {
+		why = "it was restored while its block asked for " + undone
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back",
-			inst.Address(), kept, undone),
+		Summary: fmt.Sprintf("%s keeps its root disk from %s: %s", inst.Address(), kept, why),
 		Detail: []string{fmt.Sprintf("%s, or say %s to have it built from %s again.", advice,
 			advise.Command("rebuild %s", inst.Address()), inst.Want.Image.Short())}})
 	return true

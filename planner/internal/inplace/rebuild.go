@@ -105,13 +105,13 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 		u.refuseOtherHardware(inst, &want) {
 		return nil, false
 	}
+	b.TakeImage(image, u.given.State.Level)
 	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(b.PropertiesWith(image), want.NICs)
 	if lack := cmp.Or(placement.Unsupported(host, image), host.MissingHardware(hardware)); lack != "" {
 		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s can't be rebuilt on %s: %s", inst.Address(), inst.Host.Name(), lack)})
 		return nil, false
 	}
-	b.TakeImage(image, u.given.State.Level)
 	b.UserData = want.UserData.HMAC
 	if !want.Ignores("name") {
 		b.Name = want.Name

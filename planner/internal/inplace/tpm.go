@@ -26,7 +26,12 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 		return plan.Message{Code: code, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s %s", inst.Address(), summary), Detail: detail}
 	}
-	asked, err := inst.Want.BootSecurity(flavor, inst.Have.InheritedProperties(u.given.Index.Images[image]))
+	block := u.given.Index.Images[image]
+	inherited := inst.Have.InheritedProperties(block)
+	if inst.Rebuilt && block != nil {
+		inherited = block.Properties
+	}
+	asked, err := inst.Want.BootSecurity(flavor, inherited)
 	if err != nil {
 		u.draft.Fail(message(plan.CodeUnsupported, "keeps its hardware: "+err.Error()))
 		return have

@@ -102,9 +102,30 @@ func propertiesOf(image *spec.Image) map[string]string {
 	return image.Properties
 }
 
+// askForRootDisk makes a request ask for what the guest's root disk needs, if that isn't of its block's image.
+func (pk *Picker) askForRootDisk(q *placement.Request, inst *fleet.Instance) {
+	have := inst.Have
+	if inst.Restore != nil {
+		have = pk.given.State.Restored(have, inst.Restore.Job)
+	} else if inst.Rebuilt || inst.IsLostWithHost() {
+		return
+	}
+	stays := have.Image != inst.Want.Image && (inst.Want.Ignores("image") || have.TakenBack != nil)
+	if have.Found != nil || !have.KeepsProperties && !stays {
+		return
+	}
+	block := pk.given.Index.Images[have.Image]
+	q.Image = new(*cmp.Or(block, &spec.Image{Address: have.Image, Name: have.Image.Short()}))
+	q.Image.Properties = have.Setup.OrNone().Security.Over(
+		spec.MergeProperties(have.InheritedProperties(block), inst.Want.Properties))
+	q.SPICE = pk.given.State.WantsSPICE(inst.Want.Display, q.Image.Properties)
+	q.Hardware = compat.WantedHardware(inst.Want, q.Flavor, q.Image.Properties, inst.Want.NICs)
+}
+
 // MoveRequest returns the request of an existing instance, with the size and pool that it was built with.
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
+	pk.askForRootDisk(q, inst)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
 	q.Hardware = q.Hardware.WithSecurity(inst.Have.Setup.OrNone().Security)
 	q.Barred, q.Host = pk.given.VerdictOn(inst.Have).Barred, cmp.Or(q.Host, inst.EvacuateTo)

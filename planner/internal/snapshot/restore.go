@@ -263,13 +263,20 @@ func (r *restorer) findSnapshot() bool {
 	switch {
 	case s == nil:
 		return r.refuse(plan.CodeNoInstance, "there is no "+string(address), r.snapshotHint()...)
-	case s.Instance != r.inst.Address() && !r.isOfItsVolume(s):
+	case s.Instance != r.inst.Address() && !r.isOfItsVolume(s) && !r.isYoungerThan(s):
 		return r.refuse(plan.CodeTransition, fmt.Sprintf("%s is of %s", address, s.Of()), r.snapshotHint()...)
 	case slices.ContainsFunc(r.chosenParts(s), func(p state.SnapshotPart) bool { return r.isOff(s.Host, p.Pool) }):
 		return r.refuse(plan.CodeFenced, fmt.Sprintf("%s is on %s, which is fenced", address, r.given.HostName(s.Host)))
 	}
 	r.job.Snapshot, r.source = s, s.AsBackup()
 	return true
+}
+
+// isYoungerThan reports whether the instance may have been made to take another's snapshot. For an older one, the name
+// of that snapshot is more likely a slip.
+func (r *restorer) isYoungerThan(s *state.DiskSnapshot) bool {
+	return r.given.State.Level >= state.LevelRealSize && s.Instance != "" && r.inst.Have.Found == nil &&
+		r.inst.Have.CreatedAt.After(s.At)
 }
 
 // chosenParts returns the disks of a snapshot that are to be restored.
@@ -299,14 +306,17 @@ func (r *restorer) describe() []string {
 	b := r.source
 	text := fmt.Sprintf("%s as of %s, from %s", phrase.List(names, 8), phrase.Time(b.At), b.ID)
 	if r.job.Snapshot != nil {
+		if b.Instance != "" && b.Instance != r.inst.Address() {
+			text += " of " + string(b.Instance)
+		}
 		if len(r.inst.Have.BackedUpDisks()) > len(r.replaced) {
 			text += "; its other disks stay as they are"
 		}
-		return []string{text}
+		return append([]string{text}, r.describeSystem()...)
 	}
 	text += " in " + b.StoreNear(r.job.Store).String()
 	if origin := r.given.State.OriginOf(b); origin != nil || b.Instance != r.inst.Address() {
 		text += fmt.Sprintf(", a backup of %s of %s", b.Instance, origin)
 	}
-	return []string{text}
+	return append([]string{text}, r.describeSystem()...)
 }

@@ -16,14 +16,10 @@ func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
 			continue
 		}
 		_, flaw := st.Chain(b)
-		g := b.Guest
 		one := wire.Backup{
 			ID: b.ID, Instance: string(b.Instance), UUID: b.UUID, At: b.At, Where: b.Store.String(), Parent: b.Parent,
 			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaw, WhyFull: b.WhyFull(),
-			Guest: wire.BackupGuest{
-				Name: g.Name, VCPUs: g.Size.VCPUs, MemoryMiB: g.Size.MemoryMiB, SwapMiB: g.Size.SwapMiB,
-				Properties: g.Properties, Adopted: g.Adopted,
-			},
+			Guest: describeGuest(b.Guest),
 		}
 		if one.Origin = (*wire.BackupOrigin)(st.OriginOf(b)); b.Store.InPool() && !b.Store.Pool.Shared {
 			one.Host = string(b.Store.Host)
@@ -36,11 +32,6 @@ func describeBackups(st state.State, of spec.Address) (all []wire.Backup) {
 			one.Disks = append(one.Disks, wire.BackupDisk{
 				Name: d.Name, Serial: d.Serial, Bytes: d.Bytes, StoredBytes: d.StoredBytes, Incremental: d.Incremental,
 				FullReason: string(d.WhyFull),
-			})
-		}
-		for _, n := range g.NICs {
-			one.Guest.NICs = append(one.Guest.NICs, wire.BackupNIC{
-				Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model, VLAN: n.VLAN,
 			})
 		}
 		all = append(all, one)

@@ -90,5 +90,6 @@ func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
 		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
+		Contents: describeContents(v.st, s),
 	}
 }

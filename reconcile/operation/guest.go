@@ -1,0 +1,33 @@
+package operation
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// describeGuest returns what a copy of the instance's disks must remember to become an instance again.
+func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err error) {
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return g, err
+	}
+	g = state.BackupGuest{
+		Name: r.inst.Name, Size: r.inst.Nominal(), NICs: inDeviceOrder(r.inst.NICs, d), Adopted: r.inst.Found != nil,
+	}
+	if g.Root = r.env.Record.State().RootImageOf(r.inst); g.Root != nil { // The spec may have changed during the run.
+		g.Root.Properties = r.inst.InheritedProperties(r.wantedImage(r.inst.Image))
+	}
+	g.Properties, err = r.hardwareProperties(ctx)
+	return g, err
+}
+
+// noteGuest completes the snapshot of an instance with describeGuest.
+func (r *Runner) noteGuest(ctx context.Context) error {
+	if r.op.Volume != nil || r.env.Record.State().Level < state.LevelRealSize {
+		return nil
+	}
+	g, err := r.describeGuest(ctx)
+	r.snapshot.Guest = &g
+	return err
+}
