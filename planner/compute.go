@@ -134,7 +134,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	volumes.Reconcile(found.Kept)
 	updater.Replicate(holds)
 	snapshot.Volumes(given, holds, hosts, volumes, out)
-	snapshot.Backups(given, out, onlyChosen(given, found.Kept), backingUp)
+	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
 	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	survey.WarnLostStorage(given, hosts, out)

@@ -48,6 +48,9 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 	for _, in := range st.Instances.All() {
 		w.alive[in.UUID] = in.Address
 	}
+	for _, v := range st.Volumes.All() {
+		w.alive[v.UUID] = v.Address
+	}
 	for _, t := range st.Trash.All() {
 		if last := w.last[t.Instance]; t.ID == t.UUID && (last == nil || input.TrashedLater(t, last)) {
 			w.last[t.Instance] = t
@@ -111,7 +114,7 @@ func describeFiles(t *state.Trash) string {
 type restoreAdvisor struct {
 	st    state.State
 	now   time.Time
-	alive map[string]spec.Address       // the existing instances, by UUID
+	alive map[string]spec.Address       // the existing instances and volumes, by UUID
 	last  map[spec.Address]*state.Trash // the last life at each address
 	root  map[string]*state.Trash       // the last disk that was replaced, by UUID
 	held  map[string][]state.HeldSnapshot
@@ -134,6 +137,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 		return "", "`novaplan takeover` first"
 	case t.Revertible():
 		return w.commandForReplaced(t)
+	case w.alive[t.RestoredOver] != "":
+		return "novaplan revert -disk " + t.Name() + " " + advise.Quote(w.alive[t.RestoredOver]), ""
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
 		return "", "only by hand, from " + describeFiles(t)
 	case exists || volume || shelved || w.last[t.Instance] != t:

@@ -65,8 +65,7 @@ func (c *Controller) checkBackupFolders(
 // withBackupFolders returns the instances that are backed up to a folder. Those of desired replace those in force.
 func withBackupFolders(st state.State, desired *spec.Spec) (all []*spec.Instance) {
 	add := func(s *spec.Spec, takes func(tenant string) bool) {
-		for i := range s.Instances {
-			in := &s.Instances[i]
+		for in := range s.BackupSubjects {
 			if in.Backup != nil && in.Backup.Folder != "" && takes(in.Address.Tenant()) &&
 				spec.CheckBackupFolder(in.Backup.Folder, in.Address.Tenant()) == nil {
 				all = append(all, in)

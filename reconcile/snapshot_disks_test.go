@@ -257,6 +257,12 @@ var copying = []scenario{
 		l.writeAll(2)
 		l.spec.Instances[0].Attach = nil
 	}, ask(restoreData), 1},
+	{"backup", true, func(l *lab) { withVolumeBackups(l); l.spec.Instances[0].Attach = nil }, ask(backUpData), 1},
+	{"restore of a backup", true, func(l *lab) {
+		withVolumeBackups(l)
+		l.writeAll(2)
+		l.spec.Instances[0].Attach = nil
+	}, ask(restoreDataBackup), 1},
 }
 
 func TestKillAtEachStepOfVolumeCopies(t *testing.T) {

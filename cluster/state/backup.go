@@ -18,7 +18,7 @@ func (o *Operation) backsUp() bool { return o.MakesBackup() || o.Kind == Elsewhe
 
 // BackupRules returns the backup block that applies to an address, or nil.
 func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
-	if in := d.Index.Instances[a]; in != nil {
+	if in := d.Index.BackupSubject(a); in != nil {
 		return in.Backup
 	}
 	return nil

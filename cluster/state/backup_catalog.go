@@ -224,7 +224,7 @@ func (t *transition) noteBackups(news *BackupNews) {
 	}
 }
 
-// followInstances gives backups the addresses that their instances have now.
+// followInstances gives backups the addresses that their instances or volumes have now.
 func (t *transition) followInstances() {
 	if t.Backups.Len() == 0 {
 		return
@@ -232,6 +232,9 @@ func (t *transition) followInstances() {
 	now := make(map[string]spec.Address, t.Instances.Len())
 	for _, in := range t.Instances.All() {
 		now[in.UUID] = in.Address
+	}
+	for _, v := range t.Volumes.All() {
+		now[v.UUID] = v.Address
 	}
 	for id, old := range t.Backups.All() {
 		if a := now[old.UUID]; a != "" && a != old.Instance && a.Tenant() == old.Instance.Tenant() {

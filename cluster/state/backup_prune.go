@@ -76,8 +76,8 @@ func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
 
 // prunes reports whether the rules of a backup block apply to a backup.
 func (st State) prunes(b *Backup) bool {
-	want := st.Desired.Index.Instances[b.Instance]
-	have, ok := st.Instances.Get(string(b.Instance))
+	want := st.Desired.Index.BackupSubject(b.Instance)
+	have, ok := st.BackupSubject(b.Instance)
 	if b.Pinned || want == nil || !want.Backup.Elsewhere() || ok && have.UUID != b.UUID {
 		return false
 	}

@@ -141,7 +141,7 @@ func copiesVolumes(s *spec.Spec) bool {
 // withCurrentSource returns a pending operation with the source that it would have if it started now.
 func (t *transition) withCurrentSource(op *Operation) *Operation {
 	switch {
-	case op.Kind == OfDisks && op.Volume != nil:
+	case (op.Kind == OfDisks || op.Kind == Elsewhere) && op.Volume != nil:
 		v, ok := t.Volumes.Get(string(op.Volume.Address))
 		if !ok || v.UUID != op.Volume.UUID {
 			break
@@ -177,6 +177,7 @@ func (t *transition) recordVolumeRestore(op *Operation, v *Volume) {
 	old := &Instance{Address: v.Address, Host: op.To, Disks: []Disk{v.DiskFor(nil)}}
 	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
 	t.recordFilledFile(op)
+	t.noteRestoredVolume(op, v)
 }
 
 // countDisks returns how many disks a snapshot of a whole instance would have.

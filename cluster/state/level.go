@@ -79,7 +79,7 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	isPrecached := func(i spec.Image) bool { return i.Precache != nil }
 	limitsCache := func(p spec.Pool) bool { return p.ImageRetention != 0 || p.ImageCacheLimit != 0 }
 	switch {
-	case s.Migration.ProgressTimeout != 0, s.UsesOffsite(), s.HasBackupPolicy():
+	case backsUpVolumes(s, ops), s.Migration.ProgressTimeout != 0, s.UsesOffsite(), s.HasBackupPolicy():
 		return LevelRealSize
 	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
 		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" || !p.Traits().Files }):

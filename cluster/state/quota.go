@@ -165,6 +165,11 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	for a, n := range snapshots {
 		u.add(a, spec.QuotaSnapshots, int64(n))
 	}
+	for _, v := range st.Desired.Spec.Volumes {
+		if b := v.Backup; b != nil && strings.HasPrefix(string(v.Address), prefix) {
+			u.add(v.Address, spec.QuotaSnapshots, int64(b.Keep+b.KeepDaily+b.KeepWeekly+b.KeepMonthly))
+		}
+	}
 	for in := range st.wantedUnder(prefix) {
 		if in.Backup == nil {
 			continue

@@ -75,7 +75,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	disks = t.holdOnlyCopies(op, disks)
 	in, ok := t.Instances.Get(string(op.Instance))
 	moves := op.Action == MoveDisks && t.Level >= LevelTeams
-	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.SourceSnapshot() != nil || moves) {
+	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.Backup != nil || moves) {
 		lone := &Instance{Address: v.Address, Host: op.reservationHost(), Pool: v.Pool, TrashRetention: v.TrashRetention}
 		if moves {
 			lone.Pool = op.Pool

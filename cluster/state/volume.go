@@ -258,6 +258,7 @@ func (t *transition) renameVolumes(names map[spec.Address]spec.Address) {
 		}
 	}
 	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Address); return string(v.Address) })
+	t.followInstances()
 	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { rename(&s.Volume); return string(s.Address) })
 	t.rewriteTables(func(in *Instance) {
 		in.Disks = slices.Clone(in.Disks)

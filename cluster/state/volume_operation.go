@@ -18,8 +18,7 @@ func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal 
 		return refuse(Invalid, "operation %s: a %s needs the record of a volume", op.ID, op.Action)
 	}
 	switch {
-	case (op.Kind == FromSnapshot || op.Action == RestoreVolume) &&
-		(op.SourceSnapshot() == nil || op.SourceSnapshot().Address.Tenant() != op.Volume.Address.Tenant()):
+	case (op.Kind == FromSnapshot || op.Action == RestoreVolume) && !t.hasOwnSource(op):
 		return refuse(Invalid, "operation %s: %s needs a snapshot of its own stack", op.ID, op.Volume.Address)
 	case op.Action != CreateVolume:
 		return nil

@@ -46,6 +46,7 @@ block names. The guest isn't stopped. Where it can, the backup holds only what h
 -list, -verify and -discard take IDs of backups, and addresses of instances for all of theirs. -discard never deletes
 those of another fleet. novaplan restore brings a backup back.`,
 		Example: `  novaplan backup instance.db
+  novaplan backup volume.archive        # a volume alone, attached or not
   novaplan backup -list
   novaplan backup -verify instance.db
   novaplan backup -scan /mnt/backups    # learn of the backups that are there`,
@@ -121,7 +122,7 @@ func (b *backupCommand) find(names []string) ([]wire.Backup, error) {
 func (b *backupCommand) backUp(args []string) error {
 	var asks []wire.Ask
 	for _, arg := range args {
-		address, err := parseInstanceAddress(b.cmd, strings.TrimSuffix(arg, "[*]"))
+		address, err := parseAddress(b.cmd, strings.TrimSuffix(arg, "[*]"), "instance", "volume")
 		if err != nil {
 			return err
 		}

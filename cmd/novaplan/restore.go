@@ -36,13 +36,13 @@ func newRestore(c *cli.Context) *cobra.Command {
 a snapshot. A running guest is shut down once the new disks are ready, and started on them. The disks from before go
 to the trash, from where novaplan revert brings them back.
 
-With -snapshot, ADDRESS may also be that of a volume, attached or not.
+ADDRESS may also be that of a volume, attached or not.
 
 An instance whose host is fenced comes back on another host, with its UUID and addresses. Disks whose pool is lost go
 into the pool that their block names, once that edit is applied.
 
-If the fleet has no instance of that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
-leaves it stopped. That also makes a copy beside the original, and brings a guest into a fleet that never knew it.`,
+If the fleet has nothing at that address, restore writes its blocks into restored-NAME.np.hcl, creates it, and
+leaves a guest stopped. That also makes a copy beside the original, or in a fleet that never knew it.`,
 		Example: `  novaplan restore instance.db
   novaplan restore instance.db -disk volume.data -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -snapshot before_pg17
@@ -72,9 +72,6 @@ leaves it stopped. That also makes a copy beside the original, and brings a gues
 		}
 		if ask.Instance, err = parseAddress(cmd, args[0], "instance", "volume"); err != nil {
 			return err
-		}
-		if spec.Address(ask.Instance).Kind() == "volume" && ask.Snapshot == "" {
-			return cli.UsageError(cmd, "a volume wants -snapshot; for a backup, restore its instance with -disk")
 		}
 		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
 		r.at = restoreTarget{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
@@ -121,6 +118,9 @@ func (r *restoreCommand) run() (err error) {
 func (r *restoreCommand) isUnderWay() bool {
 	s, err := r.status(r.cmd.Context()) // The scan reports a record that can't be read.
 	return err == nil && slices.ContainsFunc(s.Pending, func(op wire.Pending) bool {
+		if op.Action == string(state.RestoreVolume) {
+			return op.Volume == string(r.at.Address)
+		}
 		kind := state.Kind(op.Kind)
 		return (kind == state.FromBackup || kind == state.RestoreElsewhere) &&
 			r.isSubject(wire.Instance{Address: op.Instance})
@@ -128,7 +128,10 @@ func (r *restoreCommand) isUnderWay() bool {
 }
 
 func (r *restoreCommand) isRecorded(s *wire.Status) bool {
-	return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" && r.isSubject(in) })
+	return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" && r.isSubject(in) }) ||
+		slices.ContainsFunc(s.Volumes, func(v wire.Volume) bool {
+			return r.isSubject(wire.Instance{Address: v.Address})
+		})
 }
 
 func (r *restoreCommand) isSubject(in wire.Instance) bool {
@@ -157,7 +160,7 @@ func (r *restoreCommand) createAndRestore() error {
 		r.c.Warnf("%s", note)
 	}
 	file := ""
-	if r.at.Block() == nil {
+	if r.at.Block() == nil && r.at.volume() == nil {
 		file, err = r.declare(chosen)
 	} else {
 		err = r.checkPlaceUnnamed()
@@ -189,8 +192,13 @@ func (r *restoreCommand) load() error {
 }
 
 // declare drafts the blocks for the instance of a backup, and returns the name of their file.
-func (r *restoreCommand) declare(backup wire.Backup) (string, error) {
-	text, err := declareInstance(backup, r.at)
+func (r *restoreCommand) declare(backup wire.Backup) (_ string, err error) {
+	var text string
+	if r.at.isVolume() {
+		text, err = declareVolume(backup, r.request.Disk, r.at)
+	} else {
+		text, err = declareInstance(backup, r.at)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -213,7 +221,9 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 	if err := checkBackupFits(backup, r.request.Disk, r.at); err != nil {
 		return fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
 	}
-	if file != "" {
+	if file != "" && r.at.isVolume() {
+		r.c.Notef("Its block goes into %s. A second plan then fills %s from %s.\n", file, r.at.Address, backup.ID)
+	} else if file != "" {
 		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, a %s of %s, and stays "+
 			"stopped until that file says otherwise.\n",
 			file, r.at.Address, backup.ID, sourceNoun(backup), (*state.BackupOrigin)(backup.Origin))

@@ -32,6 +32,9 @@ func chooseBackup(ask wire.Ask, at restoreTarget) (wire.Backup, []string, error)
 			ID: b.ID, Instance: spec.Address(b.Instance), UUID: b.UUID, At: b.At, Flaw: b.Flaw,
 			Origin: (*state.BackupOrigin)(b.Origin), Places: append([]string{b.Where}, b.Copies...),
 		}
+		if slices.ContainsFunc(b.Disks, func(d wire.BackupDisk) bool { return d.Name == string(at.Address) }) {
+			c.Instance = at.Address // A volume is also in the backups of its guests.
+		}
 		if (q.Place == "" || q.Place == b.Where) && slices.ContainsFunc(at.Status.Hosts, func(h wire.Host) bool {
 			return h.Address == b.Host && h.Mode == string(spec.ModeFenced)
 		}) {
@@ -81,6 +84,8 @@ func (at restoreTarget) Block() *spec.Instance {
 func checkBackupFits(b wire.Backup, disks string, at restoreTarget) error {
 	want := at.Block()
 	switch {
+	case at.isVolume():
+		return checkVolumeFits(b, disks, at)
 	case want == nil:
 		return errors.New("the folder doesn't have it")
 	case want.Lifecycle.PreventDestroy:

@@ -37,14 +37,13 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	case at.Address != at.Address.Block():
 		return "", fmt.Errorf("%s is not in the spec, and one element of a block can't be declared by itself; "+
 			"choose a new address: %s", at.Address, elsewhere)
-	case at.Pool == "" && len(at.Spec.Pools) > 1:
-		return "", fmt.Errorf("there are several pools; say which gets the disks, as in -pool %s",
-			at.Spec.Pools[0].Address.Local())
+	case spec.Address(b.Instance).Kind() == "volume":
+		return "", fmt.Errorf("%s holds no guest, but %s: restore it to the address of a volume", b.ID, b.Instance)
 	}
 	label, g := at.Address.Label(), b.Guest
-	pool := ""
-	if at.Pool != "" {
-		pool = "pool = " + hcltext.Reference(at.Pool) + "\n"
+	pool, err := at.poolLine()
+	if err != nil {
+		return "", err
 	}
 	flavor := spec.NewAddress("flavor", label+"-restored")
 	sizes := fmt.Sprintf("vcpus = %d\nram = %s\n", g.VCPUs, sizeLiteral(g.MemoryMiB<<20))
@@ -79,6 +78,18 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
 		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes,
 		hcltext.Quote(label), instance), nil
+}
+
+// poolLine returns the attribute that puts a declared disk into its pool, or "" if none is needed.
+func (at restoreTarget) poolLine() (string, error) {
+	switch {
+	case at.Pool != "":
+		return "pool = " + hcltext.Reference(at.Pool) + "\n", nil
+	case len(at.Spec.Pools) > 1:
+		return "", fmt.Errorf("there are several pools; say which gets the disks, as in -pool %s",
+			at.Spec.Pools[0].Address.Local())
+	}
+	return "", nil
 }
 
 // sizeLiteral rounds up to whole MiB.

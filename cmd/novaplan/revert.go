@@ -12,12 +12,13 @@ func newRevert(c *cli.Context) *cobra.Command {
 	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds, restores, resizes and cold migrations back",
 		func(ask *wire.Ask) {
 			ask.Name = disk
-		})
+		}, "volume")
 	cmd.Long = `Revert brings back what there was before the last change of an instance's disks:
 
 - before a rebuild or a restore: every disk and volume that it replaced, as long as the trash has them (novaplan trash
   says until when). They are copied if the instance has moved since. What it has now goes to the trash instead, so
   reverting once more undoes it. -disk names an older change.
+- before the restore of an unattached volume, given by its address: its content, which is copied from the trash.
 - before a resize that nobody has confirmed: the former size, and its own disks as they were then.
 - before a cold migration that nobody has confirmed: the former host, and the local disks that it has kept.
 

@@ -49,6 +49,9 @@ func taskOf(op *state.Operation) task {
 	if op.Action == state.CacheImage { // Each image on a host is a task of its own.
 		return task{op.Subject(), string(op.Image)}
 	}
+	if op.MakesBackup() { // That of an attached volume is not its guest's.
+		return task{op.BackedUp(), op.Reason.Code}
+	}
 	if KindOf(op.Reason.Code) == Unfinished {
 		return task{op.Subject(), string(op.Action)}
 	}

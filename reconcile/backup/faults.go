@@ -33,7 +33,7 @@ func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Add
 			checked[k.folder] = err
 		}
 		last := newest[k]
-		if have, ok := st.Instances.Get(string(in.Address)); ok && newest[key{k.folder, k.tenant, have.UUID}] != nil {
+		if have, ok := st.BackupSubject(in.Address); ok && newest[key{k.folder, k.tenant, have.UUID}] != nil {
 			last = newest[key{k.folder, k.tenant, have.UUID}]
 		}
 		if err == nil && last != nil && last.Damage == "" && f.lacks(last) {

@@ -134,7 +134,8 @@ func checkEntry(b *state.Backup) error {
 	switch {
 	case !validID.MatchString(b.ID), b.Parent != "" && !validID.MatchString(b.Parent):
 		return errors.New("it has an invalid ID")
-	case err != nil || address != b.Instance || address.Kind() != "instance" || b.UUID == "":
+	case err != nil || address != b.Instance,
+		address.Kind() != "instance" && address.Kind() != "volume" || b.UUID == "":
 		return errors.New("it names no instance")
 	case len(entry) > maxEntry:
 		return errors.New("it is too long")

@@ -277,8 +277,7 @@ func (r *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool 
 // postponed, not other repairs of the instance.
 func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Address {
 	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, r.now), func(a spec.Address) bool {
-		in := st.Desired.Index.Instances[a]
-		return in == nil || in.Backup == nil
+		return st.Desired.BackupRules(a) == nil
 	})
 	for _, a := range failed {
 		out.retryAt(out.tries.Of(&state.Operation{Instance: a, Reason: state.Reason{Code: planner.ReasonBackup}}).Next)
@@ -290,7 +289,7 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 		}
 		out.waits = append(out.waits,
 			fmt.Sprintf("the last %s of %s failed%s; it is tried again later, and %s says why",
-				st.Desired.Index.Instances[failed[0]].Backup.Noun(), failed[0], others,
+				st.Desired.BackupRules(failed[0]).Noun(), failed[0], others,
 				advise.Command("history %s", failed[0])))
 	}
 	return failed

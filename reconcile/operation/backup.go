@@ -31,7 +31,7 @@ func backupSteps() []Step {
 
 // backupID returns the ID of the backup that an attempt makes.
 func (r *Runner) backupID(token string) string {
-	return state.BackupID(r.inst.Name, r.op.Started, token)
+	return state.BackupID(r.subject().Name, r.op.Started, token)
 }
 
 // madeBackup returns the operation's backup once it is recorded, and otherwise nil.
@@ -59,7 +59,7 @@ func (j *Journal) scratchPool() hypervisor.Pool {
 	if where := j.op.Backup.Store; where.InPool() {
 		return disk.HostPool(where.Pool)
 	}
-	return disk.HostPool(j.inst.Pool.FilePool())
+	return disk.HostPool(j.subject().Pool.FilePool())
 }
 
 // scratchRef refers to an attempt's temporary copy of the n-th disk.
@@ -68,6 +68,7 @@ func (j *Journal) scratchRef(token string, n int) disk.Ref {
 }
 
 func backUp(ctx context.Context, r *Runner) error {
+	ctx = r.withLoneDisk(ctx)
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := r.addFirmware(ctx, &m); err != nil {
 		return err
 	}
-	if r.inst.Found != nil {
+	if r.subject().Found != nil {
 		m.Document = r.inst.Found.Document
 	}
 	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
@@ -130,11 +131,12 @@ func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *s
 // does. That is the instance's own, or else one of its stack. One that is known to be damaged proves nothing.
 func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 	var newest *state.Backup
+	uuid := r.subject().UUID
 	for _, b := range r.env.Record.State().Backups.All() {
-		switch own := b.UUID == r.inst.UUID; {
+		switch own := b.UUID == uuid; {
 		case !b.Store.Same(r.backupStore()) || b.Instance.Tenant() != r.inst.Address.Tenant():
-		case newest == nil, own && newest.UUID != r.inst.UUID,
-			own == (newest.UUID == r.inst.UUID) && b.At.After(newest.At):
+		case newest == nil, own && newest.UUID != uuid,
+			own == (newest.UUID == uuid) && b.At.After(newest.At):
 			newest = b
 		}
 	}
@@ -149,17 +151,12 @@ func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 
 // describeBackup returns the backup's metadata before anything is copied, and checks that there is room.
 func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
-	b := state.Backup{Instance: r.inst.Address, UUID: r.inst.UUID, Store: r.backupStore()}
-	d, err := r.requireDomain(ctx)
-	if err != nil {
-		return b, err
-	}
-	b.Running = d.Power != hypervisor.PowerOff
-	if b.Guest, err = r.describeGuest(ctx); err != nil {
+	b := state.Backup{Instance: r.subject().Address, UUID: r.subject().UUID, Store: r.backupStore()}
+	if err := r.describeSubject(ctx, &b); err != nil {
 		return b, err
 	}
 	var disks []state.Disk
-	for _, one := range r.inst.BackedUpDisks() {
+	for _, one := range r.subject().BackedUpDisks() {
 		bytes, err := r.measureDisk(ctx, one.Disk)
 		if err != nil {
 			return b, fmt.Errorf("disk %s: %w", one.Name, err)
@@ -184,7 +181,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 // chain is in this store, undamaged and shorter than the limit. Otherwise next gets the reason.
 func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Backup, error) {
 	st := r.env.Record.State()
-	all, want := st.BackupsOf(r.inst.UUID), r.desired.Index.Instances[r.inst.Address]
+	all, want := st.BackupsOf(r.subject().UUID), r.desired.Index.BackupSubject(next.Instance)
 	if len(all) == 0 || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
 		return r.noParent(next, state.FullFirst)
 	}
@@ -280,7 +277,7 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	}
 	r.dropMarks(ctx, failed)
 	for _, id := range failed {
-		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.inst.BackedUpDisks())); err != nil {
+		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.subject().BackedUpDisks())); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 		}
 	}
@@ -292,7 +289,7 @@ func cleanAfterBackup(ctx context.Context, r *Runner) error {
 		return err
 	}
 	made := r.madeBackup()
-	for _, b := range r.env.Record.State().BackupsOf(r.inst.UUID) {
+	for _, b := range r.env.Record.State().BackupsOf(r.subject().UUID) {
 		if made != nil && b.ID != made.ID {
 			r.dropMarks(ctx, []string{b.ID})
 			break
@@ -312,7 +309,7 @@ func (r *Runner) dropMarks(ctx context.Context, ids []string) {
 	}
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
-		err = h.DropMarks(ctx, r.inst.UUID, marks)
+		err = h.DropMarks(r.withLoneDisk(ctx), r.inst.UUID, marks)
 	}
 	if err != nil {
 		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)

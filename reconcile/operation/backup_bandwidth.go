@@ -15,7 +15,7 @@ func (r *Runner) backupBandwidth() int64 {
 		return 0
 	}
 	desired := r.env.Record.State().Desired
-	return int64(desired.Spec.Backup.BandwidthOf(r.op.Subject(), desired.BackupRules(r.op.Subject()))) << 20
+	return int64(desired.Spec.Backup.BandwidthOf(r.op.Subject(), desired.BackupRules(r.op.BackedUp()))) << 20
 }
 
 // limitBandwidth returns a writer that keeps to backupBandwidth, also if that is changed meanwhile.

@@ -53,7 +53,7 @@ func (j *Journal) unpackedFiles() (files []File) {
 		if j.isCommitted(stepPackedPrefix + id) {
 			continue
 		}
-		for n := range j.inst.BackedUpDisks() {
+		for n := range j.subject().BackedUpDisks() {
 			files = append(files, scratchFile(disk.Named(j.inst.Host, j.scratchPool(), backup.PlainFile(id, n))))
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // deletions.
 func pruneBackups(ctx context.Context, r *Runner) error {
 	st, made := r.env.Record.State(), r.madeBackup()
-	want := st.Desired.Index.Instances[r.inst.Address]
+	want := st.Desired.Index.BackupSubject(r.op.BackedUp())
 	if made == nil || want == nil || !want.Backup.Elsewhere() {
 		return nil
 	}

@@ -191,6 +191,12 @@ func (s *backupScan) withOrigin(m *backup.Manifest, known *state.Backup) state.B
 			return b
 		}
 	}
+	for _, v := range st.Volumes.All() {
+		if v.UUID == b.UUID && v.Address.Tenant() == m.Backup.Instance.Tenant() {
+			b.Instance, b.Pinned, b.Origin = v.Address, false, nil
+			return b
+		}
+	}
 	if known == nil { // Another fleet's stack is unrelated to a local stack of the same name.
 		b.Instance, b.Pinned = b.Instance.Local(), true
 	}

@@ -30,7 +30,7 @@ func (r *Runner) streamsBackup() bool {
 // streamRefs returns the file for the blocks that the guest overwrites in the n-th disk while an attempt streams it,
 // and the disk's instant snapshot, if the attempt takes one. The file lies beside a disk that is a file itself.
 func (j *Journal) streamRefs(token string, n int) (scratch, snapshot disk.Ref) {
-	d, name := j.inst.BackedUpDisks()[n].Disk, disk.ScratchName(j.inst.UUID, token, n)
+	d, name := j.subject().BackedUpDisks()[n].Disk, disk.ScratchName(j.inst.UUID, token, n)
 	switch at := j.refOf(j.inst.Host, d); {
 	case j.isCommitted(stepStreamSnapshotsPrefix + token):
 		return at.FileBeside(name), at.Snapshot(disk.PartName(j.inst.UUID, token, n))
@@ -46,7 +46,7 @@ func (j *Journal) isStreamed(token string) bool {
 
 // streamFiles returns the entries of an attempt that streams.
 func (j *Journal) streamFiles(token string) (files []File) {
-	for n, d := range j.inst.BackedUpDisks() {
+	for n, d := range j.subject().BackedUpDisks() {
 		scratch, snapshot := j.streamRefs(token, n)
 		if files = append(files, scratchFile(scratch)); snapshot.Name != "" {
 			kept := state.Disk{Role: "scratch", Format: d.Format, Bytes: d.Bytes}
@@ -60,7 +60,7 @@ func (j *Journal) streamFiles(token string) (files []File) {
 func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
 	// Snapshots of only some disks would need a pause of the guest to have the instant of the others.
 	step := stepStreamSnapshotsPrefix
-	if !b.Running || slices.ContainsFunc(r.inst.BackedUpDisks(), func(d state.NamedDisk) bool {
+	if !b.Running || slices.ContainsFunc(r.subject().BackedUpDisks(), func(d state.NamedDisk) bool {
 		traits := disk.TraitsOf(r.refOf(r.inst.Host, d.Disk).Pool)
 		return !traits.InstantSnapshots || d.Format != traits.Format
 	}) {

@@ -22,7 +22,7 @@ func NewJournal(st state.State, op state.Operation) (*Journal, error) {
 	j := &Journal{op: op}
 	j.op.Volume = withCurrentFile(st, op.Volume)
 	if op.Instance == "" {
-		if op.Action == state.MoveDisks || op.Kind == state.OfDisks || op.SourceSnapshot() != nil {
+		if op.Action == state.MoveDisks || op.Kind == state.OfDisks || op.Volume != nil && op.Backup != nil {
 			j.inst = loneVolume(j.op)
 			j.inst.Host = cmp.Or(op.From, op.To)
 		}

@@ -63,7 +63,7 @@ func (j *Journal) filledFiles() (files []File) {
 	for n, name := range names {
 		d := state.Disk{Role: state.DiskVolume, Format: v.Format, Bytes: v.Bytes}
 		f := newFile(disk.At(j.op.To, v.Pool, name), d, Intended, staged)
-		if j.op.SourceSnapshot() != nil {
+		if j.op.Backup != nil {
 			f.traits |= jobTarget | layered
 		}
 		f.Latest = n == len(names)-1
@@ -123,7 +123,7 @@ func (j *Journal) attemptFiles(token string) (files []File) {
 	case j.isStreamed(token):
 		return j.streamFiles(token)
 	case j.op.Kind == state.Elsewhere:
-		for n := range j.inst.BackedUpDisks() {
+		for n := range j.subject().BackedUpDisks() {
 			files = append(files, scratchFile(j.scratchRef(token, n)))
 		}
 	case j.op.Kind == state.OfDisks:

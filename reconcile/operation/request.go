@@ -15,6 +15,9 @@ func stampRequestStep() Step {
 	s := checkDomainStep()
 	s.Does += " Write the request ID into the stamp."
 	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		if r.op.Instance == "" { // An unattached volume has no domain.
+			return true, nil
+		}
 		d, err := r.requireClaimedDomain(ctx)
 		if err != nil {
 			return false, err

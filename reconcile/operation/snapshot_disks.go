@@ -16,16 +16,8 @@ import (
 
 // snapshotDisksSteps take a snapshot of a whole guest, or of one volume. An unattached volume has no domain.
 func snapshotDisksSteps() []Step {
-	stamp := stampRequestStep()
-	isStamped := stamp.Is
-	stamp.Is = func(ctx context.Context, r *Runner) (bool, error) {
-		if r.op.Instance == "" {
-			return true, nil
-		}
-		return isStamped(ctx, r)
-	}
 	return []Step{
-		stamp,
+		stampRequestStep(),
 		{Name: "take", Does: "After an interruption, resume and thaw the guest, and delete what was begun. Check the " +
 			"room. At one instant, take snapshots in the pools that can, and begin full copies in the others.",
 			Is: arePartsTaken, Do: takeParts, Undo: deleteParts},

@@ -2,18 +2,18 @@ package operation
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // volumeFromSnapshotSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
 // import, each attempt has its own file.
 func volumeFromSnapshotSteps() []Step {
 	return []Step{
-		{Name: "fill", Does: "Copy the snapshot's disk into a new file, and grow that to the volume's size.",
+		{Name: "fill", Does: "Copy the disk of a snapshot or backup into a new file of the volume's size.",
 			Do: fillFromSnapshot, Undo: retireFiles, Committed: true, Final: true},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
 	}
@@ -33,20 +33,18 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
-	v, s := r.op.Volume, r.op.SourceSnapshot()
-	p, err := s.Part(r.op.Backup.Disk)
-	switch {
-	case s.Disk.Path == "":
-		return fmt.Errorf("%w: %s is gone", ErrInvalid, s.Address)
-	case err != nil:
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	case !p.Of.Fits(v.Bytes):
-		return volumeTooSmall(v, s.Address, p.Of.Bytes)
+	v := r.op.Volume
+	chain, from, err := r.volumeSource()
+	if err != nil {
+		return err
+	}
+	if !from.Fits(v.Bytes) {
+		return volumeTooSmall(v, spec.Address(chain[0].ID), from.Bytes)
 	}
 	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
 	}
-	one := state.Replacement{From: p.Of, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
-	return r.fetchDisk(ctx, []*state.Backup{s.AsBackup()}, one, at)
+	one := state.Replacement{From: from, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
+	return r.fetchDisk(ctx, chain, one, at)
 }

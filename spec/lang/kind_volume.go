@@ -40,6 +40,7 @@ var volumeTable = (&table[spec.Volume]{
 			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},
 	nested: []nestedBlock[spec.Volume]{
+		nestBackup("schedules backups of the volume alone", func(v *spec.Volume) **spec.Backup { return &v.Backup }),
 		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"},
 			volumeLifecycleTable, nil,
 			func(v *spec.Volume) { v.Lifecycle = spec.Lifecycle{} },
@@ -99,7 +100,7 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 		in := &s.Instances[i]
 		for _, at := range in.Attach {
 			if first, taken := has[at.Volume]; taken {
-				ev.errorOnce(ev.attachRange(in.Address), "Volume attached twice", fmt.Sprintf(
+				ev.errorOnce(ev.nestedRange(in.Address, "attach"), "Volume attached twice", fmt.Sprintf(
 					"%s and %s both have %s. A volume belongs to one instance at a time; for one each, "+
 						"repeat the volume too: volume.data[each.key].", first, in.Address, at.Volume))
 				continue
@@ -107,6 +108,7 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 			has[at.Volume] = in.Address
 		}
 	}
+	ev.resolveVolumeBackups(s, has)
 	if len(s.Pools) < 2 {
 		return
 	}
@@ -116,6 +118,25 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 			ev.errorOnce(ev.attrRange(v.Address, "pool"), "Missing pool",
 				fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
 					v.Address.Block(), names, first, before))
+		}
+	}
+}
+
+// resolveVolumeBackups gives the folder's backup block to the volumes that are in no instance's backups. holders has the
+// instances of the attached ones.
+func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address]spec.Address) {
+	for i := range s.Volumes {
+		v := &s.Volumes[i]
+		own := v.Backup
+		if own == nil && holders[v.Address] != "" {
+			continue
+		}
+		if v.Backup = ev.resolveBackup(own); v.Backup == nil || v.Backup.Elsewhere() {
+			continue
+		}
+		if v.Backup = nil; own != nil {
+			ev.errorOnce(ev.nestedRange(v.Address, "backup"), "No place for backups",
+				`The backup block of a volume needs a place, such as folder = "backups" or a pool.`)
 		}
 	}
 }
@@ -143,12 +164,12 @@ func (ev *evaluator) checkVolumeImages(s *spec.Spec) {
 	}
 }
 
-// attachRange returns where the first attach block of an instance is written.
-func (ev *evaluator) attachRange(addr spec.Address) hcl.Range {
+// nestedRange returns where the first nested block with a name is written.
+func (ev *evaluator) nestedRange(addr spec.Address, name string) hcl.Range {
 	b := ev.blockAt(addr)
 	s := b.kind.schema()
 	for _, it := range b.content.blocks {
-		if s.blocks[it.nested].name == "attach" {
+		if s.blocks[it.nested].name == name {
 			return it.def
 		}
 	}

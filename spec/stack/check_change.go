@@ -106,6 +106,9 @@ func (ch *change) checkReferences() {
 		refuse(v.Address, v.Source, v.Image)
 		refuse(v.Address, v.Source, v.Snapshot)
 		refuse(v.Address, v.Source, v.SourceVolume)
+		for _, to := range v.Backup.References() {
+			refuse(v.Address, v.Source, *to)
+		}
 	}
 	for _, s := range ch.part.Snapshots {
 		refuse(s.Address, s.Source, s.Instance)
@@ -155,6 +158,9 @@ func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
 		if v := &whole.Volumes[i]; v.Address.Tenant() != tenant {
 			note(v.Address, v.Pool)
 			note(v.Address, v.Image)
+			for _, to := range v.Backup.References() {
+				note(v.Address, *to)
+			}
 		}
 	}
 	for _, g := range whole.SecurityGroups {

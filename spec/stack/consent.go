@@ -93,6 +93,7 @@ func findBreaches(q *spec.Quota, pool spec.Address, s *spec.Spec) []breach {
 	for _, v := range s.Volumes {
 		f.address, f.source = v.Address, v.Source
 		f.checkPool("is in", v.Pool)
+		f.checkBackup(v.BackupSubject())
 		f.checkDuration("trash_retention", v.TrashRetention, spec.DefaultTrashRetention, spec.QuotaMaxRetention)
 	}
 	for i := range s.Instances {
@@ -143,6 +144,10 @@ func (f *breachFinder) checkInstance(in *spec.Instance) {
 	if in.KeepsOld() {
 		f.checkDuration("resize window", in.Resize.Window, spec.DefaultResizeWindow, spec.QuotaMaxRetention)
 	}
+	f.checkBackup(in)
+}
+
+func (f *breachFinder) checkBackup(in *spec.Instance) {
 	if in.Backup == nil {
 		return
 	}

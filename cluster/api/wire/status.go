@@ -250,7 +250,7 @@ type DiskSnapshot struct {
 // SnapshotContents holds what it takes to declare a new instance for a snapshot.
 type SnapshotContents struct {
 	Disks []BackupDisk `json:"disks"`
-	Guest BackupGuest  `json:"guest" doc:"it has no vCPUs if an earlier release took the snapshot, and its instance is gone"`
+	Guest BackupGuest  `json:"guest" doc:"it has no vCPUs if its size is unknown"`
 }
 
 // Volume is a disk that outlives the instances that it is attached to.

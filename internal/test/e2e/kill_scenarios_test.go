@@ -392,6 +392,9 @@ func volumeScenarios() []killScenario {
 	attaches := changes(guestFile, "# attach", attachment)
 	deletes := inTurn(detaches, applies, removes(volumeFile))
 	takes := runs("snapshot", "-name", "old", "volume.data")
+	backedUp := inTurn(has(made), changes(volumeFile, "pool.local", "pool.local\n  "+backsUp), applies,
+		runs("backup", "volume.data"), marks, works, turns("running", "stopped"), applies,
+		changes(guestFile, attachment, "# attach"), applies)
 	redeclares := func(k *trial) { k.write(volumeFile, trialVolume) }
 	return []killScenario{
 		{name: "volume-create", sequence: "create-volume", then: inTurn(attaches, applies, works),
@@ -410,6 +413,10 @@ func volumeScenarios() []killScenario {
 			prepare: after(has(made), takes, marks, works, turns("running", "stopped"), applies,
 				changes(guestFile, attachment, "# attach"), applies, goesBack("data"))(
 				"restore", "-snapshot", "old", "volume.data")},
+		{name: "volume-backup", sequence: "elsewhere snapshot", prepare: after(backedUp)("backup", "volume.data"),
+			then: inTurn(runs("restore", "volume.data"), compares)},
+		{name: "volume-restore-backup", sequence: "restore-volume",
+			prepare: after(backedUp, goesBack("data"))("restore", "volume.data")},
 		{name: "volume-grow", sequence: "grow-volume", sample: "grow",
 			prepare: after(has(made), changes(volumeFile, "4MiB", "8MiB"))("apply")},
 		{name: "volume-attach", sequence: "attach", sample: "define",

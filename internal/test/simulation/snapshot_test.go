@@ -123,9 +123,8 @@ func (s *simulation) noteFilledVolumes(st state.State) {
 		if op == nil {
 			continue
 		}
-		part, _ := op.SourceSnapshot().Part(op.Backup.Disk)
 		data, err := s.readFile(v.Host.Short(), v.Path)
-		if err != nil || !s.wasTaken(op.SourceSnapshot(), part, data) {
+		if err != nil || !s.isOfSource(op, data) {
 			s.failf("I2: operation %s has given %s %s: %v", op.ID, v.Address, s.describeData(data), err)
 		}
 		if c.disks[id] == nil {

@@ -122,6 +122,9 @@ func (w *storage) addTo(s *spec.Spec, at layout, lost map[spec.Address]bool) {
 			lost[v.of.address(v.of.name).Index(0)] = true
 		}
 	}
+	for i := range s.Volumes {
+		s.Volumes[i].Backup = w.backup.Clone()
+	}
 	for _, g := range w.legacy {
 		g.addTo(s, w.backup)
 	}

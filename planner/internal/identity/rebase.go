@@ -79,6 +79,10 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		was := v.Address
 		v.Address, v.Pool, v.Image = now(was), now(v.Pool), now(v.Image)
 		v.Snapshot, v.SourceVolume = now(v.Snapshot), now(v.SourceVolume)
+		v.Backup = v.Backup.Clone()
+		for _, to := range v.Backup.References() {
+			*to = now(*to)
+		}
 		if to := next.Volumes[v.Address]; v.Name == refs.DefaultName(was) &&
 			(to == nil || to.Name == refs.DefaultName(v.Address)) {
 			v.Name = refs.DefaultName(v.Address)

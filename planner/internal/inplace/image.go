@@ -58,7 +58,8 @@ func (u *Updater) warnUnknownRoot(inst *fleet.Instance) bool {
 		return false
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s keeps its restored root disk, which may be of %s already", inst.Address(), inst.Want.Image),
+		Summary: fmt.Sprintf("%s keeps its restored root disk, which may be of %s already",
+			inst.Address(), inst.Want.Image),
 		Detail: []string{fmt.Sprintf("Write `lifecycle { ignore_changes = [image] }` into its block, or say %s to have "+
 			"it built from %s.", advise.Command("rebuild %s", inst.Address()), inst.Want.Image.Short())}})
 	return true

@@ -16,19 +16,28 @@ func withVolumeRestores(st state.State, o plan.Options) plan.Options {
 		if ask.Action != plan.AskRestore || !ok || v.Instance == "" {
 			continue
 		}
-		if _, part, err := RestoredPart(st, v, &ask); err == nil {
-			o.Asks = slices.Clone(o.Asks)
-			o.Asks[i].Instance, o.Asks[i].Disk = v.Instance, part.Of.Name+"="+string(v.Address.Local())
+		if ask.Snapshot == "" {
+			from, err := RestoredBackup(st, v, &ask)
+			if err != nil {
+				continue
+			}
+			ask.Name, ask.Disk = from.Backup.ID, from.Disk.Name
+		} else if _, part, err := RestoredPart(st, v, &ask); err == nil {
+			ask.Disk = part.Of.Name
+		} else {
+			continue
 		}
+		ask.Instance, ask.Disk = v.Instance, ask.Disk+"="+string(v.Address.Local())
+		o.Asks = slices.Clone(o.Asks)
+		o.Asks[i] = ask
 	}
 	return o
 }
 
 // RestoredPart returns what a request to restore a volume brings back. The error completes "it can't be restored: ".
 func RestoredPart(st state.State, v *state.Volume, ask *plan.Ask) (*state.DiskSnapshot, state.SnapshotPart, error) {
-	if ask.Snapshot == "" || ask.Name+ask.From+ask.Disk != "" {
-		return nil, state.SnapshotPart{}, errors.New(
-			"a volume takes only -snapshot; for a backup, restore its instance with -disk")
+	if ask.Name+ask.From+ask.Disk != "" {
+		return nil, state.SnapshotPart{}, errors.New("for a volume, -snapshot doesn't go with -backup, -from or -disk")
 	}
 	s, address := st.SnapshotIn(v.Address.Tenant(), ask.Snapshot)
 	if s == nil {

@@ -165,6 +165,9 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 	}
 	switch op.Action {
 	case state.TakeSnapshot:
+		if op.Kind == state.Elsewhere {
+			return want == nil || want.Backup == nil
+		}
 		if op.Snapshot.Temporary {
 			reader := given.State.ReaderOf(op.Snapshot.Address)
 			return reader == nil || isVolumeOperationObsolete(given, reader)

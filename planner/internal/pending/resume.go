@@ -26,7 +26,7 @@ func Resume(
 	var open []*state.Operation
 	for op := range given.State.Open() {
 		if op.MakesBackup() && given.Leaves(plan.ReasonBackup) {
-			backingUp[op.Instance] = true
+			backingUp[op.Subject()] = true
 		} else if !wouldBeAbandoned(given, op) {
 			open = append(open, op)
 		}

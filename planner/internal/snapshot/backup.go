@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,6 +22,7 @@ type backup struct {
 	Turn
 	want      *spec.Instance
 	have      *state.Instance
+	volume    *state.Volume // if want and have stand for one
 	host      spec.Address
 	full      bool         // see spreadFullCopies
 	reachable bool         // the instance is where its disk can be copied
@@ -29,7 +31,10 @@ type backup struct {
 
 // Backups plans the backups that are due, if their windows are open. A backup runs after the other
 // jobs of its instance, unless one of them replaces the disk. backingUp is the result of pending.Resume.
-func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backingUp map[spec.Address]bool) {
+func Backups(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft,
+	kept []*fleet.Instance, backingUp map[spec.Address]bool,
+) {
 	warnDelayed(given, out, backingUp)
 	if len(given.Options.Asks) > 0 {
 		return
@@ -39,7 +44,7 @@ func Backups(given *input.Given, out *draft.Draft, kept []*fleet.Instance, backi
 		return
 	}
 	tt := newTimetable(given.State)
-	due := dueBackups(given, out, tt, kept)
+	due := append(dueBackups(given, out, tt, kept), (&volumeCopier{given, holds, hosts, volumes, out}).dueBackups(tt)...)
 	if sortByUrgency(due); given.Options.Unasked {
 		due = selectStartable(given, due)
 	}
@@ -57,11 +62,11 @@ func warnDelayed(given *input.Given, out *draft.Draft, backingUp map[spec.Addres
 	warned, backups := map[spec.Address]bool{}, map[spec.Address]string{}
 	for op := range given.State.Open() {
 		if op.MakesBackup() {
-			backups[op.Instance] = op.ID
+			backups[op.Subject()] = op.ID
 		}
 	}
 	for _, j := range out.Jobs {
-		if a := j.Op.Instance; backingUp[a] && !warned[a] {
+		if a := j.Op.Subject(); backingUp[a] && !warned[a] {
 			warned[a] = true
 			out.Warn(plan.Message{
 				Code: plan.CodeBackingUp, Address: a,
@@ -161,6 +166,9 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		op.Backup.Full = b.full
 	} else {
 		return
+	}
+	if b.volume != nil {
+		op.Instance, op.Volume = "", b.volume
 	}
 	out.Add(&draft.Job{
 		Op: op, From: -1, To: -1, Occupant: given.Occupant(b.have),

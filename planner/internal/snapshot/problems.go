@@ -27,11 +27,7 @@ const backupJobsSince = 7_002_000
 
 // Problems returns the known reasons why the backups of s will fail, in spec order.
 func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem) {
-	for i := range s.Instances {
-		in := &s.Instances[i]
-		if in.Backup == nil {
-			continue
-		}
+	for in := range s.BackupSubjects {
 		if why := seen.BackupFolders[in.Address]; why != "" && in.Backup.Folder != "" {
 			all = append(all, Problem{Instance: in.Address, Why: why})
 		}
@@ -141,7 +137,7 @@ func warnProblems(given *input.Given, out *draft.Draft) {
 		instances[p.Why] = append(instances[p.Why], p.Instance)
 	}
 	for _, why := range causes {
-		first := given.Index.Instances[instances[why][0]]
+		first := given.Index.BackupSubject(instances[why][0])
 		out.Warn(plan.Message{Code: plan.CodeBackupFails, Address: first.Address, Source: first.Source,
 			Summary: fmt.Sprintf("the next %s of %s will fail: %s", first.Backup.Noun(),
 				phrase.Addresses(instances[why]), why)})

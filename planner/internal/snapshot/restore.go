@@ -220,22 +220,10 @@ func (r *restorer) findBackup() bool {
 }
 
 func (r *restorer) candidate(b *state.Backup) state.BackupCandidate {
-	chain, flaw := r.given.State.Chain(b)
-	for _, link := range chain {
-		if r.ask.From != "" && !slices.ContainsFunc(link.Places(), r.job.Store.Same) {
-			flaw = cmp.Or(flaw, fmt.Sprintf("it adds to %s, which is not in %s", link.ID, r.job.Store))
-		}
-		if at := link.StoreNear(r.job.Store); at.InPool() && r.isOff(at.Host, at.Pool) {
-			flaw = cmp.Or(flaw, fmt.Sprintf("%s is on %s, which is fenced", link.ID, r.given.HostName(at.Host)))
-		}
-	}
-	c := state.BackupCandidate{
-		ID: b.ID, Instance: b.Instance, UUID: b.UUID, At: b.At, Origin: r.given.State.OriginOf(b), Flaw: flaw,
-	}
-	for _, store := range b.Places() {
-		c.Places = append(c.Places, store.String())
-	}
-	return c
+	return input.BackupCandidate(r.given.State, b, r.job.Store, r.ask.From != "",
+		func(host spec.Address) (string, bool) {
+			return r.given.HostName(host), r.isOff(host, state.Pool{})
+		})
 }
 
 // isOff reports whether a pool is local to a fenced host.

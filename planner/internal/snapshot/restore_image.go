@@ -12,7 +12,8 @@ import (
 // describeSystem says which image and properties come back with a root disk. It warns of those that can't.
 func (r *restorer) describeSystem() (details []string) {
 	st, have := r.given.State, r.inst.Have
-	if have.Found != nil || !slices.ContainsFunc(r.replaced, func(one state.Replacement) bool { return one.To.Boots() }) {
+	if have.Found != nil ||
+		!slices.ContainsFunc(r.replaced, func(one state.Replacement) bool { return one.To.Boots() }) {
 		return nil
 	}
 	next := st.Restored(have, &r.job)

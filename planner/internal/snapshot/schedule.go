@@ -78,12 +78,8 @@ func (tt *timetable) turnOf(address spec.Address, rules *spec.Backup, uuid strin
 // turns yields the turn of everything in s that exists and has a backup block.
 func (tt *timetable) turns(st state.State, s *spec.Spec) iter.Seq[Turn] {
 	return func(yield func(Turn) bool) {
-		for i := range s.Instances {
-			in := &s.Instances[i]
-			if in.Backup == nil {
-				continue
-			}
-			have, ok := st.Instances.Get(string(in.Address))
+		for in := range s.BackupSubjects {
+			have, ok := st.BackupSubject(in.Address)
 			if ok && !yield(tt.turnOf(in.Address, in.Backup, have.UUID, have.CreatedAt)) {
 				return
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -26,7 +25,8 @@ type volumeCopier struct {
 
 // IsAboutVolume reports whether Volumes answers a one-off command.
 func IsAboutVolume(ask *plan.Ask) bool {
-	return ask.Instance.Kind() == "volume" && (ask.Action == plan.AskSnapshot || ask.Action == plan.AskRestore)
+	return ask.Instance.Kind() == "volume" &&
+		slices.Contains([]plan.AskAction{plan.AskSnapshot, plan.AskBackup, plan.AskRestore, plan.AskRevert}, ask.Action)
 }
 
 // Volumes takes and restores snapshots of volumes, and gives new volumes their sources. The draft must already hold
@@ -113,6 +113,10 @@ func (c *volumeCopier) answer(ask *plan.Ask) {
 	verb := "copied"
 	if ask.Action == plan.AskRestore {
 		verb, err = "restored", c.restore(ask)
+	} else if ask.Action == plan.AskRevert {
+		verb, err = "reverted", c.restore(ask)
+	} else if ask.Action == plan.AskBackup {
+		verb, err = "backed up", c.backUp(ask)
 	} else if ask.AllDisks {
 		err = errors.New("-all-disks goes with an instance")
 	} else if address, ok := chooseAddress(c.given, c.out, ask.Instance.Tenant(), ask.Name, ask.Instance.Label()); ok {
@@ -229,45 +233,11 @@ func (c *volumeCopier) needs(j, other *draft.Job, seen map[*draft.Job]bool) bool
 
 // checkPart fails unless a disk of a snapshot can be copied into a volume now.
 func (c *volumeCopier) checkPart(s *state.DiskSnapshot, part state.SnapshotPart, into *state.Volume) error {
-	if !part.Of.Fits(into.Bytes) {
-		return fmt.Errorf(`it has %d MiB, and its source needs size = "%dMiB"`, into.Bytes>>20, (part.Of.Bytes+1<<20-1)>>20)
+	if err := checkFits(part.Of, into); err != nil {
+		return err
 	}
 	if h := c.hosts.Get(s.Host); s.Host != "" && !part.Pool.Shared && (h == nil || !h.Reachable) {
 		return fmt.Errorf("%s is on %s, which doesn't answer", s.Address, c.given.HostName(s.Host))
 	}
-	return nil
-}
-
-// restore plans to bring back the snapshot of an unattached volume. An attached one is restored with its instance.
-func (c *volumeCopier) restore(ask *plan.Ask) error {
-	v, host, err := c.locate(ask.Instance)
-	if err != nil {
-		return err
-	}
-	s, part, err := input.RestoredPart(c.given.State, v, ask)
-	switch want := c.given.Index.Volumes[v.Address]; {
-	case err != nil:
-		return err
-	case want == nil:
-		return errors.New("it is not in the spec: apply its block first")
-	case want.Lifecycle.PreventDestroy:
-		return errors.New("it has prevent_destroy: apply lifecycle.prevent_destroy = false first")
-	case len(c.out.JobsOf(v.Address)) > 0:
-		return errors.New("an operation is still under way on it: `novaplan apply` finishes that")
-	}
-	if err := c.checkPart(s, part, v); err != nil {
-		return err
-	}
-	j := &draft.Job{From: -1, To: -1, Op: state.Operation{
-		Action: state.RestoreVolume, From: host, To: host, Volume: v, Reason: draft.AskReason(ask),
-		Backup: &state.BackupJob{Snapshot: s, Disk: part.Of.Name},
-	}}
-	c.out.Track(v.Address, c.out.Add(j, &plan.Change{
-		Address: v.Address, Name: v.Address.Short(), Action: plan.ActRestoreBackup, From: host, Reason: j.Op.Reason,
-		Details: []string{
-			fmt.Sprintf("as of %s, from %s", phrase.Time(s.At), s.Address),
-			"what is replaced goes to the trash for " + phrase.Duration(v.TrashRetention),
-		},
-	}))
 	return nil
 }

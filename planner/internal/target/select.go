@@ -33,6 +33,9 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	for i := range proposed.Volumes {
 		if v := &proposed.Volumes[i]; pick(v.Address) || need[v.Address] && !known[v.Address] {
 			need[v.Pool], need[v.Image] = true, true
+			for _, to := range v.Backup.References() {
+				need[*to] = true
+			}
 			need[v.CopyOf()] = need[v.CopyOf()] || !known[v.Address]
 		}
 	}
@@ -82,6 +85,9 @@ func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) 
 	}
 	for i := range s.Volumes {
 		need[s.Volumes[i].Pool], need[s.Volumes[i].Image] = true, true
+		for _, to := range s.Volumes[i].Backup.References() {
+			need[*to] = true
+		}
 	}
 	s.Aggregates = withoutMissingHosts(merge(base.Aggregates, proposed.Aggregates, with), s.Hosts)
 	// An instance that names no pool uses the only one.

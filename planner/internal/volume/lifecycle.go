@@ -46,6 +46,17 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, reason)})
 }
 
+// CreateUnattached creates an empty volume that still waits for an instance to determine its host, for a restore.
+func (l *Ledger) CreateUnattached(a spec.Address) {
+	v := l.entries[a]
+	if v == nil || v.want == nil || v.have != nil || v.want.CopyOf() != "" {
+		return
+	}
+	if h := l.firstHostWithRoom(l.declaredPool(v.want), int64(v.want.Size), newFile); h != nil {
+		l.create(v, h)
+	}
+}
+
 // createOrGrow creates a missing volume on h, or grows an existing unattached one.
 func (l *Ledger) createOrGrow(v *entry, h *fleet.Host) {
 	if v.have == nil {

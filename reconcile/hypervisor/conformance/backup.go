@@ -26,6 +26,7 @@ func testBackup(t *testing.T, s *suite) {
 		return
 	}
 	inMemory := false
+	s.checkLoneBackup(t, empty)
 	backUp := func(since, mark string, want ...bool) string {
 		t.Helper()
 		disks := []hypervisor.DiskCopy{

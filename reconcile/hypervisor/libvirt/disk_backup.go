@@ -123,6 +123,9 @@ func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, fi
 func (h *host) withOpenDisks(
 	ctx context.Context, verb, id string, paths []string, fn func(golibvirt.Domain, []openDisk) error,
 ) error {
+	if lone, ok := hypervisor.LoneDisk(ctx, id); ok {
+		return h.failChange(verb+" "+lone.Path, h.withLoneDisk(ctx, id, lone, paths, fn))
+	}
 	action := verb + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
@@ -168,4 +171,21 @@ func (h *host) withOpenDisks(
 	return h.failChange(action, h.whileUnstarted(ctx, dom, decoded.Name, sources, func() error {
 		return h.withCopier(ctx, copierID(id), sources, func(copier golibvirt.Domain) error { return fn(copier, disks) })
 	}))
+}
+
+// withLoneDisk is withOpenDisks for a disk that no domain has.
+func (h *host) withLoneDisk(
+	ctx context.Context, id string, lone hypervisor.Content, paths []string, fn func(golibvirt.Domain, []openDisk) error,
+) error {
+	source := domainxml.CopierSource{Path: lone.Path, Format: lone.Format, Sparse: isInCeph(lone.Path)}
+	disk := openDisk{dev: domainxml.CopierDisk(0), CopierSource: source}
+	switch {
+	case paths == nil && !disk.isMarkable():
+		return nil
+	case paths != nil && !slices.Equal(paths, []string{lone.Path}):
+		return fmt.Errorf("%w: it has no disks %q", hypervisor.ErrNotFound, paths)
+	}
+	return h.withCopier(ctx, copierID(id), []domainxml.CopierSource{source}, func(copier golibvirt.Domain) error {
+		return fn(copier, []openDisk{disk})
+	})
 }

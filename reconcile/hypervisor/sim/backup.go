@@ -88,7 +88,7 @@ func (b *backupInstant) add(t *txn, h *host, d hypervisor.DiskCopy, mark string)
 // DropMarks removes marks from the volumes of a domain.
 func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error {
 	_, err := call(ctx, c, "DropMarks", func(t *txn) (none, error) {
-		d, err := c.host.findDomain(uuid)
+		d, err := c.host.findOwner(ctx, uuid)
 		if err != nil {
 			return none{}, err
 		}
@@ -138,4 +138,14 @@ func (c *conn) MergeCopies(
 		return none{}, nil
 	})
 	return err
+}
+
+// findOwner is findDomain for the calls that heed hypervisor.WithLoneDisk.
+func (h *host) findOwner(ctx context.Context, uuid string) (*domain, error) {
+	lone, ok := hypervisor.LoneDisk(ctx, uuid)
+	if !ok {
+		return h.findDomain(uuid)
+	}
+	def := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{{Path: lone.Path, Format: lone.Format}}}
+	return &domain{Def: def, Power: hypervisor.PowerOff}, nil
 }

@@ -65,7 +65,9 @@ func (c *conn) copyDisk(
 	if err != nil {
 		return fmt.Errorf("copy of %s: %w", disk, err)
 	}
-	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) { return none{}, copying.finish(t, uuid) })
+	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) {
+		return none{}, copying.finish(ctx, t, uuid)
+	})
 	if err == nil && admitted.lost {
 		return c.unknownOutcome(method, "the answer was lost")
 	}
@@ -74,7 +76,7 @@ func (c *conn) copyDisk(
 
 // beginCopy captures the state of the source disk and opens the target.
 func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*diskCopy, error) {
-	d, err := h.findDomain(uuid)
+	d, err := h.findOwner(ctx, uuid)
 	if err != nil {
 		return nil, err
 	}
@@ -113,9 +115,9 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*d
 }
 
 // finish completes the copy, unless the guest's QEMU has exited and ended the block job.
-func (c *diskCopy) finish(t *txn, uuid string) error {
-	d := c.into.host.domains[uuid]
-	if d == nil || c.power.Active() && !d.Power.Active() {
+func (c *diskCopy) finish(ctx context.Context, t *txn, uuid string) error {
+	d, err := c.into.host.findOwner(ctx, uuid)
+	if err != nil || c.power.Active() && !d.Power.Active() {
 		return fmt.Errorf("domain %s: %w: it ended before the copy was whole", uuid, hypervisor.ErrAborted)
 	}
 	c.into.Incomplete, c.into.Written = false, c.written

@@ -17,9 +17,9 @@ func (f *finder) addBackups() {
 			"once that is mended, "+adviseBackup(p.Instance, st.Desired.BackupRules(p.Instance)))
 	}
 	for _, op := range st.Operations.All() {
-		if last := failed[op.Subject()]; op.Phase == state.Failed && op.MakesBackup() &&
+		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.MakesBackup() &&
 			(last == nil || op.Ended.After(last.Ended)) {
-			failed[op.Subject()] = op
+			failed[op.BackedUp()] = op
 		}
 	}
 	for turn := range planner.BackupTurns(st) {

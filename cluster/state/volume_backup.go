@@ -1,0 +1,80 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// A volume is backed up like an instance that has only this disk: Backup.Instance and Backup.UUID are the volume's. The
+// operation has Operation.Volume, and gets its Instance as one of the kind OfDisks does. It needs LevelRealSize.
+
+// AsInstance returns an instance without a domain that stands for the volume.
+func (v *Volume) AsInstance() *Instance {
+	return &Instance{
+		Address: v.Address, Name: v.Serial, UUID: v.UUID, Host: v.Host, Pool: v.Pool, CreatedAt: v.CreatedAt,
+		Disks: []Disk{v.DiskFor(nil)},
+	}
+}
+
+// BackupSubject returns the instance at an address, or the volume there as one.
+func (st State) BackupSubject(a spec.Address) (*Instance, bool) {
+	if v, ok := st.Volumes.Get(string(a)); ok && !v.Making {
+		return v.AsInstance(), true
+	}
+	return st.Instances.Get(string(a))
+}
+
+// BackedUp returns the instance or the volume of which an operation makes a backup.
+func (o *Operation) BackedUp() spec.Address {
+	if o.Volume != nil {
+		return o.Volume.Address
+	}
+	return o.Instance
+}
+
+// backsUpVolumes reports whether a spec or operations make or restore backups of single volumes.
+func backsUpVolumes(s *spec.Spec, ops []Operation) bool {
+	return slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.Backup != nil }) ||
+		slices.ContainsFunc(ops, func(op Operation) bool {
+			return op.Volume != nil && op.Backup != nil && op.Backup.Snapshot == nil
+		})
+}
+
+// hasOwnSource reports whether the snapshot or backup that is to fill a volume belongs to the volume's stack.
+func (st State) hasOwnSource(op *Operation) bool {
+	if s := op.SourceSnapshot(); s != nil {
+		return s.Address.Tenant() == op.Volume.Address.Tenant()
+	}
+	b := st.SourceOf(op.Backup)
+	return st.Level >= LevelRealSize && op.Action == RestoreVolume && b != nil &&
+		b.Instance.Tenant() == op.Volume.Address.Tenant()
+}
+
+// noteRestoredVolume lets a revert find the file that an unattached volume had. A volume without an image gets the
+// properties that the restored system boots with.
+func (t *transition) noteRestoredVolume(op *Operation, v *Volume) {
+	if t.Level < LevelRealSize {
+		return
+	}
+	if old, ok := t.Trash.Get(v.UUID + "-" + op.ID); ok {
+		trash := *old
+		trash.RestoredOver = v.UUID
+		t.Trash = t.Trash.With(trash.ID, &trash)
+	}
+	if b := t.SourceOf(op.Backup); b != nil && op.SourceSnapshot() == nil && v.Image == nil &&
+		len(b.Guest.Properties) > 0 && (b.Instance.Kind() == "volume" || op.Backup.Disk == "root") {
+		t.editVolume(v.Address, func(v *Volume) { v.Image = &VolumeImage{Properties: b.Guest.Properties} })
+	}
+}
+
+// AsSnapshot returns an entry with RestoredOver as a snapshot of that volume. Like any temporary one, it has no checksum.
+func (trash *Trash) AsSnapshot(v *Volume) *DiskSnapshot {
+	d := trash.Disks[0]
+	of := BackupDisk{Name: string(v.Address.Local()), Path: d.Path, Volume: v.UUID, Bytes: d.Bytes}
+	return &DiskSnapshot{
+		Address: spec.NewAddress("snapshot", "before-"+trash.Name()).In(v.Address.Tenant()),
+		Volume:  v.Address, UUID: v.UUID, At: trash.At, Temporary: true,
+		Host: trash.Host, Pool: trash.Pool, Disk: d, Parts: []SnapshotPart{{Of: of, Pool: trash.Pool, Disk: d}},
+	}
+}
