@@ -79,14 +79,20 @@ func (l *lab) kindsOfBackups() string {
 	return strings.Join(all, " ")
 }
 
-// checkBackupFiles checks that the folder has the files of the recorded backups and no others.
+// checkBackupFiles checks that the folder and the bucket have the files of the recorded backups and no others.
 func (l *lab) checkBackupFiles() {
 	l.t.Helper()
 	want := 0
 	for _, b := range l.rec.State().Backups.All() {
-		want += len(b.Disks) + 1
+		for _, where := range b.Places() {
+			if !where.InPool() {
+				want += len(b.Disks) + 1
+			}
+		}
 	}
-	if files, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*")); len(files) != want {
+	near, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*"))
+	far, _ := filepath.Glob(filepath.Join(l.bucketDir(), "*"))
+	if files := append(near, far...); len(files) != want {
 		l.t.Errorf("the backups have %d files, and the folder %q", want, files)
 	}
 }

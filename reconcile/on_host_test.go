@@ -71,9 +71,10 @@ func (l *lab) backupFilesInPools() (files []string) {
 			continue
 		}
 		dir := l.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Pool.Dir() + "/"
-		files = append(files, dir+"np-backup-"+id+".json")
+		suffix := map[bool]string{true: ".age"}[b.Store.Key != ""]
+		files = append(files, dir+"np-backup-"+id+".json"+suffix)
 		for n := range b.Disks {
-			files = append(files, dir+backup.FileOf(b, n))
+			files = append(files, dir+backup.FileOf(b, n)+suffix)
 		}
 	}
 	return files

@@ -98,7 +98,7 @@ func (c *checker) checkBucket(b *spec.Bucket) {
 	c.checkCredential("secret_key", &b.SecretKey)
 }
 
-// checkCredential drops the end of line that a file brings. Its error doesn't point at the value, which would be quoted.
+// checkCredential drops the end of line that a file brings. Its error avoids the value's line, which would be quoted.
 func (c *checker) checkCredential(name string, s *spec.Secret) {
 	text, known := s.Plain()
 	if !known || c.ev.replay != nil { // In a replay it is sealed.

@@ -360,6 +360,7 @@ func copyScenarios() []killScenario {
 		{name: "backup-streamed", sequence: "elsewhere snapshot", then: nextIsWhole,
 			prepare: after(has(made, "# more", strings.Replace(backsUp, "pool = pool.shared", `folder = "backups"`, 1)),
 				runs(backup...), marks, works)(backup...)},
+		offsiteScenario(nextIsWhole),
 		{name: "discard-backup", sequence: "discard backups", then: nextIsWhole,
 			prepare: after(backedUp(made))("backup", "-discard", trialDB)},
 		{name: "restore", sequence: "backup rebuild", sample: "start",

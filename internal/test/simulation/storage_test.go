@@ -65,6 +65,7 @@ func (w *workload) addStorage() {
 	app.maxCount, db.maxCount = 4, 3
 	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: 3, Folder: "daily"}
 	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: w.layout.backupPool()}
+	db.backup.CopyTo = "bucket.far"
 	boot := &block{
 		kind: "boot", name: "boot", count: 1, maxCount: 1, pool: "pool.share", flavor: "flavor.small", power: spec.Running,
 	}
@@ -74,7 +75,7 @@ func (w *workload) addStorage() {
 		{name: "logs", of: db, wanted: true, size: 1024, pool: "pool.share"},
 		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share", image: "image.debian"},
 		{name: "system", of: boot, size: 1024, pool: "pool.share", image: "image.debian", boots: true},
-	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy"}}
+	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy", Key: "backup_key.main"}}
 }
 
 // endSchedules removes what makes work fall due as time passes, so that a plan can stay empty.
@@ -103,6 +104,15 @@ func (w *storage) addTo(s *spec.Spec, at layout, lost map[spec.Address]bool) {
 	}
 	s.Pools = append(s.Pools, poolBlock("fast", at.fast),
 		spec.Pool{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: legacyFolder, Shared: w.vmsShared})
+	key := []byte("AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX")
+	s.BackupKeys = []spec.BackupKey{{
+		Address: "backup_key.main", Name: "main", PrivateKey: spec.Secret{HMAC: key, Sealed: key},
+		Recipient: "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj",
+	}}
+	s.Buckets = []spec.Bucket{
+		{Address: "bucket.far", Name: "far", Endpoint: "http://localhost", Bucket: "far", Key: "backup_key.main"},
+	}
+	s.Quotas[0].Limits[spec.QuotaBackupBuckets] = 1
 	s.Flavors[2].Ephemeral = 1024
 	s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.legacy", Name: "legacy", VCPUs: 1, RAM: 512})
 	s.Networks = append(s.Networks,
