@@ -4,7 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"hash"
+	"hash/crc32"
 	"io"
+	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -18,23 +21,28 @@ const window = 8 << 20
 // DiskFile returns the name of the file of a backup's n-th disk, counted from 0.
 func DiskFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.qcow2.zst", prefix, id, n) }
 
-// SaveDisk is PutDisk, and reads the file back.
+// SaveDisk is PutDisk, and reads the file back at once.
 func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
-	if err := PutDisk(ctx, s, name, d, read); err != nil {
+	readBack, err := PutDisk(ctx, s, name, d, read)
+	if err != nil {
 		return err
 	}
-	return LoadDisk(ctx, s, name, *d, func(r io.Reader) error {
-		_, err := io.Copy(io.Discard, r)
-		return err
-	})
+	return readBack(ctx)
 }
 
+// ReadBack verifies a file that has just been written. It decompresses the file like LoadDisk, but compares a CRC,
+// because a second SHA-256 can take a sixth of a backup's processor time.
+type ReadBack func(context.Context) error
+
 // PutDisk compresses the qcow2 file that read writes into the store, and completes d.
-func PutDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
-	return s.Put(ctx, name, func(w io.Writer) error {
+func PutDisk(
+	ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error,
+) (ReadBack, error) {
+	var written string
+	err := s.Put(ctx, name, func(w io.Writer) error {
 		var plain, stored counter
-		sum := sha256.New()
-		z, err := zstd.NewWriter(io.MultiWriter(w, sum, &stored), zstd.WithWindowSize(window),
+		sum, crc := sha256.New(), crc32.NewIEEE()
+		z, err := zstd.NewWriter(io.MultiWriter(w, sum, crc, &stored), zstd.WithWindowSize(window),
 			zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return err
@@ -44,8 +52,12 @@ func PutDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, rea
 		}
 		err = z.Close()
 		d.FileBytes, d.StoredBytes, d.Digest = int64(plain), int64(stored), fmt.Sprintf("sha256:%x", sum.Sum(nil))
+		written = fmt.Sprintf("%x", crc.Sum(nil))
 		return err
 	})
+	return func(ctx context.Context) error {
+		return loadPacked(ctx, s, name, *d, crc32.NewIEEE(), written, io.Discard)
+	}, err
 }
 
 // LoadDisk passes the qcow2 file of a disk to use, which must read all of it. The data can be trusted only once
@@ -55,20 +67,27 @@ func LoadDisk(ctx context.Context, s Store, name string, d state.BackupDisk, use
 		return loadPlain(ctx, s, name, d, use)
 	}
 	return pipe(func(w io.Writer) error {
-		sum, head := sha256.New(), &disk.HeaderWriter{}
-		err := pipe(func(packed io.Writer) error { return s.Get(ctx, name, io.MultiWriter(sum, packed)) },
-			func(packed io.Reader) error { return unpack(name, packed, io.MultiWriter(head, w), d.FileBytes) })
-		if err != nil {
-			return err
-		}
-		if fmt.Sprintf("sha256:%x", sum.Sum(nil)) != d.Digest {
-			return fmt.Errorf("%w: %s has another checksum", ErrDamaged, name)
-		}
-		if size, err := head.Inspect(); err != nil || size != d.Bytes {
-			return fmt.Errorf("%w: %s is no standalone qcow2 file of %d bytes", ErrDamaged, name, d.Bytes)
-		}
-		return nil
+		return loadPacked(ctx, s, name, d, sha256.New(), strings.TrimPrefix(d.Digest, "sha256:"), w)
 	}, use)
+}
+
+// loadPacked decompresses a file to w. want is its checksum, in hexadecimal.
+func loadPacked(
+	ctx context.Context, s Store, name string, d state.BackupDisk, sum hash.Hash, want string, w io.Writer,
+) error {
+	head := &disk.HeaderWriter{}
+	err := pipe(func(packed io.Writer) error { return s.Get(ctx, name, io.MultiWriter(sum, packed)) },
+		func(packed io.Reader) error { return unpack(name, packed, io.MultiWriter(head, w), d.FileBytes) })
+	if err != nil {
+		return err
+	}
+	if fmt.Sprintf("%x", sum.Sum(nil)) != want {
+		return fmt.Errorf("%w: %s has another checksum", ErrDamaged, name)
+	}
+	if size, err := head.Inspect(); err != nil || size != d.Bytes {
+		return fmt.Errorf("%w: %s is no standalone qcow2 file of %d bytes", ErrDamaged, name, d.Bytes)
+	}
+	return nil
 }
 
 // unpack decompresses exactly size bytes.

@@ -17,7 +17,7 @@ func backupSteps() []Step {
 	return []Step{
 		stampRequestStep(),
 		thawStep(),
-		{Name: "backup", Does: "Copy all disks from one instant into temporary files, only the changed blocks where " +
+		{Name: "backup", Does: "Copy all disks from one instant, only the changed blocks where " +
 			"a bitmap is intact. Compress them into the store, read them back, write the manifest and record the " +
 			"backup.",
 			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
@@ -113,10 +113,7 @@ func backUp(ctx context.Context, r *Runner) error {
 // saveDisks puts the disks into the store, verifies their files, and completes b.
 func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
 	if r.streamsBackup() {
-		if err := r.streamBackup(ctx, store, b, parent, token); err != nil {
-			return err
-		}
-		return r.verifyStreamed(ctx, store, b)
+		return r.streamBackup(ctx, store, b, parent, token)
 	}
 	if err := r.copyToScratch(ctx, b, parent, token); err != nil {
 		return err

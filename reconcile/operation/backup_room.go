@@ -26,7 +26,9 @@ type scratchRoom struct {
 	free, reserve int64
 }
 
-func measureScratchRoom(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, host string) (scratchRoom, error) {
+func measureScratchRoom(
+	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, host string,
+) (scratchRoom, error) {
 	info, err := h.EnsurePool(ctx, pool)
 	if err != nil {
 		return scratchRoom{}, err

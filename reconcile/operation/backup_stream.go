@@ -56,17 +56,48 @@ func (j *Journal) streamFiles(token string) (files []File) {
 	return files
 }
 
-// streamBackup compresses the disks into the store as they arrive, and notes in b how they were copied.
+// streamBackup compresses the disks into the store as they arrive, and completes b. It reads the files back once the
+// host has let the disks go.
 func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
+	_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
+		checks := make([]backup.ReadBack, len(b.Disks))
+		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
+			d := &b.Disks[n]
+			progress := &progressWriter{total: length, progress: r.transferProgress("compressing " + d.Name)}
+			checks[n], err = backup.PutDisk(ctx, verifyingStore{store, r, b}, backup.DiskFile(b.ID, n), d,
+				func(w io.Writer) error { return write(io.MultiWriter(r.limitBandwidth(ctx, w), progress)) })
+			if err == nil && d.FileBytes != length {
+				return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, length, d.Name)
+			}
+			return err
+		}
+		err := r.streamDisks(ctx, b, parent, token, save)
+		for n := 0; n < len(checks) && err == nil; n++ {
+			err = checks[n](ctx)
+		}
+		return struct{}{}, err
+	})
+	return err
+}
+
+// streamStep returns the prefix of the step that says how the disks are streamed.
+func (r *Runner) streamStep(b *state.Backup) string {
 	// Snapshots of only some disks would need a pause of the guest to have the instant of the others.
-	step := stepStreamSnapshotsPrefix
 	if !b.Running || slices.ContainsFunc(r.subject().BackedUpDisks(), func(d state.NamedDisk) bool {
 		traits := disk.TraitsOf(r.refOf(r.inst.Host, d.Disk).Pool)
 		return !traits.InstantSnapshots || d.Format != traits.Format
 	}) {
-		step = stepStreamPrefix
+		return stepStreamPrefix
 	}
-	if err := r.commitStep(ctx, step+token); err != nil {
+	return stepStreamSnapshotsPrefix
+}
+
+// streamDisks passes the file of each disk to save, and notes in b how they were copied.
+func (r *Runner) streamDisks(
+	ctx context.Context, b, parent *state.Backup, token string,
+	save func(ctx context.Context, n int, length int64, write func(io.Writer) error) error,
+) error {
+	if err := r.commitStep(ctx, r.streamStep(b)+token); err != nil {
 		return err
 	}
 	h, err := r.claimedHost(ctx, r.inst.Host)
@@ -95,7 +126,10 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 			rooms[scratch.Pool] = room
 			watchers.Go(func() { stop(room.watch(ctx, h)) })
 		}
-		s := r.diskStream(ctx, store, b, parent, n)
+		s := hypervisor.DiskStream{DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes}
+		s.Scanned = func(offset int64) { r.transferProgress("scanning "+d.Name)(offset, d.Bytes) }
+		s.Save = func(length int64, write func(io.Writer) error) error { return save(ctx, n, length, write) }
+		// Half of the room is shared by size, and half evenly.
 		s.To, s.Room = scratch.Path(), room.share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
 		if streams[n] = s; snapshot.Name != "" {
 			streams[n].Snapshot = snapshot.Path()
@@ -111,26 +145,6 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 	return err
 }
 
-// diskStream returns the stream that saves the n-th disk of b.
-func (r *Runner) diskStream(ctx context.Context, store backup.Store, b, parent *state.Backup, n int) hypervisor.DiskStream {
-	d := &b.Disks[n]
-	scanning, copying := r.transferProgress("scanning "+d.Name), r.transferProgress("compressing "+d.Name)
-	return hypervisor.DiskStream{
-		DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes, Scanned: func(offset int64) { scanning(offset, d.Bytes) },
-		Save: func(length int64, write func(io.Writer) error) error {
-			_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
-				return struct{}{}, backup.PutDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
-					return write(io.MultiWriter(r.limitBandwidth(ctx, w), &progressWriter{total: length, progress: copying}))
-				})
-			})
-			if err == nil && d.FileBytes != length {
-				return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, length, d.Name)
-			}
-			return err
-		},
-	}
-}
-
 func (t timedHost) StreamDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
 ) (done hypervisor.Copied, err error) {
@@ -139,15 +153,4 @@ func (t timedHost) StreamDisks(
 		return err
 	})
 	return done, err
-}
-
-// verifyStreamed reads the files of a new backup back. The host has no part in that.
-func (r *Runner) verifyStreamed(ctx context.Context, store backup.Store, b *state.Backup) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (_ struct{}, err error) {
-		for n := 0; n < len(b.Disks) && err == nil; n++ {
-			err = backup.VerifyDisk(ctx, verifyingStore{store, r, b}, b, n)
-		}
-		return struct{}{}, err
-	})
-	return err
 }
