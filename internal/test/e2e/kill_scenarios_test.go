@@ -212,7 +212,8 @@ func unfences(k *trial) {
 }
 
 func killScenarios() []killScenario {
-	return slices.Concat(lifeScenarios(), moveScenarios(), exchangeScenarios(), copyScenarios(), volumeScenarios())
+	return slices.Concat(lifeScenarios(), moveScenarios(), exchangeScenarios(), copyScenarios(), volumeScenarios(),
+		firmwareScenarios())
 }
 
 // lifeScenarios make disks, and give them up.

@@ -91,7 +91,7 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 	in, _ := st.Instances.Get(string(address))
 	want := st.Desired.Index.Instances[address]
 	if in == nil || want == nil || in.Stopped || want.Group == "group.pair" ||
-		!in.TPM().IsZero() && !in.HasLocalData() ||
+		st.HasUnsavedTPM(in) && !in.HasLocalData() ||
 		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) || in.Assignment != nil {
 		return false
 	}

@@ -42,13 +42,13 @@ func (s *simulation) revertMigration() {
 func (s *simulation) shelveLocally() string {
 	m, st, running := s.leader(), s.newestRecord(), map[spec.Address]*block{}
 	for _, b := range s.workload.blocks {
-		if b.power == spec.Running && !b.tpm {
+		if b.power == spec.Running {
 			running[b.address(b.name)] = b
 		}
 	}
 	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
 		return running[in.Address.Block()] != nil && s.isIdle(in) && !in.Pool.Shared && !in.Rescued() &&
-			in.Kept == nil && in.TPM().IsZero()
+			in.Kept == nil
 	})
 	if m == nil || !m.up() || in == nil {
 		return ""

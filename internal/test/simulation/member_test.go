@@ -137,6 +137,7 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 		Images: reconcile.Images{
 			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}, Open: unseal,
 		},
+		Seal:      sealText,
 		Switches:  switches,
 		Blocklist: s.world,
 		Backups:   backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -14,13 +15,10 @@ import (
 // setTPMs says whether a block with local disks and backups, and one with shared disks, have a TPM.
 func (w *workload) setTPMs(on bool) { w.blocks[2].tpm, w.blocks[1].tpm = on, on }
 
-// withTPM returns an instance of the block with its TPM, if it has one. Such a guest can't be shelved.
+// withTPM returns an instance of the block with its TPM, if it has one.
 func (b *block) withTPM(in spec.Instance) spec.Instance {
 	if b.tpm {
 		in.Properties = map[string]string{spec.PropertyTPMVersion: "2.0"}
-		if in.State == spec.Shelved {
-			in.State = spec.Stopped
-		}
 	}
 	return in
 }
@@ -41,36 +39,48 @@ func (s *simulation) tpmChores() []func() {
 type tpmState struct {
 	content string
 	at      time.Time
+	firsts  []string // the first starts of all states that it has had
 }
 
-// checkTPM checks that the state of a running guest's TPM descends from the last one that was seen. A restore on
-// another host goes back to an earlier one, which has the same first start unless the guest had not run by then. So does
-// a revert from a dead host, and another attempt of a create begins anew.
+// checkTPM checks that the state of a running guest's TPM descends from the last one that was seen. A restore, a
+// revert or the loss of a host goes back to an earlier one, which has the same first start unless the backup is not of
+// this guest, or it had not run by then. Another attempt of a create begins anew.
 func (s *simulation) checkTPM(d sim.DomainTruth) {
 	was := s.content.tpms[d.UUID]
-	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now()}
+	first, _, _ := strings.Cut(d.TPM, ";")
+	isKnown := slices.Contains(was.firsts, first)
+	if !isKnown {
+		was.firsts = append(was.firsts, first)
+	}
+	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now(), was.firsts}
 	if strings.HasPrefix(d.TPM, was.content) {
 		return
 	}
-	first, _, _ := strings.Cut(was.content, ";")
 	for _, p := range s.content.permits {
 		if p.guest != d.UUID || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
 			continue
 		}
 		switch op := p.op; {
 		case op.Action == state.Create && op.Kind == "" && len(op.Tried) > 0 && !p.closed,
-			op.Reverts && op.Kind == state.Evacuate && !op.Pool.Shared && d.Host == op.To.Short():
+			op.Reverts && op.Kind == state.Evacuate && !op.Pool.Shared && d.Host == op.To.Short(),
+			isKnown && (op.Kind.FromDead() || op.Kind == state.FromBackup || op.Kind == state.Rebuilt):
 			return
-		case op.Kind != state.RestoreElsewhere:
+		case op.Kind != state.RestoreElsewhere && (op.Kind != state.FromBackup || op.SourceSnapshot() != nil):
 			continue
 		}
 		hadRun := func(id string) bool {
 			b := s.content.backups[id]
 			return b != nil && b.UUID == d.UUID && b.Running
 		}
-		if strings.HasPrefix(d.TPM, first) || !slices.ContainsFunc(p.op.Backup.IDs, hadRun) {
+		if !slices.ContainsFunc(p.op.Backup.IDs, hadRun) {
 			return
 		}
 	}
 	s.failf("I2: the TPM of %s on %s has %q, and had %q", d.Name, d.Host, d.TPM, was.content)
+}
+
+// sealText is the inverse of unseal.
+func sealText(text string) (spec.Secret, error) {
+	sum := sha256.Sum256([]byte(text))
+	return spec.Secret{HMAC: sum[:], Sealed: []byte(text)}, nil
 }
