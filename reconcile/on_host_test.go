@@ -2,9 +2,11 @@ package reconcile_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -40,10 +42,17 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 				second := l.writeAll(2)
 				l.backUpNow()
 				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
-				l.world.Inject(fault)
+				remove := l.world.Inject(fault)
 				l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "first"})
 				l.checkSees("in the snapshot", first)
+				if name == "no download" {
+					remove() // A backup has a manifest to read.
+				}
 				l.do(restoreLatest)
+				steps := strings.Join(l.lastOperation(state.Rebuild).Steps, " ")
+				if sent := strings.Count(steps, "passed "); (sent == 2) == (name == "no route") {
+					l.t.Errorf("the hosts have sent %d files", sent)
+				}
 				l.checkSees("in the backup", second)
 			})
 		})
