@@ -164,7 +164,8 @@ type poolStore struct {
 }
 
 func (s poolStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	if _, err := s.host.CreateVolume(ctx, s.pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1}); err != nil {
+	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1}
+	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
 		return err
 	}
 	return pipe(write, func(r io.Reader) error {

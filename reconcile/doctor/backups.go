@@ -57,6 +57,9 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 	}
 	h = operation.Timed(h, operation.Times{Call: c.Timeout})
 	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
+	if in.Backup.Elsewhere() {
+		disks = operation.DisksThatMustFit(c.State, have, disks, into, false)
+	}
 	pool, err := observe.PeekPool(ctx, h, disk.HostPool(into))
 	if err != nil {
 		return problem

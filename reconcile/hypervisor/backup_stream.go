@@ -2,8 +2,8 @@ package hypervisor
 
 import "io"
 
-// DiskStream is a disk for Backups.StreamDisks. Its To gets only the old content of the blocks that the guest overwrites
-// meanwhile, and such a write fails if there is no room for that.
+// DiskStream is a disk for Backups.StreamDisks. Its To gets only the old content of the blocks that the guest
+// overwrites meanwhile, and such a write fails if there is no room for that.
 type DiskStream struct {
 	DiskCopy
 	Bytes int64 // the size of the disk

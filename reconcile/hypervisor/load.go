@@ -9,7 +9,7 @@ import (
 type Loads interface {
 	// LoadCopies fills a new volume in any type of pool, and reads back what it writes. It takes no other room on the
 	// host. The rest of a larger volume is zeroed. It ends like RawPools.CopyVolume, and wraps the errors of the copies.
-	// If the host gives no access to the volume, it returns ErrUnsupported and has written nothing. progress, which may
+	// Without access to the volume, it returns ErrUnsupported and has written nothing. progress, which may
 	// be nil, is told of the zeroing; the caller sees the rest as its copies are read.
 	LoadCopies(ctx context.Context, uuid string, load LoadRequest, progress func(JobProgress)) error
 }

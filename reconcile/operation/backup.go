@@ -146,32 +146,26 @@ func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", ErrInvalid, backup.Unmounted(newest))
 }
 
-// describeBackup returns the backup's metadata before anything is copied, and checks that there is room.
+// describeBackup returns the backup's metadata before anything is copied.
 func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 	b := state.Backup{Instance: r.subject().Address, UUID: r.subject().UUID, Store: r.backupStore()}
 	if err := r.describeSubject(ctx, &b); err != nil {
 		return b, err
 	}
-	var disks []state.Disk
 	for _, one := range r.subject().BackedUpDisks() {
 		bytes, err := r.measureDisk(ctx, one.Disk)
 		if err != nil {
 			return b, fmt.Errorf("disk %s: %w", one.Name, err)
 		}
-		disks = append(disks, one.Disk)
 		b.Disks = append(b.Disks, state.BackupDisk{
 			Name: one.Name, Path: one.Path, Volume: one.Volume.UUID, Serial: one.Volume.Serial, Bytes: bytes,
 			FirstPath: one.FirstPath,
 		})
 	}
-	if len(disks) == 0 {
+	if len(b.Disks) == 0 {
 		return b, fmt.Errorf("%w: %s has no disk", ErrInvalid, r.inst.Address)
 	}
-	if r.streamsBackup() {
-		return b, nil
-	}
-	// Any disk may turn out to need a full copy.
-	return b, r.checkRoomForCopies(ctx, r.scratchPool(), disks)
+	return b, nil
 }
 
 // findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
@@ -215,6 +209,10 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 	if err != nil {
 		return err
 	}
+	rooms, err := r.roomForScratch(ctx, h, parent != nil)
+	if err != nil {
+		return err
+	}
 	copies := make([]hypervisor.DiskCopy, len(b.Disks))
 	for n, d := range b.Disks {
 		if err := r.createEmpty(ctx, r.scratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
@@ -223,15 +221,15 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 		copies[n] = r.diskCopy(b, parent, n)
 		copies[n].To = r.scratchRef(token, n).Path()
 	}
-	b.At = time.Now().UTC()
-	done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, func(now hypervisor.JobProgress) {
-		r.reportBytes("copying its disks", now)
-	})
-	if err != nil {
+	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
+	return r.whileRoomLasts(ctx, h, rooms, false, func(ctx context.Context) error { // A full pool ends this job.
+		b.At = time.Now().UTC()
+		done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, progress)
+		if err == nil {
+			r.noteCopied(b, parent, done)
+		}
 		return err
-	}
-	r.noteCopied(b, parent, done)
-	return nil
+	})
 }
 
 // saveScratch compresses the temporary files into the store.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -86,40 +85,24 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 }
 
 // packFile compresses one file. Nobody knows beforehand how long the result is, and guests may write to the same file
-// system. So if it might not fit, the pool is watched, and the copy ends before it is full.
+// system. So the pool is watched, and the copy ends before it is full.
 func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.BackupDisk) error {
 	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
 	if err != nil {
 		return err
 	}
-	v, err := from.Get(ctx, h)
+	room, err := r.measureScratchRoom(ctx, h, to.Pool, forBackup)
 	if err != nil {
 		return err
 	}
-	pool, err := h.EnsurePool(ctx, to.Pool)
-	if err != nil {
-		return err
-	}
-	copying, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	reserve, report, looked := min(pool.Available/4, 2<<30), r.copyProgress("compressing", d.Name), time.Now()
-	err = h.CopyLayers(copying, r.inst.UUID, hypervisor.LayerCopy{
+	room.reserve = min(room.reserve, room.free/4)
+	c := hypervisor.LayerCopy{
 		Layers: []string{from.Path()}, Bytes: d.Bytes, To: hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
 		Compress: true, BytesPerSecond: r.backupBandwidth(),
-	}, func(now hypervisor.SendProgress) {
-		if report(now); now.Comparing || v.Allocated+reserve < pool.Available || time.Since(looked) < time.Second {
-			return
-		}
-		if left, err := h.EnsurePool(ctx, to.Pool); err == nil && left.Available < reserve {
-			stop(fmt.Errorf("%w: %w: its compressed copy takes up to %d MiB beside the temporary one, pool %s had %d left",
-				ErrInvalid, hypervisor.ErrNoSpace, v.Allocated/mib, to.Pool.Path, pool.Available/mib))
-		}
-		looked = time.Now()
-	})
-	if cause := context.Cause(copying); err != nil && errors.Is(cause, hypervisor.ErrNoSpace) {
-		return cause
 	}
-	return err
+	return r.whileRoomLasts(ctx, h, []scratchRoom{room}, false, func(ctx context.Context) error {
+		return h.CopyLayers(ctx, r.inst.UUID, c, r.copyProgress("compressing", d.Name))
+	})
 }
 
 // layersOnHost returns the files of layers if the hosts can make a volume of them by themselves, and otherwise nil.

@@ -2,44 +2,57 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 const (
-	// A streamed backup leaves half of a pool's free bytes alone, but no fewer and no more than these.
+	// A backup leaves half of a pool's free bytes alone, but no fewer and no more than these.
 	leastReserve = 4 * mib
 	mostReserve  = 16 << 30
 	// mostForZeros is the most room that a backup uses to find zeros.
 	mostForZeros = 2 << 30
 	// fastestFill is the bytes a second at which a pool is assumed to fill between two looks at it.
 	fastestFill = 1 << 30
+	// stallInterval is the time between two looks at a guest whose writes depend on a backup.
+	stallInterval = 5 * time.Second
 )
 
-// scratchRoom is the room in a pool for the temporary files of a streamed backup. They grow as the guest writes, and
-// its writes fail once they can't. So the backup must fail first.
+// These say what a pool's room is for, and what to do without it.
+const (
+	forOverwritten = "the blocks that the guest overwrites during the backup: make room there, or back up while the " +
+		"guest writes less"
+	forBackup = "the files of the backup: make room there, or give the backup block another pool"
+)
+
+// scratchRoom is the room in a pool for the growing files of a backup. A guest's writes fail once those can't grow. So
+// the backup must fail first.
 type scratchRoom struct {
 	pool          hypervisor.Pool
-	host          string
+	host, purpose string
 	free, reserve int64
+	forRoot       int64 // libvirt counts the twentieth as free that a file system may keep for root.
 }
 
-func measureScratchRoom(
-	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, host string,
+func (r *Runner) measureScratchRoom(
+	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, purpose string,
 ) (scratchRoom, error) {
 	info, err := h.EnsurePool(ctx, pool)
-	if err != nil {
-		return scratchRoom{}, err
+	room := scratchRoom{
+		pool: pool, host: r.hostName(r.inst.Host), purpose: purpose, free: info.Available, forRoot: info.Capacity / 20,
 	}
-	room := scratchRoom{pool: pool, host: host, free: info.Available}
-	// libvirt counts the twentieth as free that a file system may keep for root.
 	room.reserve = max(leastReserve, min(room.free/2, mostReserve))
-	if forRoot := info.Capacity / 20; room.free > forRoot {
-		room.reserve = max(leastReserve, forRoot+min((room.free-forRoot)/2, mostReserve))
+	if room.free > room.forRoot {
+		room.reserve = max(leastReserve, room.forRoot+min((room.free-room.forRoot)/2, mostReserve))
 	}
-	return room, room.check()
+	return room, err
 }
 
 // share returns that part of the room for finding zeros.
@@ -51,22 +64,122 @@ func (s scratchRoom) check() error {
 	if s.free >= s.reserve {
 		return nil
 	}
-	return fmt.Errorf("%w: %w: pool %s on %s has only %d MiB left, and must keep the blocks that the guest overwrites "+
-		"during the backup: make room there, or back up while the guest writes less",
-		ErrInvalid, hypervisor.ErrNoSpace, s.pool.Path, s.host, s.free/mib)
+	return fmt.Errorf("%w: %w: pool %s on %s has only %d MiB left, and must keep %s",
+		ErrInvalid, hypervisor.ErrNoSpace, s.pool.Path, s.host, s.free/mib, s.purpose)
 }
 
-// watch returns when the pool is down to its reserve or ctx ends. It looks more often the less is left.
-func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host) error {
+// watch fails when the pool is down to its reserve, unless done is closed before. It looks more often the less is left.
+func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, done <-chan struct{}) error {
 	for s.check() == nil {
 		select {
-		case <-ctx.Done():
-			return ctx.Err()
+		case <-done:
+			return nil
 		case <-time.After(time.Second/2 + time.Duration(min((s.free-s.reserve)/fastestFill, 60))*time.Second):
 		}
-		if info, err := h.EnsurePool(ctx, s.pool); err == nil { // The stream itself notices a host that is gone.
+		if info, err := h.EnsurePool(ctx, s.pool); err == nil { // The copy itself notices a host that is gone.
 			s.free = info.Available
 		}
 	}
 	return s.check()
+}
+
+// watchGuest fails when a failed write pauses a guest, unless done is closed before. A pool's figures don't show every
+// lack of room, and the guest would otherwise stand still for the rest of its backup.
+func watchGuest(ctx context.Context, h hypervisor.Host, uuid string, done <-chan struct{}) error {
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-time.After(stallInterval):
+		}
+		if d, err := h.GetDomain(ctx, uuid); err == nil && d.PauseReason == planner.PausedByIOError {
+			return fmt.Errorf("%w: a failed write has paused the guest, perhaps for lack of room for the backup's "+
+				"temporary files: `novaplan plan` shows how it goes on", ErrInvalid)
+		}
+	}
+}
+
+// whileRoomLasts runs a copy of the disks, and ends it before one of the pools is full. holdsGuest says that a guest's
+// writes depend on the copy.
+func (r *Runner) whileRoomLasts(
+	ctx context.Context, h hypervisor.Host, rooms []scratchRoom, holdsGuest bool, work func(context.Context) error,
+) error {
+	for _, room := range rooms {
+		if err := room.check(); err != nil {
+			return err
+		}
+	}
+	uuid := r.inst.UUID
+	if holdsGuest {
+		d, err := h.GetDomain(ctx, uuid)
+		if err != nil {
+			return err
+		}
+		holdsGuest = d.PauseReason != planner.PausedByIOError
+	}
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	working, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	end := func(cause error) {
+		if stop(cause); errors.Is(context.Cause(working), cause) {
+			_ = h.EndCopy(ctx, uuid) // work may be stuck in a store that hangs. The undo tries again.
+		}
+	}
+	for _, room := range rooms {
+		watchers.Go(func() { end(room.watch(ctx, h, working.Done())) })
+	}
+	if holdsGuest {
+		watchers.Go(func() { end(watchGuest(ctx, h, uuid, working.Done())) })
+	}
+	err := work(working)
+	if stop(nil); errors.Is(context.Cause(working), ErrInvalid) {
+		return context.Cause(working)
+	}
+	return err
+}
+
+// DisksThatMustFit returns those of the disks for whose full copies a pool needs room before a backup into it begins.
+// Nobody knows how much data Ceph and logical volumes hold, or how much has changed. So those copies are tried, unless
+// guests live in the pool: it isn't watched while the controller is down.
+func DisksThatMustFit(
+	st state.State, in *state.Instance, disks []state.Disk, into state.Pool, incremental bool,
+) []state.Disk {
+	if st.Level < state.LevelRealSize {
+		return disks
+	}
+	for _, other := range st.Instances.All() {
+		for _, d := range other.BackedUpDisks() {
+			if (into.Shared || other.Host == in.Host) && other.PoolOf(d.Disk).Dir() == into.Dir() {
+				return disks
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool {
+		return incremental || !in.PoolOf(d).Traits().Files
+	})
+}
+
+// roomForScratch checks the room for a backup's temporary copies, and returns the pool's if that is to be watched.
+func (r *Runner) roomForScratch(ctx context.Context, h hypervisor.Host, incremental bool) ([]scratchRoom, error) {
+	var disks []state.Disk
+	for _, d := range r.subject().BackedUpDisks() {
+		disks = append(disks, d.Disk)
+	}
+	if !r.staysOnHost() {
+		return nil, r.checkRoomForCopies(ctx, r.scratchPool(), disks)
+	}
+	needed, free, err := r.measureRoomBeside(ctx, r.scratchRef("", 0), disks, 0)
+	if err == nil && needed > free {
+		err = r.checkRoomForCopies(ctx, r.scratchPool(),
+			DisksThatMustFit(r.env.Record.State(), r.inst, disks, r.op.Backup.Store.Pool, incremental))
+	}
+	if err != nil {
+		return nil, err
+	}
+	room, err := r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup)
+	if needed <= free { // Other backups may have counted on the same room.
+		room.reserve = min(room.reserve, (free-needed)/2)
+	}
+	return []scratchRoom{room}, err
 }

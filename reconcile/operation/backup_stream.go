@@ -2,12 +2,12 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -104,11 +104,8 @@ func (r *Runner) streamDisks(
 	if err != nil {
 		return err
 	}
-	var watchers sync.WaitGroup
-	defer watchers.Wait()
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
 	streams, rooms := make([]hypervisor.DiskStream, len(b.Disks)), map[hypervisor.Pool]scratchRoom{}
+	holdsGuest := b.Running && r.streamStep(b) == stepStreamPrefix
 	var total float64
 	for _, d := range b.Disks {
 		total += float64(d.Bytes)
@@ -118,39 +115,36 @@ func (r *Runner) streamDisks(
 		if err := r.createEmpty(ctx, scratch, disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
-		room, known := rooms[scratch.Pool]
-		if !known {
-			if room, err = measureScratchRoom(ctx, h, scratch.Pool, r.hostName(r.inst.Host)); err != nil {
-				return err
-			}
-			rooms[scratch.Pool] = room
-			watchers.Go(func() { stop(room.watch(ctx, h)) })
+		room, err := r.measureScratchRoom(ctx, h, scratch.Pool, forOverwritten)
+		if err != nil {
+			return err
 		}
+		if holdsGuest && path.Dir(d.Path) != scratch.Pool.Path { // Nothing shows that QEMU can still write there.
+			room.reserve = max(room.reserve, room.forRoot)
+		}
+		rooms[scratch.Pool] = room
 		s := hypervisor.DiskStream{DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes}
 		s.Scanned = func(offset int64) { r.transferProgress("scanning "+d.Name)(offset, d.Bytes) }
-		s.Save = func(length int64, write func(io.Writer) error) error { return save(ctx, n, length, write) }
 		// Half of the room is shared by size, and half evenly.
 		s.To, s.Room = scratch.Path(), room.share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
 		if streams[n] = s; snapshot.Name != "" {
 			streams[n].Snapshot = snapshot.Path()
 		}
 	}
-	b.At = time.Now().UTC()
-	done, err := h.StreamDisks(ctx, r.inst.UUID, streams, hypervisor.MarkPrefix+b.ID)
-	if err == nil {
-		r.noteCopied(b, parent, done)
-	} else if cause := context.Cause(ctx); errors.Is(cause, hypervisor.ErrNoSpace) {
-		return cause
+	if _, known := rooms[r.scratchPool()]; b.Store.InPool() && !known {
+		if rooms[r.scratchPool()], err = r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup); err != nil {
+			return err
+		}
 	}
-	return err
-}
-
-func (t timedHost) StreamDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
-) (done hypervisor.Copied, err error) {
-	err = t.doCopy(ctx, "StreamDisks", func(ctx context.Context) (err error) {
-		done, err = t.host.StreamDisks(ctx, uuid, disks, mark)
+	return r.whileRoomLasts(ctx, h, slices.Collect(maps.Values(rooms)), holdsGuest, func(ctx context.Context) error {
+		for n := range streams {
+			streams[n].Save = func(bytes int64, write func(io.Writer) error) error { return save(ctx, n, bytes, write) }
+		}
+		b.At = time.Now().UTC()
+		done, err := h.StreamDisks(ctx, r.inst.UUID, streams, hypervisor.MarkPrefix+b.ID)
+		if err == nil {
+			r.noteCopied(b, parent, done)
+		}
 		return err
 	})
-	return done, err
 }

@@ -82,10 +82,7 @@ func (r *Runner) findScarceRoom(
 	if err != nil || info.Capacity == 0 || !disk.TraitsOf(pool).Thin {
 		return 0, err
 	}
-	room, most := info.Available-info.Available/100, int64(0) // The rest is for tables.
-	if ceph := r.desired.Spec.CephOf(pool.Path); ceph != nil {
-		room = int64(float64(room) / ceph.Copies())
-	}
+	room, most := r.roomForData(pool, info.Available-info.Available/100), int64(0) // The rest is for tables.
 	for _, l := range layers {
 		d := l.Disks[l.n]
 		if most += d.FileBytes; most > d.Bytes || d.IsPlain() { // A plain file has compressed clusters.
@@ -96,6 +93,14 @@ func (r *Runner) findScarceRoom(
 		return 0, nil
 	}
 	return max(room, 1), nil
+}
+
+// roomForData returns how much data fits into the free bytes of a pool. Ceph counts each replica.
+func (r *Runner) roomForData(pool hypervisor.Pool, free int64) int64 {
+	if ceph := r.desired.Spec.CephOf(pool.Path); ceph != nil {
+		return int64(float64(free) / ceph.Copies())
+	}
+	return free
 }
 
 // damagedLayer is the error of a file of a backup that is missing or corrupt.

@@ -66,6 +66,7 @@ func (r *Runner) fillFromPart(ctx context.Context, s *state.DiskSnapshot, p stat
 // checkRoomToRestore fails if the pool of at lacks that many bytes.
 func (r *Runner) checkRoomToRestore(ctx context.Context, at disk.Ref, needed int64) error {
 	_, free, err := r.measureRoomBeside(ctx, at, nil, 0)
+	free = r.roomForData(at.Pool, free)
 	if err == nil && needed > free && disk.TraitsOf(at.Pool).Thin { // Any other pool refuses to create the volume.
 		err = fmt.Errorf("%w: %w: restoring it takes up to %d MiB, pool %s has %d left",
 			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, at.Pool.Path, free/mib)

@@ -94,7 +94,8 @@ func (r *Runner) copyProgress(verb, name string) func(hypervisor.SendProgress) {
 		}
 		if now.Sampling {
 			warned.Do(func() {
-				r.warn("only samples of the copy of " + name + " are compared, because its host's QEMU can't compare disks")
+				r.warn("only samples of the copy of " + name +
+					" are compared, because its host's QEMU can't compare disks")
 			})
 		}
 		r.transferProgress(activity+" "+name)(now.Done, now.Total)
@@ -171,7 +172,8 @@ func (r *Runner) sendStored(ctx context.Context, from, to disk.Ref) error {
 }
 
 func (r *Runner) passStored(ctx context.Context, from, to disk.Ref) error {
-	if failed := len(r.stepsWith(stepPassingPrefix)) - len(r.stepsWith(stepPassedPrefix)); failed >= maxSendingAttempts {
+	failed := len(r.stepsWith(stepPassingPrefix)) - len(r.stepsWith(stepPassedPrefix))
+	if failed >= maxSendingAttempts {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, failed)
 	}
 	req, err := r.sendRequest(ctx, hostPair{from.Host, to.Host})

@@ -108,3 +108,13 @@ func (t timedHost) SendVolume(
 		return t.host.SendVolume(ctx, uuid, req, progress)
 	})
 }
+
+func (t timedHost) StreamDisks(
+	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+) (done hypervisor.Copied, err error) {
+	err = t.doCopy(ctx, "StreamDisks", func(ctx context.Context) (err error) {
+		done, err = t.host.StreamDisks(ctx, uuid, disks, mark)
+		return err
+	})
+	return done, err
+}

@@ -20,5 +20,7 @@ func (t timedHost) ChecksumFile(
 func (t timedHost) CopyLayers(
 	ctx context.Context, uuid string, c hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
 ) error {
-	return t.doCopy(ctx, "CopyLayers", func(ctx context.Context) error { return t.host.CopyLayers(ctx, uuid, c, progress) })
+	return t.doCopy(ctx, "CopyLayers", func(ctx context.Context) error {
+		return t.host.CopyLayers(ctx, uuid, c, progress)
+	})
 }

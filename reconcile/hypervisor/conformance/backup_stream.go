@@ -45,7 +45,8 @@ func testStreamDisks(t *testing.T, s *suite) {
 		s.Compare(t, root, copied.Path)
 	}
 	must(t, s.a.StartDomain(ctx, def.UUID))
-	if _, err := stream("b", io.ErrShortWrite); !errors.Is(err, io.ErrShortWrite) || errors.Is(err, hypervisor.ErrUnknown) {
+	_, err = stream("b", io.ErrShortWrite)
+	if !errors.Is(err, io.ErrShortWrite) || errors.Is(err, hypervisor.ErrUnknown) {
 		t.Errorf("the caller's failure has become: %v", err)
 	}
 	next, err := stream("c", nil)

@@ -51,7 +51,8 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
 			return err
 		}
 		name := pushPrefix + target
-		err = d.run("blockdev-add", arguments{"driver": "raw", "node-name": name, "file": target, "detect-zeroes": "on"})
+		err = d.run("blockdev-add",
+			arguments{"driver": "raw", "node-name": name, "file": target, "detect-zeroes": "on"})
 		if err != nil {
 			return err
 		}

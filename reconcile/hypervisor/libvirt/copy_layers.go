@@ -25,7 +25,7 @@ func (h *host) CopyLayers(
 	ctx context.Context, id string, req hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
 ) error {
 	c := layerCopy{req, h, id, progress}
-	volume, err := h.volumeAt(ctx, c.To.Path)
+	bytes, err := h.measureTarget(ctx, c.To)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (h *host) CopyLayers(
 		err = c.compress(ctx, from)
 	} else {
 		err = h.withStaging(ctx, copierID(id), func(s staging) error {
-			return s.fill(ctx, from, to, volume.Bytes, func(now hypervisor.JobProgress) {
+			return s.fill(ctx, from, to, bytes, func(now hypervisor.JobProgress) {
 				progress(hypervisor.SendProgress{Done: now.BytesDone, Total: now.BytesTotal})
 			})
 		})

@@ -21,17 +21,23 @@ func (h *host) CopyVolume(
 	if from.Path == to.Path {
 		return h.failAs(action, hypervisor.ErrRefused, "it is its own source")
 	}
-	volume, err := h.volumeAt(ctx, to.Path)
+	bytes, err := h.measureTarget(ctx, to)
 	if err != nil {
 		return err
 	}
-	if to.Format != "qcow2" && volume.FileBytes > 0 { // libvirt guesses the format from the content.
-		volume.Bytes = wholeSectors(volume.FileBytes)
-	}
 	return h.failChange(action, h.withStaging(ctx, copierID(id), func(s staging) error {
 		return s.fill(ctx, domainxml.CopierSource{Path: from.Path, Format: from.Format},
-			domainxml.CopierSource{Path: to.Path, Format: to.Format}, volume.Bytes, progress)
+			domainxml.CopierSource{Path: to.Path, Format: to.Format}, bytes, progress)
 	}))
+}
+
+// measureTarget returns the size of a volume that is to be filled.
+func (h *host) measureTarget(ctx context.Context, to hypervisor.Content) (int64, error) {
+	volume, err := h.volumeAt(ctx, to.Path)
+	if to.Format != "qcow2" && volume.FileBytes > 0 { // libvirt guesses the format from the content.
+		return wholeSectors(volume.FileBytes), err
+	}
+	return volume.Bytes, err
 }
 
 func (h *host) volumeAt(ctx context.Context, file string) (hypervisor.Volume, error) {

@@ -45,7 +45,7 @@ func (h *host) BackUpDisks(
 		for _, c := range copies {
 			done.Incremental = append(done.Incremental, c.since != "")
 		}
-		progress := h.pacePush(ctx, dom, disks, progress)
+		defer h.pacePush(ctx, dom, disks)()
 		if needsOwnJobs(copies) {
 			return h.awaitOwnJobs(ctx, dom, copies, mark, progress)
 		}
@@ -175,7 +175,8 @@ func (h *host) withOpenDisks(
 
 // withLoneDisk is withOpenDisks for a disk that no domain has.
 func (h *host) withLoneDisk(
-	ctx context.Context, id string, lone hypervisor.Content, paths []string, fn func(golibvirt.Domain, []openDisk) error,
+	ctx context.Context, id string, lone hypervisor.Content, paths []string,
+	fn func(golibvirt.Domain, []openDisk) error,
 ) error {
 	source := domainxml.CopierSource{Path: lone.Path, Format: lone.Format, Sparse: isInCeph(lone.Path)}
 	disk := openDisk{dev: domainxml.CopierDisk(0), CopierSource: source}

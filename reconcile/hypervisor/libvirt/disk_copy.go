@@ -49,7 +49,7 @@ func (h *host) copyActiveDisk(
 	}
 	h.keepSparse(ctx, dom, disk.Path, to)
 	limited := []hypervisor.DiskCopy{{To: to, BytesPerSecond: hypervisor.CopyBandwidth(ctx)}}
-	progress = h.pacePush(ctx, dom, limited, progress)
+	defer h.pacePush(ctx, dom, limited)()
 	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
 		return pollBackup(rpc, dom, progress)
 	})

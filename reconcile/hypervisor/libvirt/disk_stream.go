@@ -84,7 +84,7 @@ func (s *streaming) sendFromDomain(ctx context.Context, dom golibvirt.Domain) er
 		})
 		return errors.Join(err, s.h.onBitmaps(ctx, dom, bitmaps.forget))
 	}
-	return s.pull(ctx, dom, s.copies, begin, func(n int, export *nbd.Client) error {
+	return s.pull(ctx, dom, s.copies, withAllocation, begin, func(n int, export *nbd.Client) error {
 		if err := s.readChanges(n, export); err != nil {
 			return err
 		}
@@ -108,7 +108,8 @@ func (s *streaming) takeSnapshots(ctx context.Context, dom golibvirt.Domain) err
 	if err != nil || !slices.ContainsFunc(s.copies, backupCopy.usesMemory) {
 		return err
 	}
-	return s.pullUnmarked(ctx, dom, s.copies, s.readChanges)
+	// QEMU answers for all contexts at once, and its guest's I/O waits while it asks Ceph for the allocation.
+	return s.pullUnmarked(ctx, dom, s.copies, nil, s.readChanges)
 }
 
 // sendSnapshot sends the snapshot of the n-th disk from a copier.
@@ -117,16 +118,20 @@ func (s *streaming) sendSnapshot(ctx context.Context, n int) error {
 	if s.copies[n].ReadOnly {
 		source.Path = s.disks[n].Path
 	}
+	bytes, send := s.disks[n].Bytes, func(_ int, export *nbd.Client) error { return s.send(ctx, n, export) }
 	return s.h.withStaging(ctx, copierID(s.id), func(files staging) error {
 		// The disk's To won't do, because it may have got blocks that are newer than the snapshot.
-		return files.withFile(ctx, "qcow2", s.disks[n].Bytes, func(to domainxml.CopierSource, _ golibvirt.StorageVol) error {
+		return files.withFile(ctx, "qcow2", bytes, func(to domainxml.CopierSource, _ golibvirt.StorageVol) error {
 			copies := []backupCopy{{openDisk: openDisk{dev: domainxml.CopierDisk(0)}, to: to.Path}}
 			return s.h.withCopier(ctx, files.id, []domainxml.CopierSource{source}, func(dom golibvirt.Domain) error {
-				return s.pullUnmarked(ctx, dom, copies, func(_ int, export *nbd.Client) error { return s.send(ctx, n, export) })
+				return s.pullUnmarked(ctx, dom, copies, withAllocation, send)
 			})
 		})
 	})
 }
+
+// withAllocation are the contexts of an export whose data is read.
+var withAllocation = []string{nbd.Allocation}
 
 func exportedBitmap(c backupCopy) string { return "backup-" + c.dev }
 
@@ -168,18 +173,21 @@ func (s *streaming) send(ctx context.Context, n int, export *nbd.Client) error {
 
 // pullUnmarked is pull for a job that sets no mark.
 func (s *streaming) pullUnmarked(
-	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, read func(int, *nbd.Client) error,
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, contexts []string,
+	read func(int, *nbd.Client) error,
 ) error {
-	return s.pull(ctx, dom, copies, func(server string) error {
+	return s.pull(ctx, dom, copies, contexts, func(server string) error {
 		return s.h.onBitmaps(ctx, dom, func(d bitmaps) error {
-			return d.rpc.DomainBackupBegin(dom, encodePull(copies, server), nil, golibvirt.DomainBackupBeginReuseExternal)
+			job := encodePull(copies, server)
+			return d.rpc.DomainBackupBegin(dom, job, nil, golibvirt.DomainBackupBeginReuseExternal)
 		})
 	}, read)
 }
 
-// pull has begin start a job with an NBD server, calls read for the export of each copy, and ends the job.
+// pull has begin start a job with an NBD server, calls read for the export of each copy, and ends the job. An
+// export has the contexts and that of its bitmap.
 func (s *streaming) pull(
-	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, begin func(server string) error,
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, contexts []string, begin func(server string) error,
 	read func(int, *nbd.Client) error,
 ) error {
 	// If the name could be guessed, a QEMU that was broken into could link its socket to that of another guest.
@@ -195,8 +203,8 @@ func (s *streaming) pull(
 		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.exportChanges(copies) })
 	}
 	for n := 0; n < len(copies) && err == nil; n++ {
-		contexts := []string{nbd.Allocation, nbd.Bitmap(exportedBitmap(copies[n]))}
-		err = s.h.withExport(ctx, s.id, socket, copies[n].dev, contexts, func(c *nbd.Client) error { return read(n, c) })
+		all := append(slices.Clip(contexts), nbd.Bitmap(exportedBitmap(copies[n])))
+		err = s.h.withExport(ctx, s.id, socket, copies[n].dev, all, func(c *nbd.Client) error { return read(n, c) })
 	}
 	if err == nil {
 		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.checkPulling(copies) })

@@ -48,8 +48,10 @@ func (g streamedGuest) stream(ctx context.Context, since, mark string, meanwhile
 	g.t.Cleanup(func() { must(g.t, errors.Join(file.Close(), os.Remove(file.Name()))) })
 	var length int64
 	d := hypervisor.DiskStream{
-		DiskCopy: hypervisor.DiskCopy{Path: g.disk, To: scratch.Path, Since: hypervisor.MarkPrefix + since, MarkInMemory: true},
-		Bytes:    g.size, Room: 8 << 20, Scanned: func(int64) {},
+		DiskCopy: hypervisor.DiskCopy{
+			Path: g.disk, To: scratch.Path, Since: hypervisor.MarkPrefix + since, MarkInMemory: true,
+		},
+		Bytes: g.size, Room: 8 << 20, Scanned: func(int64) {},
 		Save: func(n int64, write func(io.Writer) error) error {
 			length = n
 			meanwhile()

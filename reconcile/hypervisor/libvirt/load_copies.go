@@ -24,12 +24,12 @@ import (
 func (h *host) LoadCopies(
 	ctx context.Context, id string, load hypervisor.LoadRequest, progress func(hypervisor.JobProgress),
 ) error {
-	volume, err := h.volumeAt(ctx, load.To.Path)
+	bytes, err := h.measureTarget(ctx, load.To)
 	if err != nil {
 		return err
 	}
 	l := &loading{LoadRequest: load, progress: progress}
-	if err = l.checkRoom(ctx, volume.Bytes); err == nil {
+	if err = l.checkRoom(ctx, bytes); err == nil {
 		err = h.withServedVolume(ctx, id, load.To, func(c *nbd.Client) error { return l.fill(ctx, c) })
 	}
 	if own := l.copyErr.Load(); own != nil && ctx.Err() == nil {
@@ -48,7 +48,7 @@ func (h *host) withServedVolume(
 	}
 	disks := []domainxml.CopierSource{{Path: v.Path, Format: v.Format, Sparse: true, Served: true}}
 	return h.withCopier(ctx, copier, disks, func(dom golibvirt.Domain) error {
-		socket, err := h.privateSocket(ctx, dom, rand.Text()[:16]+".sock") // No other QEMU can guess it, and link to it.
+		socket, err := h.privateSocket(ctx, dom, rand.Text()[:16]+".sock") // No other QEMU may guess it.
 		if err == nil {
 			err = h.monitor(ctx, dom).ServeForWriting(socket)
 		}

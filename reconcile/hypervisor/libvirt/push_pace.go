@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -37,36 +38,35 @@ func (p *pushPace) next(written int64, passed time.Duration) int64 {
 	return p.speed
 }
 
-// pacePush returns a callback that passes progress on, and adjusts the speed of the domain's backup jobs.
-func (h *host) pacePush(
-	ctx context.Context, dom golibvirt.Domain, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
-) func(hypervisor.JobProgress) {
+// pacePush adjusts the speed of the domain's backup jobs until stop is called. A poll's callback can't do that: it
+// holds one of the connection's few slots, so several backups would wait for each other, and all other calls for them.
+func (h *host) pacePush(ctx context.Context, dom golibvirt.Domain, disks []hypervisor.DiskCopy) (stop func()) {
 	var pace pushPace
 	for _, d := range disks {
 		pace.limit += d.BytesPerSecond
 	}
 	if pace.limit == 0 {
-		return progress
+		return func() {}
 	}
-	last, warned := time.Now(), false
-	return func(now hypervisor.JobProgress) {
-		if progress != nil {
-			progress(now)
-		}
-		err := h.onBitmaps(ctx, dom, func(d bitmaps) error {
-			written, err := d.measureTargets(disks)
-			if err != nil {
-				return err
+	pacing, cancel := context.WithCancel(ctx)
+	var pacer sync.WaitGroup
+	pacer.Go(func() {
+		for last, warned := time.Now(), false; pacing.Err() == nil; pause(pacing, progressInterval/5) {
+			written, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
+				return bitmaps{rpc, dom}.measureTargets(disks)
+			})
+			if err == nil {
+				speed := pace.next(written, time.Since(last))
+				last = time.Now()
+				err = h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.shareSpeed(speed) })
 			}
-			speed := pace.next(written, time.Since(last))
-			last = time.Now()
-			return d.shareSpeed(speed)
-		})
-		if err != nil && !warned {
-			warned = true
-			h.opts.Logger.Warn("a backup may exceed its bandwidth", "error", err)
+			if err != nil && !warned && pacing.Err() == nil {
+				warned = true
+				h.opts.Logger.Warn("a backup may exceed its bandwidth", "error", err)
+			}
 		}
-	}
+	})
+	return func() { cancel(); pacer.Wait() }
 }
 
 // measureTargets returns the room that the open targets take.

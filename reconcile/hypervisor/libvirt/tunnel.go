@@ -18,8 +18,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// tunnel connects to a unix socket of the domain id, inside a connection to libvirt. It copies what arrives to received,
-// until the server hangs up or send returns.
+// tunnel connects to a unix socket of the domain id, inside a connection to libvirt. It copies what arrives to
+// received, until the server hangs up or send returns.
 //
 // libvirt's own calls for sockets pass a file descriptor, which no network carries. It does stream the socket of a
 // channel, so a paused connector domain names the socket as its channel. libvirtd itself connects to it, and the stream
@@ -146,7 +146,8 @@ func (h *host) watchExport(
 			last, silence = now, 0
 		}
 		if silence >= h.opts.stretch(flushPatience) {
-			cancel(fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage", hypervisor.ErrAborted, silence))
+			cancel(fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage",
+				hypervisor.ErrAborted, silence))
 		}
 	}
 }

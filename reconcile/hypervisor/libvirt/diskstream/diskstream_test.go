@@ -91,7 +91,8 @@ func TestZerosAreFoundOnTheHostWithinTheRoom(t *testing.T) {
 	for n := range 8 { // These chunks begin with zeros.
 		fmt.Fprintf(&writes, " -c 'write -P 2 %d 1'", (33+n)<<20-1)
 	}
-	prepare(t, "dd if=/dev/zero of=raw bs=1048576 count=48; qemu-io -t unsafe -f raw -c 'write -P 1 1M 1M' raw"+writes.String())
+	prepare(t, "dd if=/dev/zero of=raw bs=1048576 count=48; qemu-io -t unsafe -f raw -c 'write -P 1 1M 1M' raw"+
+		writes.String())
 	for room, want := range map[int64]int64{0: 48, 4 << 20: 17, 1 << 30: 9} {
 		run(t, "qemu-img create -f qcow2 -b raw -F raw disk")
 		n := stream(t, "full", "", room)

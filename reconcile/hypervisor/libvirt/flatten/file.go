@@ -162,7 +162,7 @@ func (f *file) readRun(w *window, r run) error {
 		return err
 	case r.kind != compressedCluster && r.at%f.cluster != 0:
 		return fmt.Errorf("%w: no cluster begins at %d", ErrFormat, r.at)
-	case w.hasEndedAt(r.at + int64(r.length-1)/f.cluster*f.cluster) && r.kind != compressedCluster:
+	case w.hasEndedAt(r.at+int64(r.length-1)/f.cluster*f.cluster) && r.kind != compressedCluster:
 		return fmt.Errorf("%w: it ends before the clusters at %d", ErrFormat, r.at)
 	case r.kind == l1Entries:
 		f.ahead.add(f.parseL1(p, r.offset))
@@ -178,7 +178,7 @@ func (f *file) readRun(w *window, r run) error {
 		}
 	}
 	f.waiting--
-	if inside := f.size - r.offset; inside < int64(len(p)) { // A larger disk gets the rest of the last cluster as zeros.
+	if inside := f.size - r.offset; inside < int64(len(p)) { // A larger disk gets zeros for the rest of the cluster.
 		p = slices.Concat(p[:inside], zeros[:min(int64(len(p)), f.disk.size-r.offset)-inside])
 	}
 	return f.disk.put(p, r.offset)

@@ -33,12 +33,16 @@ const (
 	commandZero   = 6
 	commandStatus = 7
 
+	// flagWhole keeps QEMU from looking for holes in a read. In the export of a backup job, it would take a block for
+	// one that the guest discards at that moment.
+	flagWhole = 1 << 2
+
 	// maxRange is the most that one request without data covers.
 	maxRange = 1 << 30
 )
 
 var (
-	// ErrFailed is wrapped by all other errors.
+	// ErrFailed is wrapped by all errors except ErrNoSpace.
 	ErrFailed = errors.New("access to the disk through QEMU has failed")
 	// ErrNoSpace means that the server's storage is full.
 	ErrNoSpace = errors.New("no space left")
@@ -154,8 +158,12 @@ func (c *Client) Extents(context string, offset, length int64, visit func(offset
 
 func (c *Client) call(r *request) error {
 	var payload []byte
-	if r.done = make(chan struct{}); r.command == commandWrite {
+	var flags uint32
+	switch r.done = make(chan struct{}); r.command {
+	case commandWrite:
 		payload = r.data
+	case commandRead:
+		flags = flagWhole
 	}
 	c.mu.Lock()
 	c.sent++
@@ -167,7 +175,7 @@ func (c *Client) call(r *request) error {
 	if err != nil {
 		return err
 	}
-	head := be.AppendUint32(be.AppendUint32(make([]byte, 0, 28), requestMagic), uint32(r.command))
+	head := be.AppendUint32(be.AppendUint32(make([]byte, 0, 28), requestMagic), flags<<16|uint32(r.command))
 	head = be.AppendUint32(be.AppendUint64(be.AppendUint64(head, cookie), uint64(r.offset)), uint32(r.length))
 	c.sending.Lock()
 	if _, err = c.conn.Write(head); err == nil && len(payload) > 0 {

@@ -32,7 +32,7 @@ func Frame(length int64) []byte {
 	for i := range l2 {
 		l2[i] = readsAsZero
 	}
-	// The inner image's clusters are its header, zeros for its L1 and refcount tables, and the bitmap's entry and table.
+	// The inner clusters are the header, zeros for its L1 and refcount tables, and the bitmap's entry and table.
 	const ratio = innerCluster / frameCluster
 	l2[0], l2[2*ratio], l2[3*ratio] = 4*frameCluster, 5*frameCluster, 6*frameCluster
 	put(0, newHeader(12, hypervisor.HeadBytes+hypervisor.PieceBytes, frameCluster, 3*frameCluster))
@@ -69,8 +69,9 @@ type qcow2Header struct {
 
 func newHeader(clusterBits uint32, size, l1, refcounts uint64) qcow2Header {
 	return qcow2Header{
-		Magic: 0x514649fb, Version: 3, ClusterBits: clusterBits, Size: size, L1Entries: uint32(size>>(2*clusterBits-3)) + 1,
-		L1: l1, Refcounts: refcounts, RefcountClusters: 1, RefcountOrder: 4, Length: 104,
+		Magic: 0x514649fb, Version: 3, ClusterBits: clusterBits, Size: size,
+		L1Entries: uint32(size>>(2*clusterBits-3)) + 1,
+		L1:        l1, Refcounts: refcounts, RefcountClusters: 1, RefcountOrder: 4, Length: 104,
 	}
 }
 

@@ -20,7 +20,8 @@ func (m Monitor) ServeForWriting(socket string) error {
 			continue
 		}
 		err := m.Execute(fmt.Sprintf(
-			`{"execute":"nbd-server-start","arguments":{"addr":{"type":"unix","data":{"path":%q}}}}`, socket), &struct{}{})
+			`{"execute":"nbd-server-start","arguments":{"addr":{"type":"unix","data":{"path":%q}}}}`, socket),
+			&struct{}{})
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,68 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (l *lab) wantLastFailure(action state.Action, text string) {
+	l.t.Helper()
+	if op := l.lastOperation(action); op.Phase != state.Failed || !strings.Contains(op.Error, text) {
+		l.t.Errorf("it is %s with %q; want a failure with %q", op.Phase, op.Error, text)
+	}
+}
+
+func TestStalledGuestEndsItsBackup(t *testing.T) {
+	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Minute})
+		time.AfterFunc(time.Minute+time.Millisecond, func() { // No look at the pool shows it.
+			l.world.SetPoolFull("kvm1", "", true)
+			l.world.StallGuests("kvm1")
+			l.world.SetPoolFull("kvm1", "", false)
+		})
+		l.do(backUp)
+		l.wantLastFailure(state.TakeSnapshot, "a failed write has paused the guest")
+	})
+}
+
+// backingUpIntoPool runs a test with a guest in a pool of the first kind, whose backups go into one of the second.
+func backingUpIntoPool(t *testing.T, kinds []string, test func(*poolLab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPoolLab(t, "", kinds)
+		l.world = sim.New(sim.Options{SharedPoolBytes: 1 << 30})
+		l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: "pool.other"}
+		l.startController()
+		defer l.kill()
+		test(l)
+	})
+}
+
+func TestDiskMayBeLargerThanThePoolOfItsBackups(t *testing.T) {
+	backingUpIntoPool(t, []string{"lvm", "nfs"}, func(l *poolLab) {
+		l.spec.Volumes[0].Size = 2048
+		l.settle("create")
+		l.backUpNow()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "BackUpDisks", After: 10 * time.Minute})
+		time.AfterFunc(time.Minute, func() { l.world.SetPoolFull("kvm1", "/srv/nfs", true) })
+		l.do(backUp)
+		l.wantLastFailure(state.TakeSnapshot, "must keep the files of the backup")
+	})
+}
+
+func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
+	backingUpIntoPool(t, []string{"rbd", "own"}, func(l *poolLab) {
+		l.settle("create")
+		l.backUpNow()
+		ceph := *l.spec.Pools[0].Ceph
+		ceph.Replicas, l.spec.Pools[0].Ceph = 1e5, &ceph
+		l.apply()
+		l.do(restoreLatest)
+		l.wantLastFailure(state.Rebuild, "restoring it takes up to")
+	})
+}
