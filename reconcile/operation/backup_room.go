@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -94,7 +95,7 @@ func watchGuest(ctx context.Context, h hypervisor.Host, uuid string, done <-chan
 		}
 		if d, err := h.GetDomain(ctx, uuid); err == nil && d.PauseReason == planner.PausedByIOError {
 			return fmt.Errorf("%w: a failed write has paused the guest, perhaps for lack of room for the backup's "+
-				"temporary files: `novaplan plan` shows how it goes on", ErrInvalid)
+				"temporary files: %s shows how it goes on", ErrInvalid, advise.Command("plan"))
 		}
 	}
 }

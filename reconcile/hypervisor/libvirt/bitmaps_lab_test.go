@@ -45,7 +45,8 @@ func TestMarksInMemory(t *testing.T) {
 			g.backUp("the first", false, true)
 			g.write("write -P 2 5M 100k", "write -z -u 1M 1M", "write -P 0 3M 64k", "discard 8M 1M", "write -z 64M 1k")
 			g.backUp("writes and zeros", true, false)
-			if v, err := g.host.GetVolume(t.Context(), g.pool, path.Base(g.chains[0][0])); err != nil || v.FileBytes > 2<<20 {
+			v, err := g.host.GetVolume(t.Context(), g.pool, path.Base(g.chains[0][0]))
+			if err != nil || v.FileBytes > 2<<20 {
 				t.Errorf("the changes take %d bytes: %v", v.FileBytes, err)
 			}
 			g.backUp("no write", true, false)
