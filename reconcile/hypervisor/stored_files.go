@@ -23,6 +23,8 @@ type LayerCopy struct {
 	To Content
 	// Compress makes To, a qcow2 file, the compressed twin of a single layer: it lacks the blocks that the layer lacks.
 	Compress bool
+	// Full says that this layer is a full copy, in which a missing block and one of zeros mean the same.
+	Full bool
 	// BytesPerSecond limits the reads from the layers for a compression and for the comparison. 0 means no limit.
 	BytesPerSecond int64
 }

@@ -98,7 +98,7 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 	room.reserve = min(room.reserve, room.free/4)
 	c := hypervisor.LayerCopy{
 		Layers: []string{from.Path()}, Bytes: d.Bytes, To: hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
-		Compress: true, BytesPerSecond: r.backupBandwidth(),
+		Compress: true, Full: !d.Incremental, BytesPerSecond: r.backupBandwidth(),
 	}
 	return r.whileRoomLasts(ctx, h, []scratchRoom{room}, false, func(ctx context.Context) error {
 		return h.CopyLayers(ctx, r.inst.UUID, c, r.copyProgress("compressing", d.Name))

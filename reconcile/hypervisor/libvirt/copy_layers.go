@@ -67,7 +67,12 @@ func (c layerCopy) compress(ctx context.Context, from domainxml.CopierSource) er
 			err = nil
 		}
 		if err == nil {
-			err = monitor.BeginPacking(from.Path, c.To.Path, c.BytesPerSecond)
+			err = monitor.OpenForPacking(from.Path, c.To.Path, c.BytesPerSecond)
+		}
+		if err == nil && c.Full {
+			err = monitor.BeginPackingAll(c.Bytes, c.BytesPerSecond)
+		} else if err == nil {
+			err = monitor.BeginPacking()
 		}
 		if err == nil {
 			err = pollJob(ctx, poll)

@@ -73,10 +73,13 @@ func TestCopyLayersCompares(t *testing.T) {
 	defer w.shell(`rm $0 $0.copy $1`, from, unused)
 	inside := req.FromPool.Path + "/" + req.From
 	for _, tc := range []struct {
-		lacks            string
-		compress, spoilt bool
-	}{{"", true, false}, {"", true, true}, {"", false, true}, {"zstd", true, false}, {"quorum", false, false},
-		{"quorum", true, true}} {
+		lacks                  string
+		compress, full, spoilt bool
+	}{
+		{compress: true}, {compress: true, spoilt: true}, {spoilt: true}, {lacks: "zstd", compress: true},
+		{lacks: "quorum"}, {lacks: "quorum", compress: true, spoilt: true},
+		{compress: true, full: true}, {lacks: `compress","file`, compress: true, full: true},
+	} {
 		w.shell(`qemu-img create -f qcow2 $0.copy 1G`, from)
 		var once sync.Once
 		h := w.openEdited(func(p []byte) []byte {
@@ -89,7 +92,7 @@ func TestCopyLayersCompares(t *testing.T) {
 		sampled := false
 		err := h.CopyLayers(t.Context(), uuid.NewString(), hypervisor.LayerCopy{
 			Layers: []string{inside}, Bytes: 1 << 30, To: hypervisor.Content{Path: inside + ".copy", Format: "qcow2"},
-			Compress: tc.compress, BytesPerSecond: 64 << 20,
+			Compress: tc.compress, Full: tc.full, BytesPerSecond: 64 << 20,
 		}, func(now hypervisor.SendProgress) { sampled = now.Sampling })
 		if tc.spoilt && !strings.Contains(fmt.Sprint(err), "differs") ||
 			!tc.spoilt && (err != nil || sampled != (tc.lacks == "quorum")) || !w.hasNoCopiers() {

@@ -62,8 +62,8 @@ func (m Monitor) BeginZstdFormat(file string, bytes int64) error {
 	}})
 }
 
-// BeginPacking starts to compress the clusters that one qcow2 file has into another. Those of zeros stay marked so.
-func (m Monitor) BeginPacking(from, to string, bytesPerSecond int64) error {
+// OpenForPacking opens the source and the target of a compression, which are qcow2 files.
+func (m Monitor) OpenForPacking(from, to string, bytesPerSecond int64) error {
 	source, err := m.limit(reopened(from), bytesPerSecond)
 	for _, node := range []object{
 		{"driver": "qcow2", "node-name": "np-plain", "backing": nil, "file": source, "read-only": true},
@@ -73,22 +73,40 @@ func (m Monitor) BeginPacking(from, to string, bytesPerSecond int64) error {
 			err = m.run("blockdev-add", node)
 		}
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// BeginPacking starts to compress the clusters that the source has, one by one. Those of zeros stay marked so.
+func (m Monitor) BeginPacking() error {
 	return m.run("blockdev-backup", object{
 		"job-id": packingJob, "device": "np-plain", "target": "np-packed", "sync": "top", "compress": true,
 		"auto-dismiss": false,
 	})
 }
 
-// PollPacking returns the progress of BeginZstdFormat or BeginPacking, and whether the job is complete.
+// BeginPackingAll is BeginPacking for a full copy of a disk of that size. Most of its clusters may be zeros, which a
+// mirror passes in long runs. That needs whole clusters, and QEMU's filter that compresses.
+func (m Monitor) BeginPackingAll(bytes, bytesPerSecond int64) error {
+	const cluster = 64 << 10
+	if bytes%cluster != 0 ||
+		m.run("blockdev-add", object{"driver": "compress", "node-name": "np-packer", "file": "np-packed"}) != nil {
+		return m.BeginPacking()
+	}
+	return m.run("blockdev-mirror", object{
+		"job-id": packingJob, "device": "np-plain", "target": "np-packer", "sync": "top", "granularity": cluster,
+		"buf-size": MirrorBuffer(bytes, bytesPerSecond), "auto-dismiss": false,
+	})
+}
+
+// PollPacking returns the progress of the job that formats or packs, and whether it is complete.
 func (m Monitor) PollPacking() (done, total int64, complete bool, err error) {
 	job, err := m.findJob(packingJob)
 	switch {
 	case err != nil:
 	case job.Error != "":
 		err = fmt.Errorf("%w: %s", hypervisor.ErrAborted, job.Error)
+	case job.Status == "ready": // A mirror that is cancelled now ends with a complete target.
+		_ = m.run("block-job-cancel", object{"device": packingJob}) // The next poll tells.
 	case job.Status == "concluded":
 		complete, err = true, m.run("job-dismiss", object{"id": packingJob})
 	}
@@ -96,4 +114,7 @@ func (m Monitor) PollPacking() (done, total int64, complete bool, err error) {
 }
 
 // ClosePacked flushes and closes the target of BeginPacking.
-func (m Monitor) ClosePacked() error { return m.run("blockdev-del", object{"node-name": "np-packed"}) }
+func (m Monitor) ClosePacked() error {
+	_ = m.run("blockdev-del", object{"node-name": "np-packer"}) // If it is there and stays, the next command fails.
+	return m.run("blockdev-del", object{"node-name": "np-packed"})
+}
