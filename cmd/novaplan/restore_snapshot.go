@@ -48,7 +48,8 @@ func chooseSnapshot(name string, at restoreTarget) (b wire.Backup, err error) {
 		return b, fmt.Errorf("%s is on %s, which is fenced", address, s.Host)
 	}
 	return wire.Backup{
-		ID: s.Address, UUID: s.Address, Instance: s.Instance, At: s.At, Disks: s.Contents.Disks, Guest: s.Contents.Guest,
+		ID: s.Address, UUID: s.Address, Instance: s.Instance, At: s.At,
+		Disks: s.Contents.Disks, Guest: s.Contents.Guest,
 	}, nil
 }
 

@@ -30,7 +30,7 @@ func Blocks(given *input.Given, p *plan.Plan, follow func(spec.Address) spec.Add
 	r := &review{given: given, plan: p}
 	was = r.showMoves(was, is, follow)
 	blocks := specdiff.Compare(was, is)
-	r.guards = newProtections(was, blocks)
+	r.guards = newProtections(was, is, blocks)
 	for _, b := range blocks {
 		r.showBlock(b)
 	}

@@ -14,10 +14,18 @@ import (
 type protections struct {
 	separating map[spec.Address]bool // the groups that had a hard anti-affinity
 	newChecks  map[string]bool       // whether they block, for the conditions of added checks
+	covered    map[spec.Address]bool // the volumes that will be in the backups of their guests
 }
 
-func newProtections(was *spec.Spec, blocks []specdiff.Block) *protections {
-	p := &protections{separating: map[spec.Address]bool{}, newChecks: map[string]bool{}}
+func newProtections(was, is *spec.Spec, blocks []specdiff.Block) *protections {
+	p := &protections{
+		separating: map[spec.Address]bool{}, newChecks: map[string]bool{}, covered: map[spec.Address]bool{},
+	}
+	for i := range is.Instances {
+		for _, at := range is.Instances[i].Attach {
+			p.covered[at.Volume] = is.Instances[i].Backup.Elsewhere()
+		}
+	}
 	for _, g := range was.Groups {
 		p.separating[g.Address] = g.Policy == spec.AntiAffinity
 	}
@@ -63,6 +71,9 @@ func (p *protections) weakenedBy(b specdiff.Block) weakenings {
 		was := b.Old.(*spec.Volume)
 		w.note(was.Lifecycle.PreventDestroy && !is.Lifecycle.PreventDestroy, "lifecycle", destroyable)
 		w.note(is.TrashRetention < was.TrashRetention, "trash_retention", shorterTrash)
+		if is.Backup != nil || !p.covered[is.Address] {
+			w.compareBackups(was.Backup, is.Backup)
+		}
 	case *spec.ServerGroup:
 		most := max(b.Old.(*spec.ServerGroup).MaxServerPerHost, 1)
 		w.note(p.separating[is.Address] && is.Policy != spec.AntiAffinity, "policy", together)
@@ -124,7 +135,10 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 	if !is.Ignores("security_groups") {
 		w.compareFilters(was, is)
 	}
-	old, now := was.Backup, is.Backup
+	w.compareBackups(was.Backup, is.Backup)
+}
+
+func (w weakenings) compareBackups(old, now *spec.Backup) {
 	if w.note(old != nil && now == nil, "backup", "it is no longer backed up"); old == nil || now == nil {
 		return
 	}

@@ -82,7 +82,9 @@ func BackupCandidate(
 			}
 		}
 	}
-	c := state.BackupCandidate{ID: b.ID, Instance: b.Instance, UUID: b.UUID, At: b.At, Origin: st.OriginOf(b), Flaw: flaw}
+	c := state.BackupCandidate{
+		ID: b.ID, Instance: b.Instance, UUID: b.UUID, At: b.At, Origin: st.OriginOf(b), Flaw: flaw,
+	}
 	for _, store := range b.Places() {
 		c.Places = append(c.Places, store.String())
 	}

@@ -70,8 +70,8 @@ func adviseOnImages(st state.State) string {
 func adviseOnBackups(st state.State) string {
 	folders := map[string]bool{}
 	if st.Desired != nil {
-		for _, in := range st.Desired.Spec.Instances {
-			if in.Backup != nil && in.Backup.Folder != "" {
+		for in := range st.Desired.Spec.BackupSubjects {
+			if in.Backup.Folder != "" {
 				folders[state.FolderStore(in.Backup.Folder, in.Address.Tenant()).Folder] = true
 			}
 		}
