@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -286,6 +290,47 @@ func TestTPMWithoutACopyWaitsForItsHost(t *testing.T) {
 		l.checkPlanSays("there is no copy of its UEFI variables")
 		if l.apply(); l.only().Host != "host.kvm2" {
 			t.Errorf("it stays\n%s", l.dump())
+		}
+	})
+}
+
+func TestFirmwareOutlivesAStartWithABlankTPM(t *testing.T) {
+	for _, byHand := range []bool{true, false} {
+		withWindows(t, func(t *testing.T, l *lab) {
+			h, uuid := l.writeFirmware("first;"), l.only().UUID
+			if l.must(h.SwapTPM(t.Context(), uuid, "2.0", []byte("first;"), nil)); byHand {
+				l.must(l.c.Housekeeping(t.Context()))
+				l.must(h.StartDomain(t.Context(), uuid))
+			} else {
+				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SwapTPM", Times: 1})
+				l.apply()
+			}
+			l.must(l.c.Housekeeping(t.Context()))
+			aside := l.rec.State().AllFirmware(uuid, state.FirmwareAside)
+			if len(aside) != 1 {
+				t.Fatalf("%d copies are set aside\n%s", len(aside), l.dump())
+			}
+			l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: aside[0].Name})
+			l.checkMark("on request", "first")
+		})
+	}
+}
+
+func TestFirmwareIsReadBeforeARestoreStopsItsGuest(t *testing.T) {
+	withWindows(t, func(t *testing.T, l *lab) {
+		l.keepBackups()
+		l.do(backUp)
+		l.must(filepath.WalkDir(l.opts.Backups.Root, func(file string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(file, ".json") {
+				err = os.Remove(file)
+			}
+			return err
+		}))
+		ask(restoreLatest)(l)
+		l.interruptBefore("disks")
+		l.resumeWork()
+		if op := l.lastOperation(state.Rebuild); op.Phase != state.Failed || slices.Contains(op.Steps, "cut") {
+			t.Errorf("the restore is %s after %q", op.Phase, op.Steps)
 		}
 	})
 }

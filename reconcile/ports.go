@@ -58,6 +58,8 @@ type Options struct {
 	Unseal func(spec.Secret) (string, error)
 	// Seal seals the copies of guests' UEFI variables and TPM state. If it is nil, none are made.
 	Seal func(string) (spec.Secret, error)
+	// UnsealFormer lets a takeover open such copies with the key of the cluster that made them. It may be nil.
+	UnsealFormer func(cluster string, s spec.Secret) (string, error)
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

@@ -19,7 +19,8 @@ func restoreBackupSteps() []Step {
 		checkExchangeStep(),
 		{Name: "disks", Does: "Upload the files of the backup and of its parents, check them, and merge " +
 			"them into disks under new names. A snapshot is copied.",
-			Is: hasReplacements, Do: advisingOtherPool(fetchDisks), Undo: retireFiles, Committed: true},
+			Is: hasReplacements, Do: findingFirmware(advisingOtherPool(fetchDisks)),
+			Undo: retireFiles, Committed: true},
 		lostFilesStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",

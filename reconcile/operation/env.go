@@ -73,6 +73,8 @@ type Env struct {
 	// Seal and Unseal protect the copies of firmware state. Without Seal, none are made.
 	Seal   func(string) (spec.Secret, error)
 	Unseal func(spec.Secret) (string, error)
+	// UnsealFormer opens a secret of a cluster whose record is lost. It may be nil.
+	UnsealFormer func(cluster string, s spec.Secret) (string, error)
 	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
 	Endpoint string
 	Log      *slog.Logger

@@ -79,12 +79,20 @@ func (w *Env) ReadFirmware(
 ) (*state.NoteFirmware, error) {
 	st := w.Record.State()
 	f, old := newFirmware(st, in.UUID, in.Host), st.FirmwareOf(in.UUID)
-	if f.Path, f.TPMVersion = d.NVRAM, cmp.Or(d.TPM.Version, in.TPM().Version); f.Path+f.TPMVersion == "" && old == nil {
+	f.Path, f.TPMVersion = d.NVRAM, cmp.Or(d.TPM.Version, in.TPM().Version)
+	if f.Path+f.TPMVersion == "" && old == nil {
 		return nil, nil
 	}
 	err := w.fillFirmware(ctx, h, f, old)
 	if err != nil && isUnanswered(err) || ctx.Err() != nil {
 		return nil, cmp.Or(err, ctx.Err())
+	}
+	// The next start by hand makes a blank TPM, which would pass for the newer one.
+	if err == nil && !f.TPM.LastSeen.IsZero() && (old.TPM.LastSeen.IsZero() || old.Failed) {
+		lost := asideNote(f, in.Address, "its host has lost the state of its TPM")
+		if err := w.commit(ctx, state.Command{NoteFirmware: lost}); err != nil {
+			return nil, err
+		}
 	}
 	if old != nil {
 		later := *old

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // These steps are committed before a part is written, which is then the operation's own, and after it.
@@ -44,8 +45,12 @@ func bootFirmwareStep() Step {
 	s := giveFirmwareStep()
 	s.Do = func(ctx context.Context, r *Runner) error {
 		err := giveFirmware(ctx, r)
-		if r.op.Firmware == "" {
-			return r.warnUnlessPassing(ctx, "its UEFI variables and TPM state weren't checked", err)
+		if err == nil || r.op.Firmware != "" {
+			return err
+		}
+		err = r.warnUnlessPassing(ctx, "its UEFI variables and TPM state weren't checked", err)
+		if f := r.currentFirmware(); err == nil && f.HasContent() { // Whatever it starts with replaces that copy.
+			err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, "it may start without its "+f.Noun()))
 		}
 		return err
 	}
@@ -67,13 +72,32 @@ func givesNoFirmware(_ context.Context, r *Runner) (bool, error) {
 	if r.isCommitted(state.StepMoved) || r.isCommitted("booted") || r.isCommitted("firmware") {
 		return true, nil
 	}
-	return !mayHaveFirmware(r.env.Record.State(), r.inst) && !r.op.RestoresFirmware(r.inst), nil
+	st := r.env.Record.State()
+	if b := st.SourceOf(r.op.Backup); b != nil && b.Guest.Properties[spec.PropertyTPMVersion] != "" {
+		return false, nil // A guest that can't take that TPM is warned.
+	}
+	return !mayHaveFirmware(st, r.inst) && !mayHaveFirmware(st, st.Restored(r.inst, r.op.Backup)), nil
+}
+
+// findingFirmware reads the state that a restore brings before a step, so that a failure costs no copy and no shutdown.
+func findingFirmware(do func(context.Context, *Runner) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		none, err := givesNoFirmware(ctx, r)
+		if !none {
+			_, err = r.firmwareToGive(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return do(ctx, r)
+	}
 }
 
 // noteLeftFirmware marks the dead host that a guest leaves; see SalvageFirmware. If that answers, it is read first.
 func noteLeftFirmware(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
-	if !r.op.Kind.FromDead() || !r.copiesFirmware() || st.KeptFirmware(r.inst.UUID, state.FirmwareLeft, r.op.ID) != nil {
+	if !r.op.Kind.FromDead() || !r.copiesFirmware() ||
+		st.KeptFirmware(r.inst.UUID, state.FirmwareLeft, r.op.ID) != nil {
 		return nil
 	}
 	if r.sourceAnswers {
@@ -84,7 +108,8 @@ func noteLeftFirmware(ctx context.Context, r *Runner) error {
 	left := newFirmware(st, r.inst.UUID, r.op.From).As(state.FirmwareLeft, r.op.ID)
 	left.Operation, left.TPMVersion = r.op.ID, r.tpmVersion()
 	if f := r.currentFirmware(); f != nil {
-		left.Path, left.Variables.Content.HMAC, left.TPM.Content.HMAC = f.Path, f.Variables.Content.HMAC, f.TPM.Content.HMAC
+		left.Path = f.Path
+		left.Variables.Content.HMAC, left.TPM.Content.HMAC = f.Variables.Content.HMAC, f.TPM.Content.HMAC
 	}
 	if left.Path+left.TPMVersion == "" {
 		return nil

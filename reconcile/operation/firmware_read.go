@@ -166,8 +166,23 @@ func (w *Env) openFirmware(f *state.Firmware) (s firmwareState, err error) {
 	return s, err
 }
 
-// CanOpen reports whether this process has the key of a copy.
-func (w *Env) CanOpen(f *state.Firmware) bool {
-	_, err := w.openFirmware(f)
-	return err == nil
+// FirmwareOfLabel returns the copy in a label, sealed with a key of this cluster.
+func (w *Env) FirmwareOfLabel(l *Label) (*state.Firmware, error) {
+	f := *l.Firmware
+	if _, err := w.openFirmware(&f); err == nil || w.UnsealFormer == nil || w.Seal == nil {
+		return &f, err
+	}
+	for _, part := range []*state.FirmwarePart{&f.Variables, &f.TPM} {
+		if !part.IsSaved() {
+			continue
+		}
+		packed, err := w.UnsealFormer(l.Cluster, part.Content)
+		if err == nil {
+			part.Content, err = w.Seal(packed)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &f, nil
 }

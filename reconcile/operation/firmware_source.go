@@ -126,7 +126,8 @@ func (r *Runner) findLostFirmware(ctx context.Context) (firmwareState, error) {
 		(closed != nil || !f.HasContent() || f.Failed || b.At.After(f.AsOf())) {
 		var backedUp firmwareState
 		backedUp, unread = r.firmwareInBackup(ctx, b, b.Store)
-		if err := r.warnUnlessPassing(ctx, "the UEFI variables and TPM state of "+b.ID+" are not used", unread); err != nil {
+		what := "the UEFI variables and TPM state of " + b.ID + " are not used"
+		if err := r.warnUnlessPassing(ctx, what, unread); err != nil {
 			return s, err
 		}
 		if s = s.or(backedUp); f != nil && b.At.After(f.AsOf()) {

@@ -254,11 +254,12 @@ func (t *takeover) skipLabel(l *foundLabel, reason string) {
 
 // takeFirmware notes the UEFI variables and TPM state in a label that is recorded, unless their key is missing.
 func (t *takeover) takeFirmware(l *foundLabel) {
-	switch f := l.Firmware; {
-	case f == nil || t.st.Level < state.LevelRealSize:
-	case t.Operations.CanOpen(f):
+	if l.Firmware == nil || t.st.Level < state.LevelRealSize {
+		return
+	}
+	if f, err := t.Operations.FirmwareOfLabel(l.Label); err != nil {
+		t.notes = append(t.notes, fmt.Sprintf("%s comes without its %s: %v", l.address(), l.Firmware.Noun(), err))
+	} else {
 		t.firmware = append(t.firmware, state.Command{NoteFirmware: &state.NoteFirmware{Put: f}})
-	default:
-		t.Log.Warn("a label's "+f.Noun()+" were sealed with another key", "file", l.Files()[0])
 	}
 }

@@ -3,6 +3,7 @@ package guard
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -97,7 +98,8 @@ func describeFirmwareOf(given *input.Given, op *state.Operation) (all []string) 
 		}
 	case op.Action == state.RestoreDomain && st.FirmwareOf(in.UUID).HasContent():
 		f := st.FirmwareOf(in.UUID)
-		all = []string{"unless its host has newer: " + SavedFirmware{Noun: f.Noun(), At: f.AsOf()}.Describe(given.Now)[0]}
+		saved := SavedFirmware{Noun: f.Noun(), At: f.AsOf()}
+		all = []string{"unless its host has newer: " + saved.Describe(given.Now)[0]}
 	}
 	if op.Action == state.Migrate && st.Firmware.Len() > 0 {
 		if left := st.FirmwareFrom(in.UUID, state.FirmwareLeft, op.To); len(left) > 0 {
@@ -116,7 +118,8 @@ func describeReturningFirmware(given *input.Given, in *state.Instance) []string 
 	case f.HasContent():
 		return SavedFirmware{Noun: f.Noun(), At: f.AsOf()}.Describe(given.Now)
 	}
-	return SavedFirmware{LacksVariables: !f.IsFinal() && in.Found == nil && given.State.UsesUEFI(in)}.Describe(given.Now)
+	lacks := !f.IsFinal() && in.Found == nil && given.State.UsesUEFI(in)
+	return SavedFirmware{LacksVariables: lacks}.Describe(given.Now)
 }
 
 func describeRestoredFirmware(given *input.Given, op *state.Operation, in *state.Instance) []string {
@@ -130,7 +133,10 @@ func describeRestoredFirmware(given *input.Given, op *state.Operation, in *state
 		variables, tpm = f.Variables.IsSaved(), f.TPM.IsSaved() && f.TPMVersion == version
 	} else if op.SourceSnapshot() == nil && len(op.Backup.IDs) > 0 {
 		if b, ok := st.Backups.Get(op.Backup.IDs[0]); ok {
-			variables, tpm, kind = uefi, b.Guest.Properties[spec.PropertyTPMVersion] == version, "backup"
+			had, ofGuest := b.Guest.Properties, b.Instance.Kind() != "volume"
+			variables = ofGuest && (strings.EqualFold(had["hw_firmware_type"], "uefi") || in.Arch == "aarch64" ||
+				len(in.Setup.OrNone().Patch) > 0)
+			tpm, kind = ofGuest && had[spec.PropertyTPMVersion] == version, "backup"
 		}
 	}
 	var all []string
@@ -161,7 +167,8 @@ func warnOfNewerFirmware(given *input.Given, out *draft.Draft) {
 			out.Warn(plan.Message{Code: plan.CodeProperties, Address: in.Address,
 				Summary: fmt.Sprintf("%s had newer %s than it went on with; a copy is kept", in.Address, f.Noun()),
 				Detail: []string{"If it misses keys or boot entries, run " +
-					advise.Command("reboot -firmware %s %s", f.Name, in.Address) + ". This warning ends after a week."}})
+					advise.Command("reboot -firmware %s %s", f.Name, in.Address) +
+					". This warning ends after a week."}})
 		}
 	}
 }

@@ -133,6 +133,7 @@ type Record interface {
 func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Images = b.Images
 	opts.Seal = func(plain string) (spec.Secret, error) { return secrets.SealText(rec.State(), plain) }
+	opts.UnsealFormer = secrets.Open
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,

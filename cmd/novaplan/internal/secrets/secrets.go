@@ -110,6 +110,15 @@ func SealText(st state.State, plain string) (spec.Secret, error) {
 	return key.Seal(plain), nil
 }
 
+// Open opens a secret with this user's key of a cluster.
+func Open(cluster string, s spec.Secret) (string, error) {
+	key, err := seal.Load(cluster)
+	if err != nil {
+		return "", err
+	}
+	return key.Open(s)
+}
+
 // Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.
 type Keyring func() (*seal.Key, error)
 
