@@ -385,6 +385,14 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.backup.full_every":   add("instance", backupTo+"full_every = 2\n}"),
 	"instance.backup.keep_daily":   add("instance", backupTo+"keep_daily = 2\n}"),
 	"instance.backup.keep_weekly":  add("instance", backupTo+"keep_weekly = 2\n}"),
+	"instance.backup.enabled":      add("instance", backupTo+"enabled = true\n}"),
+	"instance.backup.at":           add("instance", backupTo+"at = \"01:00\"\n}"),
+	"instance.backup.window":       add("instance", backupTo+"at = \"01:00\"\nwindow = \"4h\"\n}"),
+	"instance.backup.time_zone":    add("instance", backupTo+"at = \"01:00\"\ntime_zone = \"Asia/Tokyo\"\n}"),
+	"instance.backup.bandwidth":    add("instance", backupTo+"bandwidth = 10\n}"),
+	"volume.backup.folder":         add("volume", backupTo+"}"),
+	"backup.parallel_per_host":     swap("scheduler {", "backup { parallel_per_host = 2 }\nscheduler {"),
+	"backup.parallel_total":        swap("scheduler {", "backup { parallel_total = 2 }\nscheduler {"),
 	"instance.backup.keep_monthly": add("instance", backupTo+"keep_monthly = 2\n}"),
 	"instance.resize.confirm": add("instance", "resize {\n confirm = \"manual\"\n}").but(
 		"it counts for its next resize"),
@@ -463,6 +471,9 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 			continue // They act on the next backup; see the script backup_offsite, and the tests of package s3.
 		}
 		e, ok := attributeEdits[name]
+		if !ok && strings.HasPrefix(name, "volume.backup.") {
+			continue // The block is that of an instance.
+		}
 		if !ok {
 			t.Errorf("%s: add an example of an edit to attributeEdits", name)
 			continue

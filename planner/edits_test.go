@@ -113,8 +113,8 @@ func TestPlanShowsAnEditOfEveryField(t *testing.T) {
 		t.Fatalf("%+v", w.plan(filledSpec(), Options{}).Errors)
 	}
 	eachField("", reflect.ValueOf(filledSpec()).Elem(), func(path string, v reflect.Value) {
-		// Tenant selects the stack, and Written is another spelling of Location.
-		if path == ".Tenant" || path == ".Images.Written" {
+		// Tenant selects the stack, Written is another spelling of Location, and Recipient follows from the key.
+		if path == ".Tenant" || path == ".Images.Written" || path == ".BackupKeys.Recipient" {
 			return
 		}
 		isEdit := v.Type() != reflect.TypeFor[spec.Source]()

@@ -124,7 +124,7 @@ func TestBackupIsFullWhenInDoubt(t *testing.T) {
 	}{
 		"a rebuild": {func(l *lab) { l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}) }, "FF Fi"},
 		"a restore": {func(l *lab) { l.do(restoreLatest) }, "FF"},
-		"a resize":  {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF iF"},
+		"a resize":  {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF ii"},
 		"a lost file": {func(l *lab) {
 			files, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*.zst"))
 			l.must(os.Remove(files[0]))

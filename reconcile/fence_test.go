@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -23,9 +22,7 @@ func withFencing(t *testing.T, prepare, test func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 5, true)
 		l.spec.Fencing.Enabled, l.opts.Switches = true, l.world
-		images := l.opts.Images.(reconcile.Images)
-		images.Open = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
-		l.opts.Images = images
+		l.opts.Unseal = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
 		for i := range l.spec.Hosts {
 			l.spec.Hosts[i].Fence = &spec.Fence{Agent: "fence_ipmilan"}
 		}

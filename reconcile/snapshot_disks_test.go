@@ -124,7 +124,7 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 	for _, f := range []sim.Fault{
 		{Kind: sim.Delay, Method: "SnapshotDisks"}, {Kind: sim.Drop, Method: "Thaw", Times: 100},
 		{Kind: sim.Lose, Method: "SnapshotDisks"}, {Kind: sim.Fail, Method: "SnapshotDisks"},
-		{Kind: sim.Drop, Method: "ResumeDomain"}, {Kind: sim.Fail, Method: "DownloadVolume"},
+		{Kind: sim.Drop, Method: "ResumeDomain"}, {Kind: sim.Fail, Method: "ChecksumFile"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newPoolLab(t, "none", []string{"rbd", "own"})

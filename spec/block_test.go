@@ -22,8 +22,8 @@ func TestHeads(t *testing.T) {
 		list.Set(reflect.Append(list, block))
 		want[Head{Address("address of " + name), name}] = true
 	}
-	if len(want) != 13 {
-		t.Errorf("%d kinds have a head, want 13", len(want))
+	if len(want) != 15 {
+		t.Errorf("%d kinds have a head, want 15", len(want))
 	}
 	for h := range s.Heads() {
 		if !want[h] {

@@ -68,7 +68,7 @@ func (t *transition) noteRestoredVolume(op *Operation, v *Volume) {
 	}
 }
 
-// AsSnapshot returns an entry with RestoredOver as a snapshot of that volume. Like any temporary one, it has no checksum.
+// AsSnapshot returns an entry with RestoredOver as a snapshot of that volume. Being temporary, it has no checksum.
 func (trash *Trash) AsSnapshot(v *Volume) *DiskSnapshot {
 	d := trash.Disks[0]
 	of := BackupDisk{Name: string(v.Address.Local()), Path: d.Path, Volume: v.UUID, Bytes: d.Bytes}

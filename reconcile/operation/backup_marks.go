@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -58,7 +59,7 @@ func (r *Runner) explainFull(b, parent *state.Backup, d state.BackupDisk) state.
 	sameName := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Name == d.Name })
 	// A host that is no longer in the spec may only have been renamed.
 	moved := parent.MadeOn != r.inst.Host && r.desired.Index.Hosts[parent.MadeOn] != nil
-	switch raw := now.Format == "raw"; {
+	switch raw := now.Format == disk.FileFormat; {
 	case !samePath && !sameName:
 		return state.FullNewDisk
 	case samePath && !slices.ContainsFunc(parent.Disks, d.Continues):

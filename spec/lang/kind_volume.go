@@ -122,8 +122,8 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 	}
 }
 
-// resolveVolumeBackups gives the folder's backup block to the volumes that are in no instance's backups. holders has the
-// instances of the attached ones.
+// resolveVolumeBackups gives the folder's backup block to the volumes that are in no instance's backups. holders has
+// the instances of the attached ones.
 func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address]spec.Address) {
 	for i := range s.Volumes {
 		v := &s.Volumes[i]

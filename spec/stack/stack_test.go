@@ -14,7 +14,8 @@ import (
 func partWithEverything(tenant string) *spec.Spec {
 	s := &spec.Spec{Fleet: "f", Stack: tenant, Tenant: tenant != ""}
 	for field, list := range reflect.ValueOf(s).Elem().Fields() {
-		hostStackOnly := slices.Contains([]string{"Zones", "Hosts", "Aggregates", "Pools", "Quotas"}, field.Name)
+		hostStackOnly := slices.Contains(
+			[]string{"Zones", "Hosts", "Aggregates", "Pools", "Quotas", "Buckets", "BackupKeys"}, field.Name)
 		if list.Kind() != reflect.Slice || hostStackOnly && tenant != "" {
 			continue
 		}

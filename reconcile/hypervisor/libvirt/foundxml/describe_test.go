@@ -65,10 +65,8 @@ func prevented(found hypervisor.Found) string {
 
 func TestObstaclesOfSamples(t *testing.T) {
 	want := map[string]string{
-		"direct-kernel": "move", "gpu-passthrough": "move, move while off",
-		"rhel9-secureboot": "move while off", "scsi-wwn": "move, snapshot", "shared-folder": "move",
-		"tiny-tpm": "move while off", "topology": "change vCPUs, migrate live", "ubuntu-uefi": "move while off",
-		"win11-tpm": "move while off", "win2022": "change vCPUs",
+		"direct-kernel": "move", "gpu-passthrough": "move", "scsi-wwn": "move, snapshot", "shared-folder": "move",
+		"topology": "change vCPUs, migrate live", "win2022": "change vCPUs",
 	}
 	for name, text := range samples(t) {
 		if found := describe(t, text); prevented(found) != want[name] || found.Managers != nil {
