@@ -20,12 +20,12 @@ func backupSteps() []Step {
 		{Name: "backup", Does: "Copy all disks from one instant, only the changed blocks where " +
 			"a bitmap is intact. Compress them into the store, read them back, write the manifest and record the " +
 			"backup.",
-			Is: isBackedUp, Do: backUp, Undo: deleteBackupAttempts},
+			Is: isBackedUp, Do: untilFenced(backUp), Undo: deleteBackupAttempts},
 		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
 		{Name: "copy", Does: "With copy_to, send what the bucket lacks of the backup's chain, and one older backup. " +
-			"Read them back and record the copies.", Do: copyBackups},
+			"Read them back and record the copies.", Do: untilFenced(copyBackups)},
 		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
-			"they have to stand in for broken ones.", Do: pruneBackups},
+			"they have to stand in for broken ones.", Do: untilFenced(pruneBackups)},
 	}
 }
 

@@ -16,8 +16,12 @@ func (r *Runner) backupAccess() backup.Access {
 	return backup.Access{Spec: r.env.Record.State().Whole(), Unseal: r.env.Unseal, Folders: r.env.Backups}
 }
 
-// abortableStore lets an abort interrupt transfers, and the wait for a bucket that has stopped answering.
-type abortableStore struct{ backup.Store }
+// abortableStore lets an abort interrupt transfers, and the wait for a bucket that has stopped answering. Its reads
+// keep to a backup's bandwidth, because they share the site's link with the guests.
+type abortableStore struct {
+	backup.Store
+	r *Runner
+}
 
 func (s abortableStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	_, err := untilAborted(ctx, func(ctx context.Context) (any, error) { return nil, s.Store.Put(ctx, name, write) })
@@ -25,7 +29,9 @@ func (s abortableStore) Put(ctx context.Context, name string, write func(io.Writ
 }
 
 func (s abortableStore) Get(ctx context.Context, name string, w io.Writer) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (any, error) { return nil, s.Store.Get(ctx, name, w) })
+	_, err := untilAborted(ctx, func(ctx context.Context) (any, error) {
+		return nil, s.Store.Get(ctx, name, s.r.limitBandwidth(ctx, w))
+	})
 	return err
 }
 

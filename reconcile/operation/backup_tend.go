@@ -32,7 +32,7 @@ func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write b
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-		return abortableStore{store}, nil
+		return abortableStore{store, r}, nil
 	}
 	if where.Folder != "" {
 		store, err := r.env.Backups.Open(where.Folder, write)
