@@ -119,8 +119,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	oneoff.Finish(given, volumes, out)
 	diff.ReportFenced(given, hosts, out, found)
 	remove.Hosts(given, holds, hosts, volumes, out)
-	edits.Images(given, out)
-	updater.ReportImageMismatches()
+	reviewImages(given, updater, out)
 
 	// Choose hosts. Existing instances get the room first.
 	mover := relocate.NewMover(given, holds, hosts, picker, future, out)
@@ -158,6 +157,12 @@ func reviewNetworksAndPools(given *input.Given, hosts *fleet.Hosts, out *draft.D
 	port.WarnForbidden(given, out)
 	edits.Pools(given, hosts, out)
 	edits.NewPools(given, out)
+}
+
+// reviewImages adds the lines about their blocks, and the messages about guests that don't match them.
+func reviewImages(given *input.Given, updater *inplace.Updater, out *draft.Draft) {
+	edits.Images(given, out)
+	updater.ReportImageMismatches()
 }
 
 // reviewStack adds the lines and messages about the stack as a whole, and drops messages that the stack may not see.

@@ -14,7 +14,7 @@ import (
 // Released versions stored these words in this order. Renaming a Go type must not change them.
 func TestStoredKindsOfBlocks(t *testing.T) {
 	const want = "spec secret zone pool flavor image network servergroup keypair securitygroup snapshot " +
-		"aggregate host volume instance"
+		"aggregate host volume bucket backup_key instance"
 	s := &spec.Spec{}
 	for _, field := range reflect.ValueOf(s).Elem().Fields() {
 		if field.Kind() == reflect.Slice {

@@ -163,17 +163,8 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 	}
-	if job := op.Backup; job != nil {
-		w.strings(append([]string{"backup", job.Disk, job.Store.Folder, job.Store.Pool.Path}, job.IDs...))
-		if job.Store.Bucket+job.Store.Key+job.CopyTo.Bucket != "" {
-			w.strings([]string{job.Store.Bucket, job.Store.Key, job.CopyTo.Bucket, job.CopyTo.Key})
-		}
-		if job.Snapshot != nil {
-			w.text(job.Snapshot.Disk.Path)
-		}
-		if op.Kind == state.FromSnapshot {
-			w.text(string(job.Snapshot.Address))
-		}
+	if op.Backup != nil {
+		w.backupJob(op.Backup, op.Kind)
 	}
 	if len(op.Swaps) > 0 {
 		w.strings(op.RevertedTrash())
@@ -188,6 +179,19 @@ func (w *hasher) operation(op *state.Operation) {
 	}
 	w.count(1)
 	w.instance(op.Build)
+}
+
+func (w *hasher) backupJob(job *state.BackupJob, kind state.Kind) {
+	w.strings(append([]string{"backup", job.Disk, job.Store.Folder, job.Store.Pool.Path}, job.IDs...))
+	if job.Store.Bucket+job.Store.Key+job.CopyTo.Bucket != "" {
+		w.strings([]string{job.Store.Bucket, job.Store.Key, job.CopyTo.Bucket, job.CopyTo.Key})
+	}
+	if job.Snapshot != nil {
+		w.text(job.Snapshot.Disk.Path)
+	}
+	if kind == state.FromSnapshot {
+		w.text(string(job.Snapshot.Address))
+	}
 }
 
 // assignments writes nothing for an operation without any, so that older plans keep their digests.

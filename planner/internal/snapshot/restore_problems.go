@@ -160,7 +160,7 @@ func (c *restoreCheck) checkRefuge(in *spec.Instance, have *state.Instance, need
 	}
 	why := ""
 	for i := range c.spec.Hosts {
-		if other := c.spec.Hosts[i].Address; other != have.Host && c.spec.Hosts[i].Mode != spec.ModeFenced {
+		if other := c.spec.Hosts[i].Address; other != have.Host && c.st.ModeOf(&c.spec.Hosts[i]) != spec.ModeFenced {
 			lack := c.findLack(other, needs)
 			if lack == "" {
 				return ""
