@@ -213,6 +213,7 @@ func (w week) loseHostAndCeph() {
 	w.edit("hosts.np.hcl", w.ceph.Block("shared"), "")
 	w.ceph = nil
 	w.run("apply", "-auto-approve").ok()
+	w.run("fence", "-by-hand", "-auto-approve", "kvm2").ok() // No Ceph is left that could shut the host out.
 }
 
 const mountVariables = "mount -t efivarfs none /mnt && "
