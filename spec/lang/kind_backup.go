@@ -47,7 +47,9 @@ func (ev *evaluator) decodeDefaultBackup() (d backupBlock) {
 	if d.limits != (spec.BackupLimits{}) {
 		d.limits.Source = b.source()
 	}
-	onlyLimits := d.Backup == spec.Backup{Keep: spec.DefaultBackupsKept, BandwidthMiBps: d.BandwidthMiBps}
+	onlyLimits := d.Backup == spec.Backup{Keep: spec.DefaultBackupsKept, BandwidthMiBps: d.BandwidthMiBps} &&
+		b.content.attr(defaultBackupTable.sch, "keep") == nil &&
+		b.content.attr(defaultBackupTable.sch, "enabled") == nil
 	if ev.errors == before && !b.content.hasBrokenAttr() && !d.disabled && !onlyLimits {
 		ev.checkBackup(b.def, &d)
 	}

@@ -62,6 +62,7 @@ func TestMistakesInBackupPolicies(t *testing.T) {
 		"isn't a time of day":        withBackups(`at = "25:00"`, "backup { keep = 1 }"),
 		"Did you mean Europe/Berlin": withBackups(nightly+"\ntime_zone = \"berlin\"", `on_host_loss = "restore"`),
 		`"interval" is required`:     withBackups(`folder = "b"`, ""),
+		"Missing argument":           withBackups("keep = 7", ""),
 		"A window opens":             withBackups(`interval = "1d"`, `backup { window = "1h" }`),
 		"A window lasts":             withBackups(nightly, `backup { window = "2d" }`),
 		"whole days":                 withBackups(nightly, `backup { interval = "36h" }`),
