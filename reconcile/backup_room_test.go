@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,6 +60,7 @@ func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
 	backingUpIntoPool(t, []string{"rbd", "own"}, func(l *poolLab) {
 		l.settle("create")
 		l.backUpNow()
+		l.spec.Pools = slices.Clone(l.spec.Pools) // The controller has the old list.
 		ceph := *l.spec.Pools[0].Ceph
 		ceph.Replicas, l.spec.Pools[0].Ceph = 1e5, &ceph
 		l.apply()
