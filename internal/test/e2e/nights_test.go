@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -78,7 +79,7 @@ func TestWeekOfNights(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
 	w, desktop, secret := newWeek(t), weekGuests[0].address(), rand.Text()
-	w.hears(w.log(desktop), "ready after")
+	w.awaitBoot(desktop)
 	w.installBootEntry(desktop)
 	w.askTPM(desktop, nvDefine+fmt.Sprintf("%04x", len(secret)), "")
 	w.writeRandom(0, weekData)
@@ -105,7 +106,9 @@ func TestWeekOfNights(t *testing.T) {
 		w.run("restore", "-auto-approve", g.address()).ok()
 		disks := w.disksOf(g.address())
 		w.lab.Exec("kvm1", "qemu-img", "compare", "-U", w.expected, disks[slices.Max(slices.Collect(maps.Keys(disks)))])
-		w.ticks(g.address())
+	}
+	for _, g := range weekGuests {
+		w.awaitBoot(g.address())
 	}
 	w.answer([]string{desktop}, mountVariables+"xxd -p /mnt/BootCurrent-*", "060000000001")
 	w.askTPM(desktop, nvRead+fmt.Sprintf("%04x0000", len(secret)), hex.EncodeToString([]byte(secret)))
@@ -129,6 +132,16 @@ func newWeek(t *testing.T) week {
 	f.drain("2")
 	f.apply()
 	return week{f, "/srv/shared/expected"}
+}
+
+// awaitBoot waits for a guest's next counter value. An emulated UEFI that measures its loader can take minutes.
+func (w week) awaitBoot(address string) {
+	ctx, cancel := context.WithTimeout(w.t.Context(), w.patience)
+	defer cancel()
+	serial := w.log(address)
+	w.must(serial.SkipToEnd())
+	_, err := serial.WaitTick(ctx)
+	w.must(err)
 }
 
 // writeRandom writes data that can't be compressed.
