@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -119,7 +118,7 @@ func (r *Runner) streamDisks(
 		if err != nil {
 			return err
 		}
-		if holdsGuest && path.Dir(d.Path) != scratch.Pool.Path { // Nothing shows that QEMU can still write there.
+		if holdsGuest && disk.PoolPathOf(d.Path) != scratch.Pool.Path { // Nothing shows that QEMU can write there.
 			room.reserve = max(room.reserve, room.forRoot)
 		}
 		rooms[scratch.Pool] = room
