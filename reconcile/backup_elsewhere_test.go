@@ -124,7 +124,7 @@ func TestBackupIsFullWhenInDoubt(t *testing.T) {
 	}{
 		"a rebuild": {func(l *lab) { l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}) }, "FF Fi"},
 		"a restore": {func(l *lab) { l.do(restoreLatest) }, "FF"},
-		"a resize":  {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF ii"},
+		"a resize":  {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF iF"},
 		"a lost file": {func(l *lab) {
 			files, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*.zst"))
 			l.must(os.Remove(files[0]))
@@ -181,7 +181,7 @@ func TestAdoptedGuestIsCopiedAndRestored(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.startController()
 		defer l.kill()
-		if adoptedAndBackedUp(l); l.kindsOfBackups() != "FF iF" {
+		if adoptedAndBackedUp(l); l.kindsOfBackups() != "FF ii" {
 			t.Errorf("the backups of a qcow2 disk, a raw one and a CD-ROM are %q", l.kindsOfBackups())
 		}
 		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"})
