@@ -21,6 +21,7 @@ import (
 // offsite returns a setup in which the instance has two backups by these rules, and the bucket a key.
 func offsite(rules spec.Backup) func(*lab) {
 	return func(l *lab) {
+		//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 		key, err := age.GenerateX25519Identity()
 		l.must(err)
 		secret, err := l.opts.Seal(key.String())

@@ -31,7 +31,9 @@ func (s failingStore) Get(ctx context.Context, name string, w io.Writer) error {
 
 func TestOnlyChangedFilesCountAsDamage(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
+	//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 	key, _ := age.GenerateX25519Identity()
+	//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 	other, _ := age.GenerateX25519Identity()
 	public := key.Recipient().String()
 	with := func(recipient string, private *age.X25519Identity) backup.Access {

@@ -38,6 +38,7 @@ var backupKeyTable = (&table[spec.BackupKey]{
 // checkBackupKey reduces the text to its key, and derives the public one. Its errors quote nothing of the text.
 func (c *checker) checkBackupKey(k *spec.BackupKey) {
 	if c.ev.replay != nil { // The key is sealed. Whoever opens it compares the two.
+		//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 		if _, err := age.ParseX25519Recipient(k.Recipient); err != nil {
 			c.fail("private_key", "Invalid recipient", "recipient is the public key, as `age-keygen -y` prints it.")
 		}
@@ -53,7 +54,7 @@ func (c *checker) checkBackupKey(k *spec.BackupKey) {
 	}
 	c.ev.errorOnce(c.block.def, "Invalid value for private_key", "In this block, private_key must hold exactly one "+
 		"X25519 key of age, without a passphrase. Make one with `age-keygen -o backup.key`, and write "+
-		"private_key = file(\"backup.key\").")
+		"private_key = file(\"backup.key\"). From age 1.4 on, add -pq=false: post-quantum keys are not supported.")
 }
 
 // writtenBackupSecret matches a private key of age, or the literal secret of a bucket. Its last group is the secret.
