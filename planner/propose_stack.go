@@ -42,7 +42,8 @@ func withoutOtherMoves(st state.State, tenant string) state.State {
 }
 
 // withNamedPool names the fleet's only pool in a tenant's instances and volumes that rely on it. Their disks then stay
-// there when the host stack adds a second pool.
+// there when the host stack adds a second pool. An adopted guest doesn't rely on it: its disks are wherever they were
+// found, and naming a pool would move them.
 func withNamedPool(st state.State, part *spec.Spec) *spec.Spec {
 	pools := st.Whole().Pools
 	if !part.Tenant || len(pools) != 1 {
@@ -68,7 +69,7 @@ func withNamedPool(st state.State, part *spec.Spec) *spec.Spec {
 	s := *part
 	s.Instances, s.Volumes = slices.Clone(s.Instances), slices.Clone(s.Volumes)
 	for i := range s.Instances {
-		if in := &s.Instances[i]; in.Pool == "" && (allInPool || inPool[in.Address]) {
+		if in := &s.Instances[i]; in.Pool == "" && in.Adopt == nil && (allInPool || inPool[in.Address]) {
 			in.Pool = pools[0].Address
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,6 +82,27 @@ func TestAdoptedGuestGoesToItsProject(t *testing.T) {
 		l.must(l.view().Restore(t.Context(), def.UUID))
 		l.becomes(def.UUID, "ACTIVE")
 		l.checkInvariants()
+	})
+}
+
+// An exported folder has the stack's blocks. This guest has a disk in the fleet's only pool, and one outside.
+func TestFolderLeavesTheDisksOfATransferredGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 2, false)
+		l.lead()
+		defer l.crash()
+		def := stranger(1)
+		l.wantAdopted(def)
+		l.apply()
+		l.wantTransfer("shop")
+		l.apply()
+		s := l.becomes(def.UUID, "ACTIVE")
+
+		st := l.rec.State()
+		proposed := planner.Propose(st, st.Part("shop"), planner.Options{Tenant: "shop"})
+		if pool := proposed.Desired.Index.Instances[s.Address].Pool; pool != "" {
+			t.Errorf("its disks are to move to %s", pool)
+		}
 	})
 }
 
