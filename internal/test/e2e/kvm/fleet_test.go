@@ -112,9 +112,6 @@ func (f fleet) send(file, host, path string) {
 func (f fleet) command(args ...string) *exec.Cmd {
 	cmd := f.machines(append([]string{"run", f.dir + "/package/usr/bin/novaplan"}, args...)...)
 	cmd.Dir, cmd.Env = f.path(""), append(os.Environ(), f.env...)
-	if f.hasMoved() {
-		cmd.Env = append(cmd.Env, "NOVAPLAN_ADDR="+f.dir+"/server.sock")
-	}
 	return cmd
 }
 

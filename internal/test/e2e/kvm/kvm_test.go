@@ -362,21 +362,32 @@ func debianLogin(f fleet) {
 	f.apply()
 }
 
-// packagedServer moves the record to the package's service on kvm1, as docs/server.md says. From then on, every login
-// to a host comes from inside the unit's sandbox.
-func packagedServer(f fleet) {
-	socket := f.dir + "/server.sock"
-	f.send(f.deb, "kvm1", "novaplan.deb")
-	f.on("kvm1", `dpkg -i novaplan.deb; install -d -m 700 -o novaplan -g novaplan ~novaplan{,/.ssh}
-		install -m 600 -o novaplan .ssh/{id_ed25519,known_hosts} ~novaplan/.ssh; novaplan server -check`)
-	if !f.hasMoved() {
-		f.run("operator", "move", "-to", socket, "-out", f.dir+"/fleet.snapshot")
-		f.send(f.dir+"/fleet.snapshot", "kvm1", "/var/lib/novaplan/fleet.snapshot")
-		f.on("kvm1", `systemd-run -u restore --uid novaplan -p Type=notify \
-			novaplan server -restore /var/lib/novaplan/fleet.snapshot; systemctl stop restore`)
+// moveToServers makes both hosts servers, with the commands of docs/server.md.
+func (f fleet) moveToServers() {
+	for _, host := range hosts {
+		f.send(f.deb, host, "novaplan.deb")
+		f.on(host, "dpkg -i novaplan.deb")
 	}
-	f.on("kvm1", "systemctl enable --now novaplan")
-	f.output(f.machines("exec", "kvm1", "-O", "forward", "-L", socket+":/var/lib/novaplan/sock"))
+	archive := f.dir + "/fleet.snapshot"
+	f.run("operator", "move", "-to", "https://kvm1.example.org:8440", "-out", archive, "-with-key")
+	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address kvm1.example.org -from -")
+	first.Stdin = strings.NewReader(f.read(archive))
+	printed := f.output(first)
+	f.Log(printed)
+	f.want(printed, "Server kvm1 is running.")
+	token := func(prefix string) string { return regexp.MustCompile(prefix + `\S+`).FindString(printed) }
+	f.want(f.on("kvm2", "novaplan server join "+token("npj1_")), "Server kvm2 is running.")
+	f.run("login", token("npl1_"))
+	f.run("server", "authorize")
+}
+
+// packagedServer moves the record to the package's service. From then on, every login to a host comes from inside the
+// unit's sandbox, and the image is uploaded.
+func packagedServer(f fleet) {
+	if !f.hasMoved() {
+		f.moveToServers()
+	}
+	f.run("doctor")
 
 	boot := f.inGuest(db, bootID)
 	f.setModes("drain", "active")
@@ -391,8 +402,12 @@ instance "spare" {
 	f.want(f.inGuest(db, bootID), boot)
 	f.run("backup", db)
 	f.settled()
-	f.want(f.on("kvm1", "systemctl show -p NRestarts novaplan; cat /proc/$(pgrep -ou novaplan -x ssh)/{status,cgroup}"),
-		"NRestarts=0", "NoNewPrivs:\t1", "Seccomp:\t2", "novaplan.service")
+	var logins string // Only the leader keeps any.
+	for _, host := range hosts {
+		f.want(f.on(host, "systemctl show -p NRestarts -p UnitFileState novaplan"), "NRestarts=0", "=enabled")
+		logins += f.on(host, "if pid=$(pgrep -ou novaplan -x ssh); then cat /proc/$pid/{status,cgroup}; fi")
+	}
+	f.want(logins, "NoNewPrivs:\t1", "Seccomp:\t2", "novaplan.service")
 }
 
 // coldMove has two confined QEMUs copy a local disk between them.
