@@ -47,7 +47,10 @@ func TestCephQuotaIsSeen(t *testing.T) {
 		f.until(func() bool { return strings.Contains(ceph.Run("ceph", "osd", "pool", "ls", "detail"), "full_quota") })
 		lift := "osd pool set-quota vms " + quota + " 0"
 		for _, command := range []string{"status", "plan", "doctor"} {
-			f.run(command).says("is full", "under Ceph's quota", "`ceph "+lift+"`")
+			// On a busy machine, Ceph's client may take longer than a command waits for it.
+			var r result
+			f.until(func() bool { r = f.run(command); return strings.Contains(r.stdout+r.stderr, "is full") })
+			r.says("under Ceph's quota", "`ceph "+lift+"`")
 		}
 		ceph.Run("ceph", strings.Fields(lift)...)
 	}

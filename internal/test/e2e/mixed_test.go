@@ -71,6 +71,8 @@ func (f *fleet) migratesBetweenAllHosts() {
 	f.write("instances.np.hcl", smallFlavor+travellers)
 	f.apply()
 	f.edit("instances.np.hcl", "host = host.kvm1", "")
+	// They keep the virtio queues with which they have booted there, also while they run under Debian 13's QEMU.
+	f.edit("fleet.np.hcl", `host "kvm2" {`, `host "kvm2" {`+"\ncapabilities = { large_virtqueues = \"false\" }")
 	f.apply()
 	migrate := func(to string, flags ...string) {
 		f.run(append(append([]string{"migrate", "-auto-approve", "-to", to}, flags...), both...)...).ok()
