@@ -67,3 +67,19 @@ func TestRetriedCreateKeepsItsImage(t *testing.T) {
 		}
 	})
 }
+
+// TestCreatesShareASlowUpload: an upload that doesn't grow for a while looks abandoned only to other processes.
+func TestCreatesShareASlowUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.world.Inject(sim.Fault{Method: "UploadVolume", Kind: sim.Delay, After: time.Minute, Times: 1})
+		l.wantInstances(3)
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		if l.runningTotal() != 3 {
+			t.Errorf("not all guests run\n%s", l.dump())
+		}
+	})
+}

@@ -159,7 +159,9 @@ func (s slot) image(v hypervisor.Volume) Image {
 func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
-	key := cacheKey{host, pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format)}
+	key := cacheKey{
+		hypervisor.ConnectionOf(host), pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format),
+	}
 	if pool.Shared {
 		key.host = nil
 	}

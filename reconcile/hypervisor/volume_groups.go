@@ -50,6 +50,18 @@ func LogicalPath(device string) (string, bool) {
 	return device, TypeOf(device) == spec.PoolLogical
 }
 
+// ConnectionOf returns the host beneath all wrappers, by which two callers can tell that they use the same one. A wrapper
+// that hides its host's optional interfaces has a method Connection instead of Unwrap.
+func ConnectionOf(h Host) Host {
+	switch wrapper := h.(type) {
+	case interface{ Connection() Host }:
+		return ConnectionOf(wrapper.Connection())
+	case interface{ Unwrap() Host }:
+		return ConnectionOf(wrapper.Unwrap())
+	}
+	return h
+}
+
 // As returns an optional interface of a host, or of the host that it wraps and returns from a method Unwrap.
 func As[T any](h Facts) (T, bool) {
 	found, ok := h.(T)

@@ -28,6 +28,9 @@ type timedHost struct {
 	log        *slog.Logger // nil disables logging
 }
 
+// Connection serves hypervisor.ConnectionOf.
+func (t timedHost) Connection() hypervisor.Host { return t.host }
+
 // callWithin calls f with timeout d and logs the call.
 func callWithin[T any](
 	ctx context.Context, t timedHost, name string, d time.Duration, f func(context.Context) (T, error),
