@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -310,6 +311,9 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		})
 		if err == nil {
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
+			st := c.rec.State()
+			c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Step: state.StepWarning, Message: fmt.Sprintf(
+				"%s has failed, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
 			c.logDecision(op.Request, op.Instance, retry.Decision)
 			return true
 		}

@@ -61,7 +61,7 @@ func TestFailedLaunchGoesElsewhere(t *testing.T) {
 	f := newCounterFleet(t, 3, alone)
 	f.refuseFiles("kvm1")
 	f.refuseStarts("kvm2")
-	f.apply()
+	f.run("apply", "-auto-approve").ok().says("no guest starts here", "so kvm3 is tried")
 	f.settled()
 	if in := f.instance(onLocal); in.HostName != "kvm3" || in.State != "running" {
 		t.Errorf("%s is %s on %s, want it to run on kvm3", onLocal, in.State, in.HostName)
