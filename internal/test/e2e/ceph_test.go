@@ -53,8 +53,8 @@ end_lab() { :; }
 ceph_pool() { printf %%s '%s'; }
 `
 
-// needLinux are the examples whose guests must release a disk, or take hot-plugged hardware.
-var needLinux = []string{"volume", "resize-running"}
+// needLinux are the examples whose guests must release a disk, take hot-plugged hardware, or say that they are ready.
+var needLinux = []string{"volume", "resize-running", "update"}
 
 // TestExamplesOnCeph runs each script of examples/operations with its guests in Ceph. A script fails if a command
 // does, or if anything is left to plan.
