@@ -50,8 +50,8 @@ func LogicalPath(device string) (string, bool) {
 	return device, TypeOf(device) == spec.PoolLogical
 }
 
-// ConnectionOf returns the host beneath all wrappers, by which two callers can tell that they use the same one. A wrapper
-// that hides its host's optional interfaces has a method Connection instead of Unwrap.
+// ConnectionOf returns the host beneath all wrappers, by which two callers can tell that they use the same one. A
+// wrapper that hides its host's optional interfaces has a method Connection instead of Unwrap.
 func ConnectionOf(h Host) Host {
 	switch wrapper := h.(type) {
 	case interface{ Connection() Host }:
