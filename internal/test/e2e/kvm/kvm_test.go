@@ -370,13 +370,13 @@ func (f fleet) moveToServers() {
 	}
 	archive := f.dir + "/fleet.snapshot"
 	f.run("operator", "move", "-to", "https://kvm1.example.org:8440", "-out", archive, "-with-key")
-	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address kvm1.example.org -from -")
+	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address kvm1.example.org -from - 2>&1")
 	first.Stdin = strings.NewReader(f.read(archive))
 	printed := f.output(first)
 	f.Log(printed)
 	f.want(printed, "Server kvm1 is running.")
 	token := func(prefix string) string { return regexp.MustCompile(prefix + `\S+`).FindString(printed) }
-	f.want(f.on("kvm2", "novaplan server join "+token("npj1_")), "Server kvm2 is running.")
+	f.want(f.on("kvm2", "novaplan server join "+token("npj1_")+" 2>&1"), "Server kvm2 is running.")
 	f.run("login", token("npl1_"))
 	f.run("server", "authorize")
 }
