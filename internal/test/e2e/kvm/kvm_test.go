@@ -369,8 +369,8 @@ func (f fleet) moveToServers() {
 		f.on(host, "dpkg -i novaplan.deb")
 	}
 	archive := f.dir + "/fleet.snapshot"
-	f.run("operator", "move", "-to", "https://kvm1.example.org:8440", "-out", archive, "-with-key")
-	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address kvm1.example.org -from - 2>&1")
+	f.run("operator", "move", "-to", "https://10.99.0.11:8440", "-out", archive, "-with-key")
+	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address 10.99.0.11 -from - 2>&1")
 	first.Stdin = strings.NewReader(f.read(archive))
 	printed := f.output(first)
 	f.Log(printed)
