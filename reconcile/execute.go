@@ -313,7 +313,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
 			st := c.rec.State()
 			c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Step: state.StepWarning, Message: fmt.Sprintf(
-				"%s has failed, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
+				"it failed on %s, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
 			c.logDecision(op.Request, op.Instance, retry.Decision)
 			return true
 		}
