@@ -78,8 +78,8 @@ func TestCreatesShareASlowUpload(t *testing.T) {
 		l.wantInstances(3)
 		l.approve()
 		time.Sleep(10 * time.Minute)
-		if l.runningTotal() != 3 {
-			t.Errorf("not all guests run\n%s", l.dump())
+		if l.runningTotal() != 3 || l.world.TriggeredFaults()[sim.Delay] != 1 {
+			t.Errorf("not all guests run, or no upload was slow\n%s", l.dump())
 		}
 	})
 }

@@ -48,7 +48,9 @@ func TestKilledImportLeavesOneFile(t *testing.T) {
 type unreadableDisks struct{ operation.Images }
 
 func (unreadableDisks) FetchDisk(context.Context, spec.Image, string, operation.Progress) (disk.File, error) {
-	open := func() (io.ReadCloser, error) { return io.NopCloser(iotest.ErrReader(errors.New("bad sector"))), nil }
+	open := func(context.Context) (io.ReadCloser, error) {
+		return io.NopCloser(iotest.ErrReader(errors.New("bad sector"))), nil
+	}
 	return disk.NewStreamedFile("qcow2", 1<<20, 1<<20, "", open, nil), nil
 }
 

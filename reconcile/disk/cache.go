@@ -317,7 +317,7 @@ func (s slot) fillVolume(ctx context.Context, file File, progress Progress) erro
 	case !TraitsOf(s.pool).Files:
 		return s.fillThroughStage(ctx, file, progress)
 	}
-	r, err := file.Open()
+	r, err := file.Open(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrImage, err)
 	}

@@ -164,8 +164,8 @@ func (h *stallingReader) Read(p []byte) (int, error) {
 func fetchStalling(t *testing.T, pause time.Duration) File {
 	f := fetchSimulated(t)
 	open := f.open
-	f.open = func() (io.ReadSeekCloser, error) {
-		r, err := open()
+	f.open = func(ctx context.Context) (io.ReadSeekCloser, error) {
+		r, err := open(ctx)
 		return &stallingReader{r, pause}, err
 	}
 	return f
@@ -236,7 +236,7 @@ func TestHalfAnUploadIsDoneAgain(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		r, _ := file.Open()
+		r, _ := file.Open(t.Context())
 		if err := a.UploadVolume(ctx, local, name, r, file.Size, nil); err == nil {
 			t.Fatal("an upload that was cut off succeeded")
 		}
@@ -325,7 +325,7 @@ func TestTheOnlyCopyIsCompared(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, uploads *int) {
 		content := bytes.Repeat([]byte("image "), 1<<18)
 		sum := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
-		open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
+		open := func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
 		compared := 0
 		h := comparingHost{a, &compared}
 		file := NewStreamedFile("raw", int64(len(content)), int64(len(content)), sum, open, nil)
@@ -510,6 +510,24 @@ func TestLateDeletionOfAnUpload(t *testing.T) {
 		}
 		if len(deletions) == 0 {
 			t.Error("nothing was deleted")
+		}
+	})
+}
+
+// TestASharedCopyOutlivesItsFirstCaller: the download belongs to all migrations that wait for the image.
+func TestASharedCopyOutlivesItsFirstCaller(t *testing.T) {
+	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, _ *int) {
+		content, images := bytes.Repeat([]byte("x"), sector), simulated()
+		file := NewStreamedFile("raw", sector, sector, sha256Of(content), func(ctx context.Context) (io.ReadCloser, error) {
+			return io.NopCloser(bytes.NewReader(content)), sleep(ctx, time.Minute)
+		}, nil)
+		first, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		go func() { _, _ = images.EnsureFile(first, a, local, file, nil) }()
+		time.Sleep(time.Second)
+		began := time.Now()
+		if _, err := images.EnsureFile(t.Context(), a, local, file, nil); err != nil || time.Since(began) > time.Minute {
+			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 	})
 }

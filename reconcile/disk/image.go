@@ -43,7 +43,7 @@ type File struct {
 	Of spec.Address
 
 	poolQuota     *int64 // the bytes that its stack's copies may have in a pool; nil for no limit
-	open          func() (io.ReadSeekCloser, error)
+	open          func(context.Context) (io.ReadSeekCloser, error)
 	verify        func() error // fails if the content may have changed since it was verified
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 	// copyInto takes the place of open; see NewCopiedFile.
@@ -60,14 +60,16 @@ type converter func(context.Context, Progress) (File, error)
 
 // NewStreamedFile returns a File that is read once, sequentially, from the reader that open returns. check, if not nil,
 // is called afterwards to verify that the data matched the digest. The source is another pool, which may delete the
-// image once it is unused there, so every upload of the file is read back and compared.
+// image once it is unused there, so every upload of the file is read back and compared. Operations may share an upload,
+// so the reader must depend on open's context only.
 func NewStreamedFile(
-	format string, size, virtual int64, digest string, open func() (io.ReadCloser, error), check func() error,
+	format string, size, virtual int64, digest string,
+	open func(context.Context) (io.ReadCloser, error), check func() error,
 ) File {
 	return File{
 		Format: format, Size: size, VirtualSize: virtual, Digest: digest, verify: check, mayBeLastCopy: true,
-		open: func() (io.ReadSeekCloser, error) {
-			r, err := open()
+		open: func(ctx context.Context) (io.ReadSeekCloser, error) {
+			r, err := open(ctx)
 			if err != nil {
 				return nil, err
 			}
@@ -104,9 +106,9 @@ func (s *stream) Seek(offset int64, whence int) (int64, error) {
 }
 
 // Open returns the content from its beginning.
-func (f File) Open() (io.ReadSeekCloser, error) {
+func (f File) Open(ctx context.Context) (io.ReadSeekCloser, error) {
 	if f.open != nil {
-		return f.open()
+		return f.open(ctx)
 	}
 	return os.Open(f.Path)
 }

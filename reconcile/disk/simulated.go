@@ -50,7 +50,7 @@ func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progres
 	if f.Format == "qcow2" {
 		head = emptyQcow2(f.VirtualSize)
 	}
-	f.open = func() (io.ReadSeekCloser, error) {
+	f.open = func(context.Context) (io.ReadSeekCloser, error) {
 		return nopCloser{io.NewSectionReader(zeroPaddedReader{bytes.NewReader(head)}, 0, f.Size)}, nil
 	}
 	f.convertDisk = func(string) converter { return s.disk }
@@ -60,7 +60,7 @@ func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progres
 
 // disk returns a disk that fits every volume, because the size of the real one is unknown.
 func (Simulated) disk(ctx context.Context, _ Progress) (File, error) {
-	return File{Format: "qcow2", Size: mib, VirtualSize: mib, open: func() (io.ReadSeekCloser, error) {
+	return File{Format: "qcow2", Size: mib, VirtualSize: mib, open: func(context.Context) (io.ReadSeekCloser, error) {
 		return nopCloser{io.NewSectionReader(zeroPaddedReader{bytes.NewReader(emptyQcow2(mib))}, 0, mib)}, nil
 	}}, ctx.Err()
 }

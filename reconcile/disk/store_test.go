@@ -339,7 +339,7 @@ func TestSimulatedImages(t *testing.T) {
 		if f.Digest != again.Digest || f.Digest == other.Digest {
 			t.Errorf("digests %s %s %s", f.Digest, again.Digest, other.Digest)
 		}
-		r, err := f.Open()
+		r, err := f.Open(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

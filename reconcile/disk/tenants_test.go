@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -192,7 +193,7 @@ func TestShortNameIsVerified(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, _ *int) {
 		content, images := bytes.Repeat([]byte("x"), sector), newTenantStore(t).images
 		digest := sha256Of(content)
-		open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
+		open := func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
 		old := NewStreamedFile("raw", sector, sector, ShortKey(digest), open, nil)
 		_, err := images.EnsureFile(t.Context(), a, local, old, nil)
 		wantKind(t, "the old file", err, nil)

@@ -110,7 +110,7 @@ func (r *Runner) sendBase(
 	of spec.Address,
 ) (Image, error) {
 	sent := sha256.New()
-	open := func() (io.ReadCloser, error) {
+	open := func(ctx context.Context) (io.ReadCloser, error) {
 		sent.Reset()
 		d := startDownload(ctx, source, from)
 		return struct {

@@ -180,7 +180,7 @@ func (v *View) OpenImage(ctx context.Context, image *Image) (content io.ReadSeek
 	}
 	file, err := v.ImageReader.FetchImage(ctx, *image.Block)
 	if err == nil {
-		content, err = file.Open()
+		content, err = file.Open(ctx)
 	}
 	return content, v.errorOfRead(image, err)
 }
