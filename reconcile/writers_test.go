@@ -187,6 +187,33 @@ func TestWithoutABlocklistOnlyPowerFreesADiskInCeph(t *testing.T) {
 	}
 }
 
+// slowCeph takes its time, as Ceph's programs do on a busy machine.
+type slowCeph struct {
+	hypervisor.Blocklist
+	delay time.Duration
+}
+
+func (c slowCeph) CheckAccess(ctx context.Context, as hypervisor.CephLogin) error {
+	select {
+	case <-time.After(c.delay):
+		return c.Blocklist.CheckAccess(ctx, as)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestAHostThatIsOffIsBlocklistedInASlowCeph(t *testing.T) {
+	inPoolLab(t, "rbd", func(l *poolLab) { l.opts.Blocklist = slowCeph{l.world, 20 * time.Second} }, func(l *poolLab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		l.setMode(1, spec.ModeFenced)
+		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		l.apply()
+		if l.only().Host == "host.kvm1" || !l.isFirstBlocklisted() {
+			l.t.Errorf("not evacuated, or not blocklisted\n%s", l.dump())
+		}
+	})
+}
+
 func TestAnExpiredLeaseFreesNoDiskInCeph(t *testing.T) {
 	withFencing(t, func(l *lab) {
 		p := typedPools["rbd"]

@@ -73,14 +73,12 @@ func (f *Fencer) ShutOut(ctx context.Context, host spec.Address, in *state.Insta
 		return nil
 	}
 	st := f.state()
-	isOff, limit := st.IsPoweredOff(host), cephTimeout
-	if isOff {
-		limit = cephGlance
-	} else if why := st.WriterRisk(host, in); why != "" {
+	isOff := st.IsPoweredOff(host)
+	if why := st.WriterRisk(host, in); !isOff && why != "" {
 		return errors.New(why)
 	}
 	for pool, volumes := range cephVolumes(in) {
-		err := f.withList(ctx, host, limit, func(ctx context.Context) error {
+		err := f.withList(ctx, host, cephTimeout, func(ctx context.Context) error {
 			if !isOff {
 				return f.block(ctx, host, pool, volumes)
 			}
@@ -141,6 +139,11 @@ func (f *Fencer) block(ctx context.Context, host spec.Address, pool string, volu
 // checkClients fails if a volume has a client at an address that is no host's, and the host may be on. It also
 // shows that this process reaches Ceph, before the record has an entry that only Ceph can end.
 func (f *Fencer) checkClients(ctx context.Context, login hypervisor.CephLogin, host spec.Address, volume string) error {
+	if f.state().IsPoweredOff(host) { // Its guests don't wait long for a Ceph that is silent, only for one that is slow.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cephGlance)
+		defer cancel()
+	}
 	clients, err := f.env.Blocklist.ListClients(ctx, login, volume)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
