@@ -311,9 +311,10 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		})
 		if err == nil {
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
-			st := c.rec.State()
-			c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Step: state.StepWarning, Message: fmt.Sprintf(
-				"it failed on %s, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
+			st, next := c.rec.State(), *op
+			next.To = to // Warnings that differ only in the operation's hosts are shown as one.
+			c.feed.send(planner.Progress{At: time.Now(), Operation: next, Step: state.StepWarning, Message: fmt.Sprintf(
+				"the attempt with %s failed, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
 			c.logDecision(op.Request, op.Instance, retry.Decision)
 			return true
 		}
