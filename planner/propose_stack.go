@@ -58,7 +58,9 @@ func withNamedPool(st state.State, part *spec.Spec) *spec.Spec {
 		}
 	}
 	for _, in := range st.Instances.All() {
-		note(in.Address, in.Pool)
+		if in.Found == nil {
+			note(in.Address, in.Pool)
+		}
 	}
 	for _, s := range st.Shelved.All() {
 		note(s.Instance.Address, s.Instance.Pool)

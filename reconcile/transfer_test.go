@@ -106,6 +106,31 @@ func TestFolderLeavesTheDisksOfATransferredGuest(t *testing.T) {
 	})
 }
 
+// The guest's disks say nothing about where the folder's new instances go.
+func TestNewInstanceBesideATransferredGuestIsGivenThePool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 2, false)
+		l.lead()
+		defer l.crash()
+		def := stranger(1)
+		l.wantAdopted(def)
+		l.spec.Pools[0].Path = "/srv/elsewhere"
+		l.apply()
+		l.wantTransfer("shop")
+		l.apply()
+		l.becomes(def.UUID, "ACTIVE")
+
+		st := l.rec.State()
+		part := *st.Part("shop")
+		web := spec.Instance{Address: part.Instances[0].Address + "_web", Name: "web", Flavor: "flavor.small"}
+		part.Instances = append(slices.Clone(part.Instances), web)
+		proposed := planner.Propose(st, &part, planner.Options{Tenant: "shop"})
+		if pool := proposed.Desired.Index.Instances[web.Address].Pool; pool != "pool.vms" {
+			t.Errorf("its pool is %q", pool)
+		}
+	})
+}
+
 // The filter of a NIC without an address passes those of all other guests.
 func TestNewNICsOfATransferredGuestGetAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
