@@ -365,10 +365,6 @@ func debianLogin(f fleet) {
 // moveToServers makes kvm1 a server, with the commands of docs/server.md. kvm2 joins, and is removed again, because
 // emulated hosts that run guests answer too slowly to keep a leader.
 func (f fleet) moveToServers() {
-	for _, host := range hosts {
-		f.send(f.deb, host, "novaplan.deb")
-		f.on(host, "dpkg -i novaplan.deb")
-	}
 	archive := f.dir + "/fleet.snapshot"
 	f.run("operator", "move", "-to", "https://10.99.0.11:8440", "-out", archive, "-with-key")
 	first := f.machines("exec", "kvm1", "novaplan server init -servers 2 -address 10.99.0.11 -from - 2>&1")
@@ -386,6 +382,10 @@ func (f fleet) moveToServers() {
 // packagedServer moves the record to the package's service. From then on, every login to a host comes from inside the
 // unit's sandbox, and the image is uploaded.
 func packagedServer(f fleet) {
+	for _, host := range hosts {
+		f.send(f.deb, host, "novaplan.deb")
+		f.on(host, "dpkg -i novaplan.deb")
+	}
 	if !f.hasMoved() {
 		f.moveToServers()
 	}
