@@ -33,11 +33,17 @@ func atLevel(s scenario, level uint32) scenario {
 	return s
 }
 
+// unreleased are the scenarios that no release could begin, because they need the newest level.
+var unreleased = []string{
+	"backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
+	"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key", "restore from a bucket",
+}
+
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
 func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.All) && i%7 != 0 {
+		if tier.Samples(t, tier.All) && i%7 != 0 || level < state.Level && slices.Contains(unreleased, s.name) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
