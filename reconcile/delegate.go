@@ -4,12 +4,14 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/apistack"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/doctor"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/takeover"
 	"github.com/novaplan/novaplan/spec"
@@ -23,7 +25,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	defer c.hosts.hold()()
 	s := c.wholeWith(desired)
 	st := c.rec.State().HostsAs(s)
-	seen, err := c.Observe(ctx, s)
+	seen, err := c.observeAnew(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -31,6 +33,24 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	req.Spec, req.State, req.Observed, req.Servers = s, st, seen, c.Servers(ctx)
 	req.Members, _ = c.opts.Cluster.(doctor.Members)
 	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, req)
+}
+
+// observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it, and
+// a call gets the error of a dial that began earlier, so such a host is asked once more.
+func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Observed, error) {
+	seen, err := c.Observe(ctx, s)
+	if err != nil || !c.watchesHosts.Load() {
+		return seen, err
+	}
+	for _, h := range seen.Hosts {
+		if !h.Reachable && h.TimedOut == "" {
+			if err := loops.Sleep(ctx, hypervisor.RedialAfter); err != nil {
+				return nil, err
+			}
+			return c.Observe(ctx, s)
+		}
+	}
+	return seen, nil
 }
 
 func (c *Controller) newDoctorRequest() doctor.Request {

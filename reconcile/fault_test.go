@@ -390,6 +390,24 @@ func TestDoctor(t *testing.T) {
 	})
 }
 
+// TestDoctorSeesAHostThatWasJustMended: a server's connection still has the error of its last dial.
+func TestDoctorSeesAHostThatWasJustMended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.apply()
+		go l.c.RunFencing(t.Context())
+		synctest.Wait()
+		mend := l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Err: hypervisor.ErrUnreachable})
+		time.AfterFunc(hypervisor.RedialAfter/2, mend)
+		checks, err := l.c.Doctor(t.Context(), nil)
+		if l.must(err); strings.Contains(fmt.Sprint(checks), "reachable failed") {
+			t.Errorf("got %v", checks)
+		}
+	})
+}
+
 // TestHeldBackIsQuiet: an operation queued behind one on an unresponsive host is retried only periodically, and
 // AwaitOperations doesn't wait for it.
 func TestHeldBackIsQuiet(t *testing.T) {

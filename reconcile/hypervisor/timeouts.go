@@ -151,3 +151,7 @@ func SpeakerOf(err error) Speaker {
 	}
 	return ""
 }
+
+// RedialAfter is how long calls may fail at once with the error of the last attempt to connect. After that time a call
+// triggers a new one.
+const RedialAfter = time.Second

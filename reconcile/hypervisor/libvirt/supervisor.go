@@ -15,10 +15,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
-// retryAfter is how long calls fail at once with the error of the last dial. After that time a call triggers a new
-// dial.
-const retryAfter = time.Second
-
 // minSessionLife is how long a session must last for its end not to count as a failed dial.
 const minSessionLife = time.Second
 
@@ -64,13 +60,13 @@ func (s *supervisor) close() {
 	<-s.done
 }
 
-// session returns the live session, and waits if a dial is in progress. Within retryAfter of a failed dial, and while
+// session returns the live session, and waits if a dial is in progress. Within RedialAfter of a failed dial, and while
 // the next is overdue, it returns that dial's error.
 func (s *supervisor) session(ctx context.Context) (*session, error) {
 	for began := time.Now(); ; {
 		s.mu.Lock()
 		live, err, changed := s.live, s.err, s.changed
-		waiting := s.dialing || time.Since(s.lastDial) < retryAfter
+		waiting := s.dialing || time.Since(s.lastDial) < hypervisor.RedialAfter
 		if live == nil && !waiting {
 			// The wait below is for the loop to begin the dial, then for it to end.
 			s.dialing = true

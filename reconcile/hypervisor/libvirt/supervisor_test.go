@@ -94,7 +94,7 @@ func TestSilentHostGetsItsFullTimeOnce(t *testing.T) {
 			if waited := time.Since(began); waited > most || hypervisor.TimedOut(err) != hypervisor.Connecting {
 				t.Errorf("call %d, after %s: %v", i, waited, err)
 			}
-			time.Sleep(2 * retryAfter)
+			time.Sleep(2 * hypervisor.RedialAfter)
 		}
 		time.Sleep(time.Minute)
 		if _, err := s.session(t.Context()); err != nil {
@@ -119,7 +119,7 @@ func TestACallCutsTheBackoffShort(t *testing.T) {
 	bubble(t, Options{BackoffMin: time.Hour, BackoffMax: time.Hour}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		f.set(func() { f.refuse = errRefusedByTest })
 		f.hangUp()
-		time.Sleep(2 * retryAfter)
+		time.Sleep(2 * hypervisor.RedialAfter)
 		f.set(func() { f.refuse = nil })
 		began := time.Now()
 		if err := heartbeat(t.Context(), h); err != nil {
