@@ -21,8 +21,8 @@ func TestKVM(t *testing.T) {
 	runChecks(t, "", []check{
 		{"readme", firstFleet}, {"console", consoles}, {"nfs", squashedPool}, {"doctor", doctor}, {"nic", firstNIC},
 		{"vlan", filteredVLAN}, {"drain", liveDrain}, {"backup", backupAndRestore}, {"powercut", powerCut},
-		{"disks", changedDisks}, {"debian", debianLogin}, {"server", packagedServer}, {"cold", coldMove},
-		{"display", displays},
+		{"disks", changedDisks}, {"debian", debianLogin}, {"server", packagedServer}, {"served", servedChanges},
+		{"cold", coldMove}, {"display", displays},
 	})
 }
 
@@ -380,7 +380,7 @@ func (f fleet) moveToServers() {
 }
 
 // packagedServer moves the record to the package's service. From then on, every login to a host comes from inside the
-// unit's sandbox, and the image is uploaded.
+// unit's sandbox.
 func packagedServer(f fleet) {
 	for _, host := range hosts {
 		f.send(f.deb, host, "novaplan.deb")
@@ -390,7 +390,10 @@ func packagedServer(f fleet) {
 		f.moveToServers()
 	}
 	f.run("doctor")
+}
 
+// servedChanges has the service create, migrate and back up. The image is uploaded to it.
+func servedChanges(f fleet) {
 	boot := f.inGuest(db, bootID)
 	f.setModes("drain", "active")
 	f.write("spare.np.hcl", `
