@@ -4,9 +4,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,6 +64,38 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The guest runs for a while before its undelete is given up, and its disks keep what it wrote then.
+func TestTPMInAnUndoneUndelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, true)
+		l.startController()
+		defer l.kill()
+		l.tpm()
+		l.wantInstances(1)
+		l.apply()
+		l.wantInstances(0)
+		l.apply()
+
+		l.wantInstances(1)
+		l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm[0]"}}
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
+		l.approve()
+		time.Sleep(2 * time.Second)
+		ran := l.tpms()
+		l.world.SetCondition("kvm1", sim.Cut)
+		time.Sleep(5 * time.Minute)
+		l.world.SetCondition("kvm1", sim.Up)
+		if time.Sleep(5 * time.Minute); len(ran) != 1 || l.rec.State().Instances.Len() > 0 {
+			t.Fatalf("it ran with %q, and must be in the trash again\n%s", ran, l.dump())
+		}
+
+		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+		if l.checkTPMsKept(ran); l.runningTotal() != 1 {
+			t.Error(l.dump())
+		}
+	})
 }
 
 // Without a key there is no copy. The source has an outdated state, which will do only for the disks that it has kept.

@@ -273,6 +273,13 @@ func (r *Runner) hasWrittenFirmware() bool {
 	return r.isCommitted(stepWritingTPM) || r.isCommitted(stepWritingVariables)
 }
 
+// hasGivenFirmware reports whether the host has got each part of the current copy, so that its own descends from that.
+func (r *Runner) hasGivenFirmware() bool {
+	f := r.currentFirmware()
+	return f == nil || (!f.TPM.IsSaved() || r.isCommitted(stepWroteTPM)) &&
+		(!f.Variables.IsSaved() || r.isCommitted(stepWroteVariables))
+}
+
 // keepReplacedFirmware records the guest's own state before the first write. If that can't be done, nothing could
 // bring it back, so it is not replaced.
 func (r *Runner) keepReplacedFirmware(ctx context.Context, g *givenFirmware) error {

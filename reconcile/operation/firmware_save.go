@@ -85,19 +85,22 @@ func saveFirmwareStep() Step {
 			}
 			return isGone(ctx, r)
 		},
-		Do: func(ctx context.Context, r *Runner) error {
-			err := saveFirmware(ctx, r)
-			switch f := r.currentFirmware(); {
-			case err == nil && f != nil:
-				final := *f
-				final.Final = true
-				return r.commitFirmware(ctx, &state.NoteFirmware{Put: &final})
-			case err != nil && r.op.Action == state.Shelve && r.tpmVersion() != "":
-				return fmt.Errorf("the state of its TPM would stay behind: %w", err)
-			}
-			return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
-		},
+		Do: sealFirmware,
 	}
+}
+
+// sealFirmware records the last state of a guest that is off.
+func sealFirmware(ctx context.Context, r *Runner) error {
+	err := saveFirmware(ctx, r)
+	switch f := r.currentFirmware(); {
+	case err == nil && f != nil:
+		final := *f
+		final.Final = true
+		return r.commitFirmware(ctx, &state.NoteFirmware{Put: &final})
+	case err != nil && r.op.Action == state.Shelve && r.tpmVersion() != "":
+		return fmt.Errorf("the state of its TPM would stay behind: %w", err)
+	}
+	return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
 }
 
 // keepFirmwareAs records the current copy, if there is one, for another use.

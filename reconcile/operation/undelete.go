@@ -2,8 +2,10 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -68,12 +70,34 @@ func bootAgainSteps() []Step {
 			Do: recreateConfigDrive, Undo: retireFiles},
 		giveTPMStep(),
 		{Name: "define", Does: "Define the domain with the next generation.",
-			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+			Is: isDefined, Do: defineDomain, Undo: removeReturnedDomain, Committed: true},
 		giveFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted,
 			Do: (func(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) })},
 	}
+}
+
+// removeReturnedDomain undoes the definition. An undeleted guest may have run, and its disks go back to the trash with
+// what it has written, so its UEFI variables and TPM state are saved too.
+func removeReturnedDomain(ctx context.Context, r *Runner) error {
+	if r.op.Kind != state.Undelete || !r.copiesFirmware() || !r.hasGivenFirmware() {
+		return removeOwnDomain(ctx, r)
+	}
+	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)
+	if errors.Is(err, ErrForeign) || err == nil && d == nil {
+		return nil
+	}
+	if err == nil && d.Power != hypervisor.PowerOff {
+		err = r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
+	}
+	if err == nil {
+		err = sealFirmware(ctx, r)
+	}
+	if err != nil {
+		return err
+	}
+	return removeOwnDomain(ctx, r)
 }
 
 func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
