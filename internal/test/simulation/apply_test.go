@@ -135,11 +135,13 @@ var emptyingActions = []state.Action{
 
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.
 func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
-	moved := map[spec.Address]bool{}
+	moved, drained := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for _, op := range plan.Operations {
 		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
 		drains := !part.Tenant && (op.Overrules || op.Action == state.Replicate ||
+			op.Action == state.CheckReady && drained[op.Instance] ||
 			moved[op.Instance] && slices.Contains(emptyingActions, op.Action))
+		drained[op.Instance] = drained[op.Instance] || drains
 		if op.Owner() != part.TenantName() && !drains {
 			s.failf("stack %s would %s %s", part.Stack, op.Action, op.Subject())
 		}
