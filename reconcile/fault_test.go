@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -170,6 +171,26 @@ func TestLateStart(t *testing.T) {
 		l.checkConverged()
 		if l.runningTotal() != 0 {
 			t.Errorf("a late start runs %v\n%s", l.runningByHost(), l.dump())
+		}
+	})
+}
+
+// TestLateDefinitionGoesBeforeALateStart: both calls reach the host after its guest has moved away.
+func TestLateDefinitionGoesBeforeALateStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 3 * time.Minute, Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 4 * time.Minute, Times: 1})
+		l.wantInstances(1)
+		l.applyOnFirst()
+		defer l.startDriftController(driftcontrol.Options{Housekeeping: time.Hour})()
+		l.setMode(1, spec.ModeDrain)
+		l.apply()
+		time.Sleep(10 * time.Minute)
+		if l.checkNoViolations(); l.world.TriggeredFaults()[sim.Late] != 2 || l.only().Host != "host.kvm2" {
+			t.Error(l.dump())
 		}
 	})
 }

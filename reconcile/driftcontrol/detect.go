@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // isConfirmed reports whether a difference was found at least twice and has lasted for Options.Confirm.
@@ -49,11 +50,43 @@ func (c *driftController) detectDrift(fresh []observation) {
 			c.needsRound, c.last.statusDirty = true, true
 		}
 		c.reportResolved(gone)
+		c.hastenSweep(st, obs, o)
 	}
 	c.reportConfirmed(st, now)
 	if c.detectInventoryChange(st, fresh) || len(c.ledger.notes) > 0 {
 		c.needsRound = true
 	}
+}
+
+// hastenSweep brings housekeeping forward when a definition appears on a host that its guest has left. The call that
+// made it came late, and a start may be following it.
+func (c *driftController) hastenSweep(st state.State, obs observation, o *planner.HostObservation) {
+	if !o.Reachable {
+		return
+	}
+	h, known := c.hosts[obs.address], c.hosts[obs.address].leftDomains
+	h.leftDomains = nil
+	for _, d := range o.Domains {
+		if d.Power != planner.PowerOff || d.Cluster != st.ClusterID || obs.before.Busy(d.Address) != nil ||
+			!c.hasLeft(st, &d, obs.address) {
+			continue
+		}
+		if h.leftDomains = append(h.leftDomains, d.UUID); !slices.Contains(known, d.UUID) {
+			c.housekeepingAt = time.Now()
+		}
+	}
+}
+
+// hasLeft reports whether a domain's instance has ended, or has settled on another host.
+func (c *driftController) hasLeft(st state.State, d *planner.Domain, host spec.Address) bool {
+	in, ok := st.Instances.Get(string(d.Address))
+	if !ok || in.UUID != d.UUID { // It may have been renamed.
+		a, _ := c.addresses.lookup(st)(d.UUID)
+		if in, ok = st.Instances.Get(string(a)); !ok {
+			return c.ended.lookup(st)(d.UUID)
+		}
+	}
+	return in.Host != host && st.Busy(in.Address) == nil
 }
 
 // listingBasis returns a function that gives the record as it was when one of the host's pools was listed.

@@ -31,6 +31,8 @@ type watchedHost struct {
 	flaps     int       // how often it came back recently
 	lostAt    time.Time
 
+	leftDomains []string // UUIDs of its domains whose guests have left; see hastenSweep
+
 	filesBasis state.State        // the record with which its files were last compared
 	stopEvents context.CancelFunc // stops the event listener
 }
