@@ -311,10 +311,18 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 		s.failf("I2: %s has on_host_loss = %q, and gets a %s", in.Address, want.OnHostLoss, op.Kind)
 	case op.Kind == state.RestoreElsewhere:
 		if all := st.BackupsOf(in.UUID); len(all) > 0 && all[0].Damage == "" && all[0].Checked.Before(op.Approved) &&
-			all[0].ID != op.Backup.IDs[0] {
+			all[0].ID != op.Backup.IDs[0] && !lacksLocalVolume(all[0], in) {
 			s.failf("I2: %s is restored from backup %s, but %s is newer", in.Address, op.Backup.IDs[0], all[0].ID)
 		}
 	}
+}
+
+// lacksLocalVolume reports whether a backup was made while one of the guest's local volumes was not attached.
+func lacksLocalVolume(b *state.Backup, in *state.Instance) bool {
+	return slices.ContainsFunc(in.AttachedVolumes(), func(d state.Disk) bool {
+		return in.Travels(d) &&
+			!slices.ContainsFunc(b.Disks, func(saved state.BackupDisk) bool { return saved.Volume == d.Volume.UUID })
+	})
 }
 
 // isAutomatic reports whether an operation belongs to an evacuation that nobody asked for.
