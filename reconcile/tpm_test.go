@@ -1,7 +1,9 @@
 package reconcile_test
 
 import (
+	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -69,28 +72,36 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 // The guest runs for a while before its undelete is given up, and its disks keep what it wrote then.
 func TestTPMInAnUndoneUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
+		l := newLab(t, 2, true)
+		cut := sync.OnceFunc(func() { l.world.SetCondition("kvm1", sim.Cut) })
+		l.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
+			if op.Kind == state.Undelete && step == "verify" {
+				cut()
+			}
+		}
 		l.startController()
 		defer l.kill()
 		l.tpm()
+		l.setMode(2, spec.ModeDrain)
 		l.wantInstances(1)
 		l.apply()
+		first := l.tpms()
 		l.wantInstances(0)
 		l.apply()
+		time.Sleep(time.Minute)
 
 		l.wantInstances(1)
 		l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm[0]"}}
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
 		l.approve()
-		time.Sleep(2 * time.Second)
-		ran := l.tpms()
-		l.world.SetCondition("kvm1", sim.Cut)
 		time.Sleep(5 * time.Minute)
+		ran := l.tpms()
 		l.world.SetCondition("kvm1", sim.Up)
-		if time.Sleep(5 * time.Minute); len(ran) != 1 || l.rec.State().Instances.Len() > 0 {
+		if time.Sleep(5 * time.Minute); maps.Equal(ran, first) || l.rec.State().Instances.Len() > 0 {
 			t.Fatalf("it ran with %q, and must be in the trash again\n%s", ran, l.dump())
 		}
 
+		l.setMode(1, spec.ModeDrain) // The file with the state is still there.
+		l.setMode(2, spec.ModeActive)
 		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
 		if l.checkTPMsKept(ran); l.runningTotal() != 1 {
 			t.Error(l.dump())
