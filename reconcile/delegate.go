@@ -35,8 +35,8 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, req)
 }
 
-// observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it, and
-// a call gets the error of a dial that began earlier, so such a host is asked once more.
+// observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it,
+// and a call gets the error of a dial that began earlier, so such a host is asked once more.
 func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Observed, error) {
 	seen, err := c.Observe(ctx, s)
 	if err != nil || !c.watchesHosts.Load() {

@@ -127,7 +127,8 @@ func planAndApprove(
 	return a
 }
 
-// emptyingActions take a guest off a host. An evacuated one is then brought to the state and size that its own stack wants.
+// emptyingActions take a guest off a host. An evacuated one is then brought to the state and size that its own stack
+// wants.
 var emptyingActions = []state.Action{
 	state.Migrate, state.RestoreDomain, state.StartUp, state.Pause, state.Suspend, state.Rescue, state.Unrescue,
 	state.Resize,

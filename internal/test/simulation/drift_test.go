@@ -56,6 +56,9 @@ const editedMiB = 64
 // repairDeadline is how long a repair may take without an apply or an event. Hosts are observed every minute.
 const repairDeadline = 4 * time.Minute
 
+// longestHold is how long repairs wait on a host that has come back many times within an hour.
+const longestHold = 16 * time.Minute
+
 // checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
 // events. Each guest must be restarted, or reported as backing off after many recent restarts.
 func (s *simulation) checkDriftRepair() {
@@ -68,6 +71,12 @@ func (s *simulation) checkDriftRepair() {
 	s.counts.PoweredOff += len(victims)
 	time.Sleep(repairDeadline)
 	status, _ := c.DriftStatus()
+	if slices.ContainsFunc(status.Reports, func(r drift.Report) bool {
+		return r.Kind == drift.Stopped && r.Policy == state.DriftMend && !r.Tries.Waits(time.Now())
+	}) {
+		time.Sleep(longestHold)
+		status, _ = c.DriftStatus()
+	}
 	backingOff := func(d sim.DomainTruth) bool {
 		return slices.ContainsFunc(status.Reports, func(r drift.Report) bool {
 			return r.Kind == drift.Stopped && string(r.Address) == d.Stamp.Address && r.Tries.Waits(time.Now())
