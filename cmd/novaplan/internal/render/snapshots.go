@@ -25,7 +25,7 @@ func Snapshots(w io.Writer, s *wire.Status) error {
 		if one.AllDisks {
 			of += " (" + one.Disks + ")"
 		}
-		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), MiB(one.DiskMiB),
+		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
 			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How, guest(one))
 	}
 	_, err := io.WriteString(w, t.String())
