@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -70,27 +71,43 @@ func (s *simulation) checkDriftRepair() {
 	victims := s.cutPower()
 	s.counts.PoweredOff += len(victims)
 	time.Sleep(repairDeadline)
-	status, _ := c.DriftStatus()
-	if slices.ContainsFunc(status.Reports, func(r drift.Report) bool {
-		return r.Kind == drift.Stopped && r.Policy == state.DriftMend && !r.Tries.Waits(time.Now())
-	}) {
-		time.Sleep(longestHold)
-		status, _ = c.DriftStatus()
-	}
-	backingOff := func(d sim.DomainTruth) bool {
-		return slices.ContainsFunc(status.Reports, func(r drift.Report) bool {
-			return r.Kind == drift.Stopped && string(r.Address) == d.Stamp.Address && r.Tries.Waits(time.Now())
-		})
-	}
-	for _, cut := range victims {
-		for _, d := range s.world.Truth().Domains {
-			if d.UUID == cut.UUID && d.Host == cut.Host && d.Power != hypervisor.PowerRunning && !backingOff(cut) {
-				s.stuckf("I6: somebody cut the power of %s on %s, and nobody noticed in %s",
-					d.Name, d.Host, repairDeadline)
-			}
+	off, reports := s.stillOff(c, victims)
+	for _, d := range off {
+		if _, ok := reports[d.Stamp.Address]; !ok {
+			s.stuckf("I6: somebody cut the power of %s on %s, and nobody noticed in %s", d.Name, d.Host, repairDeadline)
 		}
 	}
+	if len(off) > 0 {
+		time.Sleep(longestHold)
+		off, _ = s.stillOff(c, off)
+	}
+	for _, d := range off {
+		s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s",
+			d.Name, d.Host, repairDeadline+longestHold)
+	}
 	s.check()
+}
+
+// stillOff returns the victims that neither run nor are backing off, and the reports of stopped guests by address.
+func (s *simulation) stillOff(
+	c *reconcile.Controller, victims []sim.DomainTruth,
+) (off []sim.DomainTruth, reports map[string]drift.Report) {
+	status, _ := c.DriftStatus()
+	reports = map[string]drift.Report{}
+	for _, r := range status.Reports {
+		if r.Kind == drift.Stopped {
+			reports[string(r.Address)] = r
+		}
+	}
+	for _, cut := range victims {
+		r, isReported := reports[cut.Stamp.Address]
+		if slices.ContainsFunc(s.world.Truth().Domains, func(d sim.DomainTruth) bool {
+			return d.UUID == cut.UUID && d.Host == cut.Host && d.Power != hypervisor.PowerRunning
+		}) && !(isReported && r.Tries.Waits(time.Now())) {
+			off = append(off, cut)
+		}
+	}
+	return off, reports
 }
 
 // cutPower powers off one guest on each host without delivering an event.
