@@ -109,6 +109,70 @@ func TestTPMInAnUndoneUndelete(t *testing.T) {
 	})
 }
 
+// The host on which the guest was terminated still has the state of that time.
+func TestTPMOfAnUndoneUndeleteReplacesThatOfTheFirstHost(t *testing.T) {
+	withWindows(t, func(t *testing.T, l *lab) {
+		ran := l.beginUndeleteOnSecondHost()
+		time.Sleep(5 * time.Minute)
+		l.world.SetCondition("kvm2", sim.Up)
+		time.Sleep(5 * time.Minute)
+		l.undeleteOnFirstHost(spec.ModeDrain)
+		l.checkTPMsKept(ran)
+	})
+}
+
+func TestTPMOfAHostThatDiesDuringAnUndeleteIsKept(t *testing.T) {
+	withWindows(t, func(t *testing.T, l *lab) {
+		ran := l.beginUndeleteOnSecondHost()
+		l.world.SetCondition("kvm2", sim.Down)
+		time.Sleep(10 * time.Minute)
+		l.setMode(2, spec.ModeFenced)
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		l.undeleteOnFirstHost(spec.ModeFenced)
+
+		l.world.SetCondition("kvm2", sim.Up)
+		l.setMode(2, spec.ModeActive)
+		l.apply()
+		l.must(l.c.Housekeeping(t.Context()))
+		aside := l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside)
+		if len(aside) != 1 {
+			t.Fatalf("%d copies are set aside\n%s", len(aside), l.dump())
+		}
+		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: aside[0].Name})
+		l.checkTPMsKept(ran)
+	})
+}
+
+// beginUndeleteOnSecondHost terminates the only guest, and returns its TPM's state once it runs again on kvm2. That
+// host is cut off before it has answered.
+func (l *lab) beginUndeleteOnSecondHost() map[string]string {
+	l.wantInstances(0)
+	l.setMode(1, spec.ModeDrain)
+	l.apply()
+	l.wantInstances(1)
+	l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm[0]"}}
+	l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
+	l.approve()
+	time.Sleep(2 * time.Second)
+	l.world.SetCondition("kvm2", sim.Cut)
+	time.Sleep(10 * time.Second)
+	if l.asks = nil; l.runningTotal() != 1 {
+		l.t.Fatal(l.dump())
+	}
+	return l.tpms()
+}
+
+// undeleteOnFirstHost brings the guest back from the trash, with kvm2 in a mode that takes no guests.
+func (l *lab) undeleteOnFirstHost(second spec.Mode) {
+	l.setMode(1, spec.ModeActive)
+	l.setMode(2, second)
+	l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+	if l.only().Host != "host.kvm1" || l.runningTotal() != 1 {
+		l.t.Fatal(l.dump())
+	}
+}
+
 // Without a key there is no copy. The source has an outdated state, which will do only for the disks that it has kept.
 func TestTPMInARevertedMigration(t *testing.T) {
 	for _, c := range []struct{ shared, dead bool }{{false, false}, {true, false}, {false, true}, {true, true}} {

@@ -105,12 +105,7 @@ func noteLeftFirmware(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	left := newFirmware(st, r.inst.UUID, r.op.From).As(state.FirmwareLeft, r.op.ID)
-	left.Operation, left.TPMVersion = r.op.ID, r.tpmVersion()
-	if f := r.currentFirmware(); f != nil {
-		left.Path = f.Path
-		left.Variables.Content.HMAC, left.TPM.Content.HMAC = f.Variables.Content.HMAC, f.TPM.Content.HMAC
-	}
+	left := r.newLeftFirmware(r.op.From, r.op.ID)
 	if left.Path+left.TPMVersion == "" {
 		return nil
 	}
@@ -120,6 +115,25 @@ func noteLeftFirmware(ctx context.Context, r *Runner) error {
 		}
 	}
 	return r.commitFirmware(ctx, &state.NoteFirmware{Put: left})
+}
+
+// noteStrandedFirmware marks the host that died under an undelete or unshelve, where the guest may have run already.
+func (r *Runner) noteStrandedFirmware(ctx context.Context) error {
+	if !r.op.Kind.Returns() || !r.isCommitted("define") || !r.copiesFirmware() || !r.currentFirmware().HasContent() {
+		return nil
+	}
+	return r.commitFirmware(ctx, &state.NoteFirmware{Put: r.newLeftFirmware(r.op.To, r.op.ID+"-"+r.op.To.Short())})
+}
+
+// newLeftFirmware returns the mark of a dead host, which tells what the guest goes on with.
+func (r *Runner) newLeftFirmware(host spec.Address, name string) *state.Firmware {
+	left := newFirmware(r.env.Record.State(), r.inst.UUID, host).As(state.FirmwareLeft, name)
+	left.Operation, left.TPMVersion = r.op.ID, r.tpmVersion()
+	if f := r.currentFirmware(); f != nil {
+		left.Path = f.Path
+		left.Variables.Content.HMAC, left.TPM.Content.HMAC = f.Variables.Content.HMAC, f.TPM.Content.HMAC
+	}
+	return left
 }
 
 func giveTPM(ctx context.Context, r *Runner) error {

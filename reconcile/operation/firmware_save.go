@@ -34,22 +34,27 @@ func (r *Runner) commitFirmware(ctx context.Context, note *state.NoteFirmware) e
 
 // saveFirmware brings the current copy up to date from the instance's host, if that has its domain.
 func saveFirmware(ctx context.Context, r *Runner) error {
-	if !r.copiesFirmware() {
-		return nil
-	}
-	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)
-	if err != nil || d == nil {
-		return err
-	}
-	h, err := r.host(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	note, err := r.env.ReadFirmware(ctx, h, r.inst, d)
+	note, err := r.readCurrentFirmware(ctx)
 	if note == nil {
 		return err
 	}
 	return cmp.Or(r.commitFirmware(ctx, note), err)
+}
+
+// readCurrentFirmware is Env.ReadFirmware for the operation's guest.
+func (r *Runner) readCurrentFirmware(ctx context.Context) (*state.NoteFirmware, error) {
+	if !r.copiesFirmware() {
+		return nil, nil
+	}
+	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)
+	if err != nil || d == nil {
+		return nil, err
+	}
+	h, err := r.host(ctx, r.inst.Host)
+	if err != nil {
+		return nil, err
+	}
+	return r.env.ReadFirmware(ctx, h, r.inst, d)
 }
 
 // saveFirmwareAtEnd follows the last step of an operation, which doesn't depend on it: housekeeping tries again.
@@ -101,6 +106,17 @@ func sealFirmware(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("the state of its TPM would stay behind: %w", err)
 	}
 	return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
+}
+
+// resealFirmware is sealFirmware for a guest that goes back to the trash. A final copy is replaced in one command or not
+// at all, because without one the guest is bound to the host on which it was terminated.
+func resealFirmware(ctx context.Context, r *Runner) error {
+	note, err := r.readCurrentFirmware(ctx)
+	if err != nil || note == nil || note.Put == nil {
+		return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
+	}
+	note.Put.Final = true
+	return r.commitFirmware(ctx, note)
 }
 
 // keepFirmwareAs records the current copy, if there is one, for another use.

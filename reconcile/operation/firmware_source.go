@@ -67,9 +67,11 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 
 // findOwnFirmware returns the current copy. Only the host that the guest had last can have anything newer.
 func (r *Runner) findOwnFirmware(ctx context.Context) (_ *givenFirmware, err error) {
-	f, g, last := r.currentFirmware(), &givenFirmware{}, r.inst.Host
-	if trash, ok := r.env.Record.State().Trash.Get(r.inst.UUID); ok && r.op.Kind == state.Undelete {
-		last = trash.Host
+	st, f, g, last := r.env.Record.State(), r.currentFirmware(), &givenFirmware{}, r.inst.Host
+	if trash, ok := st.Trash.Get(r.inst.UUID); ok && r.op.Kind == state.Undelete {
+		if last = trash.Host; f.IsFinal() { // It may have run elsewhere since, in an undelete that was undone.
+			last = st.HostOfFirmware(f)
+		}
 	} else if r.shelved != nil && r.op.Kind == state.Unshelve {
 		last = r.shelved.Instance.Host
 	}

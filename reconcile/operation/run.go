@@ -352,6 +352,9 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		if err := r.shutOut(ctx, r.op.To); err != nil {
 			return r.failedUndoOutcome(ctx, cause, err)
 		}
+		if err := r.noteStrandedFirmware(ctx); err != nil {
+			return r.failedUndoOutcome(ctx, cause, err)
+		}
 		reached, left = nil, r.strandedDisks(r.op.To)
 	}
 	r.endConversions(ctx)

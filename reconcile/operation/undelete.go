@@ -92,7 +92,7 @@ func removeReturnedDomain(ctx context.Context, r *Runner) error {
 		err = r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
 	}
 	if err == nil {
-		err = sealFirmware(ctx, r)
+		err = resealFirmware(ctx, r)
 	}
 	if err != nil {
 		return err

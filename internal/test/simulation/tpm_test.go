@@ -39,13 +39,14 @@ func (s *simulation) tpmChores() []func() {
 type tpmState struct {
 	content string
 	at      time.Time
+	host    string
 	firsts  []string // the first starts of all states that it has had
 }
 
 // checkTPM checks that the state of a running guest's TPM descends from the last one that was seen. A restore, a
 // revert or the loss of a host goes back to an earlier one, which has the same first start unless the backup is not of
 // this guest, or it had not run by then. The host may also be lost while the guest comes back from the trash or the
-// shelf. Another attempt of a create begins anew.
+// shelf, which the record must have noted. Another attempt of a create begins anew.
 func (s *simulation) checkTPM(d sim.DomainTruth) {
 	was := s.content.tpms[d.UUID]
 	first, _, _ := strings.Cut(d.TPM, ";")
@@ -53,11 +54,16 @@ func (s *simulation) checkTPM(d sim.DomainTruth) {
 	if !isKnown {
 		was.firsts = append(was.firsts, first)
 	}
-	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now(), was.firsts}
+	s.content.tpms[d.UUID] = tpmState{d.TPM, time.Now(), d.Host, was.firsts}
 	if strings.HasPrefix(d.TPM, was.content) {
 		return
 	}
-	isFenced := func(host spec.Address) bool { return s.newestRecord().HostMode(host) == spec.ModeFenced }
+	isKept := func(f *state.Firmware) bool { return f.Host.Short() == was.host }
+	canBeGotBack := func() bool {
+		st := s.newestRecord()
+		return slices.ContainsFunc(st.AllFirmware(d.UUID, state.FirmwareLeft), isKept) ||
+			slices.ContainsFunc(st.AllFirmware(d.UUID, state.FirmwareAside), isKept)
+	}
 	for _, p := range s.content.permits {
 		if p.guest != d.UUID || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
 			continue
@@ -65,7 +71,7 @@ func (s *simulation) checkTPM(d sim.DomainTruth) {
 		switch op := p.op; {
 		case op.Action == state.Create && op.Kind == "" && len(op.Tried) > 0 && !p.closed,
 			op.Reverts && op.Kind == state.Evacuate && !op.Pool.Shared && d.Host == op.To.Short(),
-			isKnown && op.Kind.Returns() && slices.ContainsFunc(op.Tried, isFenced),
+			isKnown && op.Kind.Returns() && canBeGotBack(),
 			isKnown && (op.Kind.FromDead() || op.Kind == state.FromBackup || op.Kind == state.Rebuilt):
 			return
 		case op.Kind != state.RestoreElsewhere && (op.Kind != state.FromBackup || op.SourceSnapshot() != nil):
