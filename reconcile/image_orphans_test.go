@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // TestFailedCreateLeavesNoImage: the image goes with the creates that it was uploaded for, unless one has succeeded.
@@ -75,6 +76,10 @@ func TestCreatesShareASlowUpload(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.world.Inject(sim.Fault{Method: "UploadVolume", Kind: sim.Delay, After: time.Minute, Times: 1})
+		l.wantInstances(2)
+		l.approve()
+		time.Sleep(5 * time.Second)
+		l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 32, RAM: 65536, Disk: 1 << 20} // opens a second connection
 		l.wantInstances(3)
 		l.approve()
 		time.Sleep(10 * time.Minute)

@@ -30,7 +30,7 @@ type CacheOptions struct {
 
 // cacheKey is one image in one pool. A shared pool is the same whichever host reaches it.
 type cacheKey struct {
-	host   hypervisor.Host
+	host   any // see hypervisor.IdentityOf
 	path   string
 	digest string
 	format string // An overlay that moves needs its backing file in the format that it had.
@@ -160,7 +160,7 @@ func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
 	key := cacheKey{
-		hypervisor.ConnectionOf(host), pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format),
+		hypervisor.IdentityOf(host), pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format),
 	}
 	if pool.Shared {
 		key.host = nil

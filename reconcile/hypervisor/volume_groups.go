@@ -50,14 +50,17 @@ func LogicalPath(device string) (string, bool) {
 	return device, TypeOf(device) == spec.PoolLogical
 }
 
-// ConnectionOf returns the host beneath all wrappers, by which two callers can tell that they use the same one. A
+// IdentityOf returns a comparable value by which two callers can tell that they use the same host. That is what a
+// wrapper's method Identity says, which holds across connections, or else the connection beneath all wrappers. A
 // wrapper that hides its host's optional interfaces has a method Connection instead of Unwrap.
-func ConnectionOf(h Host) Host {
+func IdentityOf(h Host) any {
 	switch wrapper := h.(type) {
+	case interface{ Identity() string }:
+		return wrapper.Identity()
 	case interface{ Connection() Host }:
-		return ConnectionOf(wrapper.Connection())
+		return IdentityOf(wrapper.Connection())
 	case interface{ Unwrap() Host }:
-		return ConnectionOf(wrapper.Unwrap())
+		return IdentityOf(wrapper.Unwrap())
 	}
 	return h
 }

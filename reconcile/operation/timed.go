@@ -28,7 +28,7 @@ type timedHost struct {
 	log        *slog.Logger // nil disables logging
 }
 
-// Connection serves hypervisor.ConnectionOf.
+// Connection serves hypervisor.IdentityOf.
 func (t timedHost) Connection() hypervisor.Host { return t.host }
 
 // callWithin calls f with timeout d and logs the call.

@@ -26,6 +26,9 @@ type host struct {
 
 func (h host) Unwrap() hypervisor.Host { return h.Host }
 
+// Identity serves hypervisor.IdentityOf. An edit of the block's other arguments opens a second connection.
+func (h host) Identity() string { return h.block.Name + " " + h.block.URI }
+
 // change makes a call on this host, or for a guarded pool on its manager.
 func (h host) change(ctx context.Context, pool hypervisor.Pool, call func(context.Context, hypervisor.Host) error) error {
 	if !isGuarded(pool) && (pool.Type().Traits().Arbitrates || !guardedPools(h.guard.Record.State())[pool.Path]) {
