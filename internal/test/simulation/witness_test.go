@@ -310,8 +310,10 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 		op.Kind == state.RestoreElsewhere && want.OnHostLoss != spec.LossRestore:
 		s.failf("I2: %s has on_host_loss = %q, and gets a %s", in.Address, want.OnHostLoss, op.Kind)
 	case op.Kind == state.RestoreElsewhere:
-		if all := st.BackupsOf(in.UUID); len(all) > 0 && all[0].Damage == "" && all[0].Checked.Before(op.Approved) &&
-			all[0].ID != op.Backup.IDs[0] && !lacksLocalVolume(all[0], in) {
+		all := slices.DeleteFunc(slices.Clone(st.BackupsOf(in.UUID)), func(b *state.Backup) bool {
+			return lacksLocalVolume(b, in)
+		})
+		if len(all) > 0 && all[0].Damage == "" && all[0].Checked.Before(op.Approved) && all[0].ID != op.Backup.IDs[0] {
 			s.failf("I2: %s is restored from backup %s, but %s is newer", in.Address, op.Backup.IDs[0], all[0].ID)
 		}
 	}
