@@ -93,6 +93,14 @@ func (a actionsAdapter) Housekeeping(ctx context.Context) error {
 	return a.c.Housekeeping(ctx)
 }
 
+func (a actionsAdapter) Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
+	st := a.c.rec.State()
+	if behind, _ := planner.Behind(st, seen); len(behind) > 0 {
+		return ErrOldCopy
+	}
+	return a.c.sweeper.Definitions(ctx, st, seen, hosts)
+}
+
 func (a actionsAdapter) Rebalance(ctx context.Context) error {
 	return a.c.rebalanceUnasked(ctx)
 }

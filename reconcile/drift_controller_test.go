@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -194,6 +195,37 @@ func TestCrashLoop(t *testing.T) {
 			t.Errorf("after it was well for hours its story doesn't begin anew: %d", n)
 		}
 	})
+}
+
+// Repairs wait longer on a host that keeps dropping out, but not on one that is rebooted now and then.
+func TestOnlyRecentReturnsHoldRepairs(t *testing.T) {
+	for between, isHeld := range map[time.Duration]bool{3 * time.Minute: true, 2 * time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, false)
+			l.startController()
+			defer l.kill()
+			l.wantInstances(1)
+			l.apply()
+			defer l.startDriftController(driftcontrol.Options{})()
+			for range 6 {
+				time.Sleep(between)
+				l.world.SetCondition("kvm1", sim.Cut)
+				time.Sleep(4 * time.Minute)
+				l.world.SetCondition("kvm1", sim.Up)
+			}
+			l.must(l.openHost(1).DestroyDomain(t.Context(), l.only().UUID))
+			time.Sleep(4 * time.Minute)
+			s, _ := l.c.DriftStatus()
+			saysSo := slices.ContainsFunc(s.Waits, func(w string) bool { return strings.Contains(w, "on kvm1 wait until") })
+			if isOff := l.runningTotal() == 0; isOff != isHeld || saysSo != isHeld {
+				t.Errorf("with %s between outages, the guest is off: %t, and the status is %+v", between, isOff, s)
+			}
+			time.Sleep(16 * time.Minute)
+			if s, _ := l.c.DriftStatus(); l.runningTotal() != 1 || len(s.Waits) > 0 {
+				t.Errorf("the wait doesn't end: %+v", s)
+			}
+		})
+	}
 }
 
 // When most hosts vanish at once, the controller assumes that it is the one cut off.

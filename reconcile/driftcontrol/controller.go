@@ -73,12 +73,13 @@ type driftController struct {
 
 	ledger         *ledger
 	inRound        bool
-	ready          bool       // every host has been observed in this term
-	notBefore      time.Time  // earliest start of the next repair or housekeeping round
-	last           roundState // results of the last repair round
-	needsRound     bool       // a change since that round calls for another
-	housekeepingAt time.Time  // when housekeeping is next due
-	cutOff         string     // why this controller considers itself cut off from the fleet, or ""
+	ready          bool           // every host has been observed in this term
+	notBefore      time.Time      // earliest start of the next repair or housekeeping round
+	last           roundState     // results of the last repair round
+	needsRound     bool           // a change since that round calls for another
+	housekeepingAt time.Time      // when housekeeping is next due
+	unswept        []spec.Address // hosts that may have stale definitions
+	cutOff         string         // why this controller considers itself cut off from the fleet, or ""
 }
 
 // These constants pace the main loop.

@@ -2,6 +2,7 @@ package driftcontrol
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/observe"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // isConfirmed reports whether a difference was found at least twice and has lasted for Options.Confirm.
@@ -50,43 +50,12 @@ func (c *driftController) detectDrift(fresh []observation) {
 			c.needsRound, c.last.statusDirty = true, true
 		}
 		c.reportResolved(gone)
-		c.hastenSweep(st, obs, o)
+		c.noteLeftDomains(st, obs.address, o)
 	}
 	c.reportConfirmed(st, now)
 	if c.detectInventoryChange(st, fresh) || len(c.ledger.notes) > 0 {
 		c.needsRound = true
 	}
-}
-
-// hastenSweep brings housekeeping forward when a definition appears on a host that its guest has left. The call that
-// made it came late, and a start may be following it.
-func (c *driftController) hastenSweep(st state.State, obs observation, o *planner.HostObservation) {
-	if !o.Reachable {
-		return
-	}
-	h, known := c.hosts[obs.address], c.hosts[obs.address].leftDomains
-	h.leftDomains = nil
-	for _, d := range o.Domains {
-		if d.Power != planner.PowerOff || d.Cluster != st.ClusterID || obs.before.Busy(d.Address) != nil ||
-			!c.hasLeft(st, &d, obs.address) {
-			continue
-		}
-		if h.leftDomains = append(h.leftDomains, d.UUID); !slices.Contains(known, d.UUID) {
-			c.housekeepingAt = time.Now()
-		}
-	}
-}
-
-// hasLeft reports whether a domain's instance has ended, or has settled on another host.
-func (c *driftController) hasLeft(st state.State, d *planner.Domain, host spec.Address) bool {
-	in, ok := st.Instances.Get(string(d.Address))
-	if !ok || in.UUID != d.UUID { // It may have been renamed.
-		a, _ := c.addresses.lookup(st)(d.UUID)
-		if in, ok = st.Instances.Get(string(a)); !ok {
-			return c.ended.lookup(st)(d.UUID)
-		}
-	}
-	return in.Host != host && st.Busy(in.Address) == nil
 }
 
 // listingBasis returns a function that gives the record as it was when one of the host's pools was listed.
@@ -166,8 +135,21 @@ func (c *driftController) publishStatus() {
 			Finding: e.finding, Since: e.since, Policy: policy, Tries: c.last.tries.About(e.finding),
 		})
 	}
+	s.Waits = slices.Concat(s.Waits, c.describeHolds(st, s.Reports, now))
 	s.Reports = append(s.Reports, c.last.unfinished...)
 	slices.SortFunc(s.Reports, drift.Compare)
 	c.env.Publish(&s)
 	c.opts.Meter.StatusChanged(s)
+}
+
+// describeHolds names the hosts with something to mend that haven't answered for long enough yet.
+func (c *driftController) describeHolds(st state.State, reports []drift.Report, now time.Time) []string {
+	lines := map[string]bool{}
+	for _, r := range reports {
+		if h := c.hosts[r.Host]; h != nil && r.Policy == state.DriftMend && now.Before(h.steadyAt) {
+			lines[fmt.Sprintf("repairs on %s wait until %s, because it has only just come back",
+				c.env.Hosts.Name(st, r.Host), h.steadyAt.UTC().Format("15:04:05 MST"))] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(lines))
 }

@@ -29,9 +29,7 @@ type watchedHost struct {
 	slow      bool      // it answers, but couldn't be read in time
 	steadyAt  time.Time // when repairs may resume after the host came back
 	flaps     int       // how often it came back recently
-	lostAt    time.Time
-
-	leftDomains []string // UUIDs of its domains whose guests have left; see hastenSweep
+	backAt    time.Time // when it last came back
 
 	filesBasis state.State        // the record with which its files were last compared
 	stopEvents context.CancelFunc // stops the event listener
@@ -225,21 +223,20 @@ func (c *driftController) releaseSharedPools(paths []string) {
 const maxFlaps = 5
 
 // updateReachability notes whether a host answered. A host that comes back gets no repairs for a while, and for twice
-// as long each time.
+// as long each time that it comes back within an hour of the last.
 func (c *driftController) updateReachability(h *watchedHost, seen *planner.HostObservation) {
 	now := time.Now()
 	switch {
 	case seen.Reachable && h.seen && !h.reachable:
-		if now.Sub(h.lostAt) > time.Hour {
+		if now.Sub(h.backAt) > time.Hour {
 			h.flaps = 0
 		}
-		h.steadyAt = now.Add(c.opts.Steady << h.flaps)
+		h.backAt, h.steadyAt = now, now.Add(c.opts.Steady<<h.flaps)
 		h.flaps = min(h.flaps+1, maxFlaps)
 		h.fullDue = now // A host that was away gets a full observation.
 		h.due = now.Add(c.opts.Debounce)
 		c.needsRound = true
 	case !seen.Reachable && (!h.seen || h.reachable):
-		h.lostAt = now
 		c.needsRound = true
 	}
 	h.seen, h.reachable = true, seen.Reachable

@@ -73,6 +73,8 @@ type Actions interface {
 	DecideOffer(ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter) (Decision, error)
 	// Housekeeping deletes stale definitions, expired trash and unused images.
 	Housekeeping(ctx context.Context) error
+	// Sweep deletes the stale definitions that were seen on some hosts.
+	Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error
 	// Rebalance makes one round of the spec's rebalance block.
 	Rebalance(ctx context.Context) error
 }

@@ -32,7 +32,7 @@ type roundResult struct {
 }
 
 // startDueRound starts a round if one is due and none is running. An offer comes first, then housekeeping, then
-// repairs, then a rebalance.
+// repairs, then a sweep, then a rebalance.
 func (c *driftController) startDueRound(ctx context.Context) {
 	now := time.Now()
 	if c.inRound || !c.isRoundDue(now) {
@@ -43,7 +43,7 @@ func (c *driftController) startDueRound(ctx context.Context) {
 		c.startOfferRound(ctx, offer)
 		return
 	}
-	if c.startHousekeeping(ctx, now) || !c.needsRound && c.startRebalance(ctx, now) {
+	if c.startHousekeeping(ctx, now) || !c.needsRound && (c.startSweep(ctx) || c.startRebalance(ctx, now)) {
 		return
 	}
 	c.needsRound = false
@@ -146,7 +146,7 @@ func (c *driftController) nextRoundAt(now time.Time) time.Time {
 		return time.Time{}
 	}
 	at := c.housekeepingAt
-	if c.needsRound {
+	if c.needsRound || len(c.unswept) > 0 {
 		at = now
 	}
 	sooner := func(t time.Time) {

@@ -59,18 +59,30 @@ func (w *Sweeper) Destinations(
 	if !slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool { return m.Code == planner.CodeStaleCopy }) {
 		return
 	}
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(seen.Hosts)), func(address spec.Address) bool {
+		return !slices.ContainsFunc(plan.Operations, func(op state.Operation) bool { return op.To == address })
+	})
+	if err := w.Definitions(ctx, st, seen, hosts); err != nil {
+		w.Log.Warn("an old definition can't be removed yet", "error", err)
+	}
+}
+
+// Definitions removes the stale definitions from some of the observed hosts.
+func (w *Sweeper) Definitions(ctx context.Context, st state.State, seen *planner.Observed, hosts []spec.Address) error {
 	s := newDomainSweep(st, seen)
-	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
+	var errs []error
+	for _, address := range hosts {
 		h := seen.Hosts[address]
-		arrives := slices.ContainsFunc(plan.Operations, func(op state.Operation) bool { return op.To == address })
+		if h == nil || !h.Reachable || !h.Claimed {
+			continue
+		}
 		for i := range h.Domains {
-			if d := &h.Domains[i]; arrives && h.Reachable && h.Claimed && s.isStale(address, d) {
-				if err := w.undefineStale(ctx, st, address, d, s.address(d)); err != nil {
-					w.Log.Warn("an old definition can't be removed yet", "host", string(address), "error", err)
-				}
+			if d := &h.Domains[i]; s.isStale(address, d) {
+				errs = append(errs, w.undefineStale(ctx, st, address, d, s.address(d)))
 			}
 		}
 	}
+	return errors.Join(errs...)
 }
 
 // ReturnedHost removes the stale definitions from a host that was fenced and answers again. It fails if a guest runs

@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -61,7 +62,8 @@ const repairDeadline = 4 * time.Minute
 const longestHold = 16 * time.Minute
 
 // checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
-// events. Each guest must be restarted, or reported as backing off after many recent restarts.
+// events. Each guest must be restarted, or reported as backing off after many recent restarts. On a host that is
+// reported as held, that may take until the hold ends.
 func (s *simulation) checkDriftRepair() {
 	_, c := s.pickController()
 	if c == nil {
@@ -72,9 +74,15 @@ func (s *simulation) checkDriftRepair() {
 	s.counts.PoweredOff += len(victims)
 	time.Sleep(repairDeadline)
 	off, reports := s.stillOff(c, victims)
+	status, _ := c.DriftStatus()
 	for _, d := range off {
-		if _, ok := reports[d.Stamp.Address]; !ok {
-			s.stuckf("I6: somebody cut the power of %s on %s, and nobody noticed in %s", d.Name, d.Host, repairDeadline)
+		_, isNoticed := reports[d.Stamp.Address]
+		isHeld := slices.ContainsFunc(status.Waits, func(w string) bool {
+			return strings.HasPrefix(w, "repairs on "+d.Host+" wait until")
+		})
+		if !isNoticed || !isHeld {
+			s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s (noticed: %t, waits: %q)",
+				d.Name, d.Host, repairDeadline, isNoticed, status.Waits)
 		}
 	}
 	if len(off) > 0 {
