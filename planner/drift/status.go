@@ -25,6 +25,8 @@ type Report struct {
 	Since  time.Time
 	Policy state.DriftPolicy
 	Tries  Tries
+	// HeldUntil is set while the repair waits for a host that has only just come back.
+	HeldUntil time.Time
 }
 
 // Count returns how many differences of each kind there are.

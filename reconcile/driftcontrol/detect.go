@@ -131,11 +131,13 @@ func (c *driftController) publishStatus() {
 		if policy == state.DriftIgnore || !c.isConfirmed(e, now) {
 			continue
 		}
-		s.Reports = append(s.Reports, drift.Report{
-			Finding: e.finding, Since: e.since, Policy: policy, Tries: c.last.tries.About(e.finding),
-		})
+		r := drift.Report{Finding: e.finding, Since: e.since, Policy: policy, Tries: c.last.tries.About(e.finding)}
+		if h := c.hosts[r.Host]; h != nil && policy == state.DriftMend && now.Before(h.steadyAt) {
+			r.HeldUntil = h.steadyAt
+		}
+		s.Reports = append(s.Reports, r)
 	}
-	s.Waits = slices.Concat(s.Waits, c.describeHolds(st, s.Reports, now))
+	s.Waits = slices.Concat(s.Waits, c.describeHolds(st, s.Reports))
 	s.Reports = append(s.Reports, c.last.unfinished...)
 	slices.SortFunc(s.Reports, drift.Compare)
 	c.env.Publish(&s)
@@ -143,12 +145,12 @@ func (c *driftController) publishStatus() {
 }
 
 // describeHolds names the hosts with something to mend that haven't answered for long enough yet.
-func (c *driftController) describeHolds(st state.State, reports []drift.Report, now time.Time) []string {
+func (c *driftController) describeHolds(st state.State, reports []drift.Report) []string {
 	lines := map[string]bool{}
 	for _, r := range reports {
-		if h := c.hosts[r.Host]; h != nil && r.Policy == state.DriftMend && now.Before(h.steadyAt) {
+		if !r.HeldUntil.IsZero() {
 			lines[fmt.Sprintf("repairs on %s wait until %s, because it has only just come back",
-				c.env.Hosts.Name(st, r.Host), h.steadyAt.UTC().Format("15:04:05 MST"))] = true
+				c.env.Hosts.Name(st, r.Host), r.HeldUntil.UTC().Format("15:04:05 MST"))] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(lines))

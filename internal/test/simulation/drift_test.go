@@ -3,7 +3,6 @@ package simulation
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -58,9 +57,6 @@ const editedMiB = 64
 // repairDeadline is how long a repair may take without an apply or an event. Hosts are observed every minute.
 const repairDeadline = 4 * time.Minute
 
-// longestHold is how long repairs wait on a host that has come back many times within an hour.
-const longestHold = 16 * time.Minute
-
 // checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
 // events. Each guest must be restarted, or reported as backing off after many recent restarts. On a host that is
 // reported as held, that may take until the hold ends.
@@ -74,24 +70,20 @@ func (s *simulation) checkDriftRepair() {
 	s.counts.PoweredOff += len(victims)
 	time.Sleep(repairDeadline)
 	off, reports := s.stillOff(c, victims)
-	status, _ := c.DriftStatus()
+	var hold time.Duration
 	for _, d := range off {
-		_, isNoticed := reports[d.Stamp.Address]
-		isHeld := slices.ContainsFunc(status.Waits, func(w string) bool {
-			return strings.HasPrefix(w, "repairs on "+d.Host+" wait until")
-		})
-		if !isNoticed || !isHeld {
-			s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s (noticed: %t, waits: %q)",
-				d.Name, d.Host, repairDeadline, isNoticed, status.Waits)
+		r, isNoticed := reports[d.Stamp.Address]
+		if r.HeldUntil.IsZero() {
+			s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s (noticed: %t)",
+				d.Name, d.Host, repairDeadline, isNoticed)
+			continue
 		}
+		hold = max(hold, time.Until(r.HeldUntil)+time.Minute)
 	}
-	if len(off) > 0 {
-		time.Sleep(longestHold)
-		off, _ = s.stillOff(c, off)
-	}
+	time.Sleep(hold)
+	off, _ = s.stillOff(c, off)
 	for _, d := range off {
-		s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s",
-			d.Name, d.Host, repairDeadline+longestHold)
+		s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it after the host's hold", d.Name, d.Host)
 	}
 	s.check()
 }
