@@ -117,10 +117,11 @@ ROUNDS ?= 20
 bench-hosts: install-lab ## operations, live migrations and copies on real libvirt hosts against virsh, ROUNDS times; needs root
 	$(MANUAL) -run TestFigures ./internal/test/e2e -rounds $(ROUNDS)
 
+# By default Go may spend the whole minute on shortening the first input that reaches new code.
 fuzz: ## each fuzz test for a minute
 	@failed=; for p in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -rn1 dirname | sort -u); do \
 	  for f in $$(grep -h '^func Fuzz' $$p/*_test.go | sed -E 's/func (Fuzz[A-Za-z0-9_]*).*/\1/'); do \
-	    go test -run '^$$' -fuzz "^$$f$$" -fuzztime 60s $$p || failed+=" $$f"; done; done; \
+	    echo "$$p $$f"; go test -vet=off -run '^$$' -fuzz "^$$f$$" -fuzztime 60s -fuzzminimizetime 20x $$p || failed+=" $$f"; done; done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }
 
 sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched
