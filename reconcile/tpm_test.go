@@ -135,13 +135,35 @@ func TestTPMOfAHostThatDiesDuringAnUndeleteIsKept(t *testing.T) {
 		l.setMode(2, spec.ModeActive)
 		l.apply()
 		l.must(l.c.Housekeeping(t.Context()))
-		aside := l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside)
-		if len(aside) != 1 {
-			t.Fatalf("%d copies are set aside\n%s", len(aside), l.dump())
-		}
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: aside[0].Name})
+		l.takeNewerFirmware()
 		l.checkTPMsKept(ran)
 	})
+}
+
+func TestTPMThatAnUndoneUndeleteCannotReadIsKept(t *testing.T) {
+	withWindows(t, func(t *testing.T, l *lab) {
+		ran := l.beginUndeleteOnSecondHost()
+		mend := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ReadTPM"})
+		time.Sleep(5 * time.Minute)
+		l.world.SetCondition("kvm2", sim.Up)
+		time.Sleep(5 * time.Minute)
+		mend()
+		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+		l.takeNewerFirmware()
+		l.checkTPMsKept(ran)
+	})
+}
+
+// takeNewerFirmware gives the only guest the copy that was salvaged from a host.
+func (l *lab) takeNewerFirmware() {
+	l.t.Helper()
+	for _, f := range l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside) {
+		if f.Newer {
+			l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: f.Name})
+			return
+		}
+	}
+	l.t.Fatalf("no newer copy is set aside\n%s", l.dump())
 }
 
 // beginUndeleteOnSecondHost terminates the only guest, and returns its TPM's state once it runs again on kvm2. That

@@ -117,9 +117,10 @@ func noteLeftFirmware(ctx context.Context, r *Runner) error {
 	return r.commitFirmware(ctx, &state.NoteFirmware{Put: left})
 }
 
-// noteStrandedFirmware marks the host that died under an undelete or unshelve, where the guest may have run already.
+// noteStrandedFirmware marks a host on which the guest of an undone undelete may have run, and that can't be read.
 func (r *Runner) noteStrandedFirmware(ctx context.Context) error {
-	if !r.op.Kind.Returns() || !r.isCommitted("define") || !r.copiesFirmware() || !r.currentFirmware().HasContent() {
+	if r.op.Kind != state.Undelete || !r.isCommitted("define") || !r.copiesFirmware() ||
+		!r.currentFirmware().HasContent() {
 		return nil
 	}
 	return r.commitFirmware(ctx, &state.NoteFirmware{Put: r.newLeftFirmware(r.op.To, r.op.ID+"-"+r.op.To.Short())})

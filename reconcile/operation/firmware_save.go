@@ -108,15 +108,25 @@ func sealFirmware(ctx context.Context, r *Runner) error {
 	return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
 }
 
-// resealFirmware is sealFirmware for a guest that goes back to the trash. A final copy is replaced in one command or not
-// at all, because without one the guest is bound to the host on which it was terminated.
+// resealFirmware is sealFirmware for a guest that goes back to the trash. Its copy must stay final, or it would be bound
+// to the host on which it was terminated. So after a failed read, what was read is set aside, and the host is marked.
 func resealFirmware(ctx context.Context, r *Runner) error {
-	note, err := r.readCurrentFirmware(ctx)
-	if err != nil || note == nil || note.Put == nil {
-		return r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
+	note, unread := r.readCurrentFirmware(ctx)
+	hasNews := note != nil && note.Put != nil
+	if unread == nil && !hasNews {
+		return nil
+	} else if unread == nil {
+		note.Put.Final = true
+		return r.commitFirmware(ctx, note)
 	}
-	note.Put.Final = true
-	return r.commitFirmware(ctx, note)
+	err := r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", unread)
+	if err == nil && hasNews && note.Put.HasContent() {
+		err = r.commitFirmware(ctx, asideNote(note.Put, r.inst.Address, "only a part of them could be read"))
+	}
+	if err != nil {
+		return err
+	}
+	return r.noteStrandedFirmware(ctx)
 }
 
 // keepFirmwareAs records the current copy, if there is one, for another use.

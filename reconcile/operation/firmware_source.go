@@ -69,16 +69,16 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 func (r *Runner) findOwnFirmware(ctx context.Context) (_ *givenFirmware, err error) {
 	st, f, g, last := r.env.Record.State(), r.currentFirmware(), &givenFirmware{}, r.inst.Host
 	if trash, ok := st.Trash.Get(r.inst.UUID); ok && r.op.Kind == state.Undelete {
-		if last = trash.Host; f.IsFinal() { // It may have run elsewhere since, in an undelete that was undone.
-			last = st.HostOfFirmware(f)
-		}
+		last = trash.Host
 	} else if r.shelved != nil && r.op.Kind == state.Unshelve {
 		last = r.shelved.Instance.Host
 	}
-	if last != r.inst.Host {
-		if g.over = overUnknown; f.IsFinal() {
-			g.over = overOutdated
-		}
+	switch {
+	case last != r.inst.Host && f.IsFinal():
+		g.over = overOutdated
+	case last != r.inst.Host,
+		r.op.Kind == state.Undelete && f.IsFinal() && st.HostOfFirmware(f) != last: // It ran there in an undone undelete.
+		g.over = overUnknown
 	}
 	if g.firmwareState, err = r.env.openFirmware(f); err == nil {
 		return g, nil
