@@ -94,6 +94,9 @@ func (a actionsAdapter) Housekeeping(ctx context.Context) error {
 }
 
 func (a actionsAdapter) Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
+	if err := a.c.checkLeader(); err != nil {
+		return err
+	}
 	st := a.c.rec.State()
 	if behind, _ := planner.Behind(st, seen); len(behind) > 0 {
 		return ErrOldCopy

@@ -195,6 +195,28 @@ func TestLateDefinitionGoesBeforeALateStart(t *testing.T) {
 	})
 }
 
+// TestSweepSparesADefinitionThatWasMovedByHand: the guest's host was last observed while it still had its own.
+func TestSweepSparesADefinitionThatWasMovedByHand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.setPower(spec.Stopped)
+		l.applyOnFirst()
+		defer l.startDriftController(driftcontrol.Options{Interval: time.Hour, Housekeeping: time.Hour})()
+		time.Sleep(time.Minute)
+		l.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery, Host: "kvm1"})
+		d := l.world.Truth().Domains[0]
+		l.must(l.openHost(1).UndefineDomain(t.Context(), d.UUID))
+		l.must(l.openHost(2).DefineDomain(t.Context(), d.Definition))
+		time.Sleep(time.Minute)
+		if len(l.world.Truth().Domains) == 0 {
+			t.Errorf("its only definition was removed\n%s", l.dump())
+		}
+	})
+}
+
 // TestUnreachableHost: the host's instances are left alone, and all other work is done.
 func TestUnreachableHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,8 @@
 //
 // # Rounds
 //
-// Changes are made in rounds, one at a time: an offer first, then housekeeping, then repairs (round.go).
+// Changes are made in rounds, one at a time: an offer first, then housekeeping, then repairs (round.go). Repairs take
+// turns with sweeps, which remove stale definitions from the hosts on which they were just seen (sweep.go).
 //
 // A repair round plans for the whole fleet (repair.go). It therefore runs only when a difference has appeared,
 // disappeared or been confirmed, when operations have ended, or when postponed work is due. The pause after it is ten

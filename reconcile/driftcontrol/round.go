@@ -22,17 +22,19 @@ type roundState struct {
 	next           time.Time // when postponed work becomes due
 	statusDirty    bool      // the status has to be published again
 	rebalanced     time.Time // when the last rebalancing round ended
+	swept          bool      // the last round was a sweep
 }
 
 // roundResult is sent to the main loop when a round ends.
 type roundResult struct {
 	repair     *repairResult // nil unless it was a repair round
 	rebalanced bool
+	swept      bool
 	err        error
 }
 
 // startDueRound starts a round if one is due and none is running. An offer comes first, then housekeeping, then
-// repairs, then a sweep, then a rebalance.
+// sweeps and repairs in turn, then a rebalance.
 func (c *driftController) startDueRound(ctx context.Context) {
 	now := time.Now()
 	if c.inRound || !c.isRoundDue(now) {
@@ -43,7 +45,7 @@ func (c *driftController) startDueRound(ctx context.Context) {
 		c.startOfferRound(ctx, offer)
 		return
 	}
-	if c.startHousekeeping(ctx, now) || !c.needsRound && (c.startSweep(ctx) || c.startRebalance(ctx, now)) {
+	if c.startHousekeeping(ctx, now) || c.startSweep(ctx, now) || !c.needsRound && c.startRebalance(ctx, now) {
 		return
 	}
 	c.needsRound = false
@@ -236,7 +238,9 @@ func (c *driftController) newRepairRound(now time.Time) *repairRound {
 
 // finishRound applies the result of a round.
 func (c *driftController) finishRound(done roundResult) {
-	c.inRound = false
+	if c.inRound, c.last.swept = false, done.swept; done.swept {
+		return
+	}
 	c.last.statusDirty = true
 	now := time.Now()
 	if done.rebalanced {

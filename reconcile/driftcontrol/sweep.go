@@ -3,6 +3,7 @@ package driftcontrol
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -32,7 +33,10 @@ func (c *driftController) noteLeftDomains(st state.State, host spec.Address, o *
 
 // startSweep starts a round for the hosts that noteLeftDomains has found, and reports whether it did. What is left of
 // their definitions is found again by the next observation.
-func (c *driftController) startSweep(ctx context.Context) bool {
+func (c *driftController) startSweep(ctx context.Context, now time.Time) bool {
+	if isRepairDue := c.needsRound || !c.last.next.IsZero() && !now.Before(c.last.next); isRepairDue && c.last.swept {
+		return false
+	}
 	hosts, seen := c.unswept, c.seen
 	if c.unswept = nil; len(hosts) == 0 || c.cutOff != "" {
 		return false
@@ -41,7 +45,7 @@ func (c *driftController) startSweep(ctx context.Context) bool {
 		if err := c.env.Actions.Sweep(ctx, seen, hosts); err != nil { // Housekeeping warns of what lasts.
 			c.env.Log.Debug("can't remove a stale definition", "error", err)
 		}
-		return roundResult{}
+		return roundResult{swept: true}
 	})
 	return true
 }

@@ -175,6 +175,9 @@ func (w *Sweeper) undefineStale(
 	if err != nil {
 		return err
 	}
+	if lost, err := w.mayBeOnlyDefinition(ctx, st, seen, instance); lost || err != nil {
+		return err
+	}
 	// Without a key the definition goes all the same. The state of a TPM outlives it.
 	if err := w.Salvage(ctx, h, address, instance, seen.UUID); err != nil && !errors.Is(err, operation.ErrUnsealed) {
 		return fmt.Errorf("%s: %w", instance, err)
@@ -197,6 +200,25 @@ func (w *Sweeper) undefineStale(
 	w.Log.Info("removed a stale definition", "domain", d.Name, "host", string(address),
 		"generation", d.Stamp.Generation)
 	return nil
+}
+
+// mayBeOnlyDefinition reports whether a definition is as new as the record's, and the instance's host has lost its own
+// since it was observed.
+func (w *Sweeper) mayBeOnlyDefinition(
+	ctx context.Context, st state.State, d *planner.Domain, instance spec.Address,
+) (bool, error) {
+	inst, ok := st.Instances.Get(string(instance))
+	if !ok || inst.UUID != d.UUID || d.Generation < inst.Generation {
+		return false, nil
+	}
+	h, err := w.OpenClaimed(ctx, st, inst.Host)
+	if err != nil {
+		return true, err
+	}
+	if _, err = h.GetDomain(ctx, d.UUID); errors.Is(err, hypervisor.ErrNotFound) {
+		return true, nil
+	}
+	return false, err
 }
 
 // wasMovedLate reports whether an abandoned migration has moved the domain to host. The domain must be running at that

@@ -57,6 +57,9 @@ const editedMiB = 64
 // repairDeadline is how long a repair may take without an apply or an event. Hosts are observed every minute.
 const repairDeadline = 4 * time.Minute
 
+// longestHold is how long repairs wait on a host that keeps dropping out.
+const longestHold = 16 * time.Minute
+
 // checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
 // events. Each guest must be restarted, or reported as backing off after many recent restarts. On a host that is
 // reported as held, that may take until the hold ends.
@@ -68,17 +71,18 @@ func (s *simulation) checkDriftRepair() {
 	time.Sleep(2 * time.Minute) // long enough to observe every host
 	victims := s.cutPower()
 	s.counts.PoweredOff += len(victims)
-	time.Sleep(repairDeadline)
-	off, reports := s.stillOff(c, victims)
+	time.Sleep(repairDeadline - time.Minute)
+	_, reports := s.stillOff(c, victims)
+	time.Sleep(time.Minute)
+	off, _ := s.stillOff(c, victims)
 	var hold time.Duration
 	for _, d := range off {
 		r, isNoticed := reports[d.Stamp.Address]
 		if r.HeldUntil.IsZero() {
 			s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it in %s (noticed: %t)",
 				d.Name, d.Host, repairDeadline, isNoticed)
-			continue
 		}
-		hold = max(hold, time.Until(r.HeldUntil)+time.Minute)
+		hold = min(max(hold, time.Until(r.HeldUntil.Add(time.Minute))), longestHold)
 	}
 	time.Sleep(hold)
 	off, _ = s.stillOff(c, off)
