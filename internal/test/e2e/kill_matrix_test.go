@@ -127,6 +127,7 @@ func TestKillMatrixOnCeph(t *testing.T) {
 		}
 		switch {
 		case strings.HasSuffix(s.name, "-elsewhere"): // No disk is lost with its host.
+		case strings.HasSuffix(s.name, "-tpm"): // Their guest has no disk in pool.local.
 		case s.name == "replicate", s.name == "cold-revert": // Only local disks have such copies.
 		case s.name == "evacuate", strings.HasSuffix(s.sequence, "create-volume") && s.then != nil:
 			s.inCeph = "shared"
