@@ -36,7 +36,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 }
 
 // observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it,
-// and a call gets the error of a dial that began earlier, so such a host is asked once more.
+// and a call gets the error of a dial that began earlier, so such a host is asked once more, and waited for.
 func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Observed, error) {
 	seen, err := c.Observe(ctx, s)
 	if err != nil || !c.watchesHosts.Load() {
@@ -47,7 +47,7 @@ func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Ob
 			if err := loops.Sleep(ctx, hypervisor.RedialAfter); err != nil {
 				return nil, err
 			}
-			return c.Observe(ctx, s)
+			return c.Observe(context.WithValue(ctx, patientKey{}, true), s)
 		}
 	}
 	return seen, nil

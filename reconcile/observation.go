@@ -30,7 +30,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	if ctx.Value(followUpKey{}) != nil {
 		request.FactsAge = followUpAge
 	}
-	request.Impatient = ctx.Value(glanceKey{}) != nil
+	request.Impatient, request.Patient = ctx.Value(glanceKey{}) != nil, ctx.Value(patientKey{}) != nil
 	request.Disks, request.CPUs = observe.RecordedDisks(st), cpus
 	request.Copies = observe.RecordedCopies(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
@@ -53,6 +53,9 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	}
 	return seen, nil
 }
+
+// patientKey marks an observation as observe.Observer.Patient.
+type patientKey struct{}
 
 type glanceKey struct{}
 

@@ -50,6 +50,9 @@ type Observer struct {
 	// Last is the previous observation over the same connections, or nil. A host that was unreachable then gets only a
 	// short timeout, because its connection has been redialling since.
 	Last *planner.Observed
+	// Patient gives such a host its full time to connect, unless it has run out of that before. It may have just been
+	// mended, and the short timeout reports the error of the attempt before.
+	Patient bool
 
 	// Specs have the networks whose devices are looked for. Each may be nil.
 	Specs []*spec.Spec
@@ -152,7 +155,9 @@ func (ob Observer) withDefaults() Observer {
 // observeHost observes one host. Any error marks the host as unreachable.
 func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time) *visit {
 	conn, err := ob.Open(ctx, h)
-	v := &visit{block: h, conn: conn, before: ob.lastObservation(h.Address), background: ob.Background}
+	v := &visit{
+		block: h, conn: conn, before: ob.lastObservation(h.Address), background: ob.Background, patient: ob.Patient,
+	}
 	infoAge := ob.FactsAge
 	if ob.Background {
 		infoAge = ob.FullRound

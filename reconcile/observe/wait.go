@@ -32,6 +32,7 @@ type visit struct {
 	conn       hypervisor.Host
 	before     *planner.HostObservation // may be nil
 	background bool
+	patient    bool
 	fenced     bool
 	spoke      bool // a request was answered
 
@@ -106,7 +107,7 @@ func (v *visit) limit(stage hypervisor.Stage) (limit time.Duration, isRetry bool
 	_, remote := v.conn.(hypervisor.Remote)
 	failed := v.before != nil && !v.before.Reachable
 	switch connecting := stage == hypervisor.Connecting; {
-	case connecting && failed:
+	case connecting && failed && (!v.patient || v.before.TimedOut != ""):
 		return reconnectTimeout, true
 	case connecting && (!remote || v.fenced):
 		return DefaultConnect, false

@@ -66,5 +66,9 @@ func TestSlowIsNotDead(t *testing.T) {
 		if h, took := look(); h.HasSpoken() || took > time.Second {
 			t.Errorf("a host known to be silent, after %s: %+v", took, h)
 		}
+		far.login, l.Patient = 5*time.Second, true
+		if h, _ := look(); !h.Reachable {
+			t.Errorf("a host that has just been mended: %s", h.Error)
+		}
 	})
 }
