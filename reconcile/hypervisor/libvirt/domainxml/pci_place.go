@@ -47,7 +47,7 @@ func Place(text string, def hypervisor.Definition) (string, error) {
 		known = nil
 	}
 	isLaidOut := def.NewHardware && b.kind != "other"
-	if !isLaidOut && known == nil {
+	if !isLaidOut && known == nil || !b.root.Has("devices") {
 		return text, nil
 	}
 	if !isLaidOut && slices.ContainsFunc(b.devices, func(d pciDevice) bool { return d.key == rescueKey }) {

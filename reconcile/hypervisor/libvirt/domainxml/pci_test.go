@@ -167,6 +167,7 @@ func FuzzPlace(f *testing.F) {
 	f.Add(`<domain><os><type machine="q35"/></os><devices><disk><target dev="vda" bus="virtio"/></disk></devices></domain>`,
 		"disk/vda", "05:00.0", false)
 	f.Add(`<domain><devices/></domain>`, "bus/pci-bridge", "00:05.0 2", true)
+	f.Add(`<domain/>`, "disk/vda", "00:05.0", true)
 	f.Fuzz(func(t *testing.T, text, key, address string, isNew bool) {
 		known, _ := domainxml.ReadPCI(text)
 		def := hypervisor.Definition{NewHardware: isNew, PCI: known.Plus(hypervisor.PCIAddresses{key: address})}
