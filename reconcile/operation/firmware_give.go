@@ -126,7 +126,7 @@ func (r *Runner) noteStrandedFirmware(ctx context.Context) error {
 	return r.commitFirmware(ctx, &state.NoteFirmware{Put: r.newLeftFirmware(r.op.To, r.op.ID+"-"+r.op.To.Short())})
 }
 
-// newLeftFirmware returns the mark of a dead host, which tells what the guest goes on with.
+// newLeftFirmware returns the mark of a host that can't be read, with the HMACs of the state that the guest keeps.
 func (r *Runner) newLeftFirmware(host spec.Address, name string) *state.Firmware {
 	left := newFirmware(r.env.Record.State(), r.inst.UUID, host).As(state.FirmwareLeft, name)
 	left.Operation, left.TPMVersion = r.op.ID, r.tpmVersion()

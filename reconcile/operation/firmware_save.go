@@ -121,7 +121,8 @@ func resealFirmware(ctx context.Context, r *Runner) error {
 	}
 	err := r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", unread)
 	if err == nil && hasNews && note.Put.HasContent() {
-		err = r.commitFirmware(ctx, asideNote(note.Put, r.inst.Address, "only a part of them could be read"))
+		why := "it goes back to the trash with its earlier " + note.Put.Noun() + ", because a read on its host failed"
+		err = r.commitFirmware(ctx, asideNote(note.Put, r.inst.Address, why))
 	}
 	if err != nil {
 		return err
