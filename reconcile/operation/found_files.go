@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -24,6 +25,7 @@ const (
 	stepWholePrefix    = "whole "    // the copy of a borrowed file is complete, and any guest may use it
 	stepDroppingPrefix = "dropping " // a deletion may have been sent
 	stepReleasedPrefix = "released " // its file is gone or was never made: one of that name is somebody else's
+	stepLeftPrefix     = "left "     // a volume has the name, and it can't be known whether the attempt created it
 )
 
 func fileStep(prefix string, i int, token string) string {
@@ -42,12 +44,13 @@ type fileKey struct {
 // DoubtName notes that a deletion of a file may still arrive at its host. No disk is given that name again.
 func (w *Env) DoubtName(host spec.Address, file string) { w.doubted.Store(fileKey{host, file}, true) }
 
-// checkDestName reports whether a found disk can keep its path at the destination. It can't if the trash has a file of
-// that name, as it does when a guest comes back. Nor can it while another guest with that path is on its way there.
-// Any other file of that name is somebody else's, and an error.
-func (r *Runner) checkDestName(ctx context.Context, d state.Disk) (free bool, err error) {
-	pool := r.inst.PoolOf(d)
-	if r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 {
+// checkDestName reports whether the found disk i can keep its path at the destination. It can't if the trash has a file
+// of that name, as it does when a guest comes back, or an earlier attempt has left one. Nor can it while another guest
+// with that path is on its way there. Any other file of that name is somebody else's, and an error.
+func (r *Runner) checkDestName(ctx context.Context, i int) (free bool, err error) {
+	d := r.inst.Disks[i]
+	pool, isLeft := r.inst.PoolOf(d), len(r.stepsWith(fileStep(stepLeftPrefix, i, ""))) > 0
+	if isLeft || r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 {
 		return false, nil
 	}
 	has, err := r.fileExists(ctx, disk.At(r.op.To, pool, d.Path))
@@ -123,7 +126,7 @@ func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 		if !d.Found || !r.isCopied(d) || r.isRehomed(d) {
 			continue
 		}
-		free, err := r.checkDestName(ctx, d)
+		free, err := r.checkDestName(ctx, i)
 		if free && err == nil {
 			err = r.commitStep(ctx, fileStep(stepFreePrefix, i, token))
 		}
@@ -178,9 +181,13 @@ func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
 	if err != nil {
 		return err
 	}
-	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) && (v.Allocated > emptyFileBytes || v.Bytes>>10 != d.Bytes>>10 ||
-		v.BackingPath != "") {
-		return nil
+	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) {
+		if !areFiles(at.Pool) {
+			return r.leaveNamesake(ctx, f)
+		}
+		if v.Allocated > emptyFileBytes || v.Bytes>>10 != d.Bytes>>10 || v.BackingPath != "" {
+			return nil
+		}
 	}
 	switch dropping := fileStep(stepDroppingPrefix, i, token); {
 	case r.canCommit() && !r.isCommitted(dropping):
@@ -200,6 +207,19 @@ func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
 		return err
 	}
 	return r.releaseName(ctx, i, token)
+}
+
+// leaveNamesake warns of a logical volume that an attempt has probably created. Unlike a file, it can't be seen to be
+// empty, so it could be somebody else's.
+func (r *Runner) leaveNamesake(ctx context.Context, f File) error {
+	step := fileStep(stepLeftPrefix, f.Of, f.Attempt)
+	if r.isCommitted(step) {
+		return nil
+	}
+	r.warn(fmt.Sprintf("%[1]s on %[2]s is not deleted: this migration was interrupted while it created a volume of that "+
+		"name, and can't prove that this is the one; unless you made it, remove it there with `lvremove %[3]s`",
+		f.Disk.Path, r.hostName(f.Ref.Host), advise.Quote(f.Disk.Path)), "code", LogCopyLeft, "path", f.Disk.Path)
+	return r.commitFact(ctx, step)
 }
 
 // provideBorrowed makes sure that the destination has a file that the guest only reads, such as an ISO file. The

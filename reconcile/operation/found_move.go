@@ -36,14 +36,14 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		}
 	}
 	copied := map[hypervisor.Pool][]state.Disk{}
-	for _, d := range r.inst.Disks {
+	for i, d := range r.inst.Disks {
 		if !d.Found || !r.isCopied(d) {
 			continue
 		}
 		to := r.refOf(r.op.To, d)
 		if r.isRehomed(d) {
 			to.Pool = disk.HostPool(r.op.Pool)
-		} else if _, err := r.checkDestName(ctx, d); err != nil {
+		} else if _, err := r.checkDestName(ctx, i); err != nil {
 			return err
 		}
 		copied[to.Pool] = append(copied[to.Pool], d)
