@@ -123,6 +123,7 @@ func TestAVLANHasOneOwner(t *testing.T) {
 			t.Errorf("a taken VLAN: %v", err)
 		}
 
+		f.world.SetIgnoresShutdown("b", db.ID, true) // So it stays until time passes.
 		f.must(f.view("lab").Delete(t.Context(), db.ID))
 		f.must(f.view("lab").DeleteNetwork(t.Context(), lab.ID))
 		f.network("third", 103) // The guest is still shutting down.
