@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -137,6 +139,8 @@ func failVolumeMissing(_ context.Context, r *Runner) error {
 	return fmt.Errorf("%w: %s is missing on %s, it can't come back", ErrInvalid, v.Path, r.hostName(r.op.To))
 }
 
+// checkVolumeUnused fails if a domain has a volume that the record gives to none. Somebody has attached it by hand, or
+// an attachment has taken effect late.
 func checkVolumeUnused(ctx context.Context, r *Runner) error {
 	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
@@ -147,8 +151,10 @@ func checkVolumeUnused(ctx context.Context, r *Runner) error {
 		return err
 	}
 	for _, d := range domains {
-		if slices.Contains(d.Disks, r.op.Volume.Path) {
-			return fmt.Errorf("%w: domain %s on %s has it", ErrForeign, d.Name, r.hostName(r.op.From))
+		if file := r.op.Volume.Path; slices.Contains(d.Disks, file) {
+			return fmt.Errorf("%w: domain %s on %s has %s; if its guest doesn't need it, run `virsh detach-disk %s %s "+
+				"--current` on that host, and apply again", ErrInvalid, d.Name, r.hostName(r.op.From), r.op.Volume.Address,
+				advise.Quote(d.Name), advise.Quote(strings.TrimPrefix(file, spec.RBDPrefix)))
 		}
 	}
 	return nil

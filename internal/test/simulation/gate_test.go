@@ -19,8 +19,9 @@ type gate struct {
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
-	sending    func(host, subject string) (answered func())
-	unrecorded *sync.Map
+	sending         func(host, subject string) (answered func())
+	unrecorded      *sync.Map
+	lateAttachments *sync.Map
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
@@ -30,7 +31,7 @@ type gate struct {
 func newGate(s *simulation, member string) *gate {
 	g := &gate{
 		world: s.world, member: member, done: s.silenceIfTripped, sending: s.noteCall, unrecorded: &s.unrecorded,
-		open: make(chan struct{}),
+		lateAttachments: &s.lateAttachments, open: make(chan struct{}),
 	}
 	close(g.open)
 	return g
@@ -201,7 +202,11 @@ func (h gatedHost) Migrate(
 }
 
 func (h gatedHost) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
-	return h.do(ctx, "AttachDisk", func(ctx context.Context) error { return h.Host.AttachDisk(ctx, uuid, disk) })
+	err := h.do(ctx, "AttachDisk", func(ctx context.Context) error { return h.Host.AttachDisk(ctx, uuid, disk) })
+	if errors.Is(err, hypervisor.ErrUnknown) {
+		h.gate.lateAttachments.Store(attachment{uuid, disk.Path}, true)
+	}
+	return err
 }
 
 func (h gatedHost) DetachDisk(ctx context.Context, uuid, file string) error {

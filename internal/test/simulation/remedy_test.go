@@ -113,3 +113,37 @@ func (s *simulation) takeOverRestamped() {
 		s.log("takeover: %v", err)
 	}
 }
+
+// attachment is a volume's file in a domain.
+type attachment struct{ uuid, path string }
+
+// detachLateVolumes does what a refused deletion or move of a volume asks for, if a late attachment is the cause.
+func (s *simulation) detachLateVolumes() {
+	st := s.newestRecord()
+	for _, op := range st.Operations.All() {
+		if op.Phase != state.Failed || op.Instance != "" || op.Action != state.DeleteVolume && op.Action != state.MoveDisks {
+			continue
+		}
+		for _, d := range s.world.Truth().Domains {
+			file := op.Volume.Path
+			if _, late := s.lateAttachments.Load(attachment{d.UUID, file}); !late || !slices.Contains(d.Disks, file) ||
+				isAttached(st, file) {
+				continue
+			}
+			s.noteRemedy(remedy{d.UUID, d.Name, "it got " + file + " back late", "detach-disk"})
+			if err := s.world.OpenDirect(d.Host).DetachDisk(context.Background(), d.UUID, file); err != nil {
+				s.log("detach-disk: %v", err)
+			}
+		}
+	}
+}
+
+// isAttached reports whether the record gives a file to any instance.
+func isAttached(st state.State, file string) bool {
+	for _, in := range st.Instances.All() {
+		if slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Path == file }) {
+			return true
+		}
+	}
+	return false
+}

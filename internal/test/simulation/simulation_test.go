@@ -59,6 +59,8 @@ type simulation struct {
 
 	unrecorded sync.Map // the paths of volumes that the record may rightly lack
 
+	lateAttachments sync.Map // the attachments that have had no answer
+
 	archives []archive
 	archived time.Duration // when the last archive was saved
 
@@ -280,6 +282,7 @@ func (s *simulation) converge() {
 		if round >= 3 {
 			s.resolveWhere(isFrozen)
 			s.takeOverRestamped()
+			s.detachLateVolumes()
 		}
 		s.mendHosts() // A command to switch one off may have been on its way.
 		s.endRoll()
