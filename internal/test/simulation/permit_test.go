@@ -106,9 +106,20 @@ func (p *permit) isSwapped(id diskID) bool {
 		return id.name == string(hypervisor.DiskRoot)
 	}
 	return slices.ContainsFunc(p.op.Swaps, func(swap state.Swap) bool {
-		d := p.disks[min(swap.Disk, len(p.disks)-1)] // A later operation may have detached it by then.
-		return d.Role == id.name && (!d.IsVolume() || d.Volume.UUID == id.owner)
+		i := min(swap.Disk, len(p.disks)-1) // A later operation may have detached it by then.
+		return identifyRecorded(p.guest, p.disks, i) == id
 	})
+}
+
+// identifyRecorded is identify for one of an instance's recorded disks.
+func identifyRecorded(guest string, disks []state.Disk, i int) diskID {
+	var views []sim.DiskView
+	for n, d := range disks[:i+1] {
+		if n == i || !d.CDROM {
+			views = append(views, sim.DiskView{Disk: hypervisor.Disk{Path: d.Path, Role: hypervisor.DiskRole(d.Role)}})
+		}
+	}
+	return identify(guest, views)[len(views)-1]
 }
 
 // wasWrittenInUndoneRevert reports whether the data is what an earlier revert of the same resize left in the kept copy.
