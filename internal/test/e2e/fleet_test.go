@@ -16,8 +16,13 @@ import (
 	"github.com/novaplan/novaplan/internal/test/labtest"
 )
 
-// patience is the timeout for commands and boots. On an idle two-core machine a boot takes 10 s and a command less.
-const patience = 2 * time.Minute
+const (
+	// patience is the timeout for commands, which take seconds on an idle two-core machine.
+	patience = 2 * time.Minute
+	// bootPatience is the timeout for a guest's output. An emulated UEFI guest needs over two minutes to boot while
+	// all other tests begin.
+	bootPatience = 5 * time.Minute
+)
 
 // fleet is a folder with a spec, and the lab whose hosts are in it.
 type fleet struct {
@@ -243,6 +248,14 @@ func decode(t *testing.T, text string, v any) {
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// withinBoot is within for what a guest prints.
+func withinBoot(t *testing.T) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), bootPatience)
 	t.Cleanup(cancel)
 	return ctx
 }

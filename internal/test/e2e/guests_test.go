@@ -35,7 +35,7 @@ func (f *fleet) log(address string) *labtest.Serial {
 // hears waits for a line on an instance's serial port.
 func (f *fleet) hears(s *labtest.Serial, pattern string) string {
 	f.t.Helper()
-	line, err := s.WaitLine(within(f.t), regexp.MustCompile(pattern))
+	line, err := s.WaitLine(withinBoot(f.t), regexp.MustCompile(pattern))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 	}
 	ticks := map[string]labtest.Tick{}
 	for a, serial := range serials {
-		tick, err := serial.WaitTick(within(f.t))
+		tick, err := serial.WaitTick(withinBoot(f.t))
 		if err != nil {
 			f.t.Fatalf("%s: %v", a, err)
 		}

@@ -28,13 +28,13 @@ instance "sized" {
 const sizes = `#!/bin/sh
 memory() { echo $(($(grep -l online /sys/devices/system/memory/memory*/state | wc -l) * 128)) MiB; }
 echo has $(nproc) cpus, $(memory), $(cat /sys/block/vda/size) sectors, $(ls -d /sys/block/[sv]d* | wc -l) disks >/dev/console
-( had=$(nproc)
+( had=
 while sleep 1; do
   for f in /sys/devices/system/cpu/cpu*/online; do read -r is <$f; [ "$is" = 1 ] || echo 1 >$f; done
   for f in /sys/devices/system/memory/memory*/state; do read -r is <$f; [ "$is" = online ] || echo online >$f; done
-  [ $(nproc) = $had ] && continue
-  had=$(nproc)
-  echo now $had cpus, $(memory), $(cat /sys/block/vda/size) sectors >/dev/console
+  now="$(nproc) cpus, $(memory), $(cat /sys/block/vda/size) sectors" # They grow one after the other.
+  [ "$now" = "$had" ] || echo now $now >/dev/console
+  had=$now
 done ) 2>/dev/null &
 `
 

@@ -301,7 +301,7 @@ func TestRealGuestMovesWithoutNoticing(t *testing.T) {
 		"hw_video_model": "none",
 	}
 	def.VCPUs, def.Topology = 2, hypervisor.Topology{Sockets: 1, Cores: 2, Threads: 1}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // The guest boots beside those of other tests.
 	defer cancel()
 	must(t, a.DefineDomain(ctx, def))
 	must(t, a.StartDomain(ctx, def.UUID))
