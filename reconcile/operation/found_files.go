@@ -182,7 +182,7 @@ func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
 		return err
 	}
 	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) {
-		if !areFiles(at.Pool) {
+		if !areFiles(at.Pool) && v.Bytes >= d.Bytes { // Its size is rounded up to whole extents.
 			return r.leaveNamesake(ctx, f)
 		}
 		if v.Allocated > emptyFileBytes || v.Bytes>>10 != d.Bytes>>10 || v.BackingPath != "" {
