@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -148,6 +149,9 @@ func TestTPMThatAnUndoneUndeleteCannotReadIsKept(t *testing.T) {
 		l.world.SetCondition("kvm2", sim.Up)
 		time.Sleep(5 * time.Minute)
 		mend()
+		if aside := l.rec.State().AllFirmware(slices.Collect(maps.Keys(ran))[0], state.FirmwareAside); len(aside) > 0 {
+			t.Errorf("the earlier state is offered as %s", aside[0].Name)
+		}
 		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
 		l.takeNewerFirmware()
 		l.checkTPMsKept(ran)

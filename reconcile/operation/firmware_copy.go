@@ -123,8 +123,9 @@ func adviseOnAside(name string, instance spec.Address) string {
 	return "a copy is kept, which " + advise.Command("reboot -firmware %s %s", name, instance) + " gives it"
 }
 
-// SalvageFirmware looks at a host that died under a guest. If its firmware state there isn't the one that the guest
-// took along, it is set aside. That has to precede the removal of the old domain, and the guest's return.
+// SalvageFirmware looks at a host that died under a guest, or failed to read its firmware state. If that state isn't
+// the one that the guest took along, it is set aside. That has to precede the removal of the old domain, and the guest's
+// return.
 func (w *Env) SalvageFirmware(
 	ctx context.Context, h hypervisor.Host, host, instance spec.Address, uuid string,
 ) error {
@@ -183,5 +184,5 @@ func (w *Env) readLeftFirmware(
 }
 
 func describeNewer(f *state.Firmware) string {
-	return "the host that died under it had newer " + f.Noun() + " than it went on with"
+	return "a host that it ran on had newer " + f.Noun() + " than it went on with"
 }

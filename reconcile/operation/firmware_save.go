@@ -120,7 +120,7 @@ func resealFirmware(ctx context.Context, r *Runner) error {
 		return r.commitFirmware(ctx, note)
 	}
 	err := r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", unread)
-	if err == nil && hasNews && note.Put.HasContent() {
+	if err == nil && hasNews && note.Put.HasContent() && !hasSameContent(note.Put, r.currentFirmware()) {
 		why := "it goes back to the trash with its earlier " + note.Put.Noun() + ", because a read on its host failed"
 		err = r.commitFirmware(ctx, asideNote(note.Put, r.inst.Address, why))
 	}
@@ -128,6 +128,12 @@ func resealFirmware(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.noteStrandedFirmware(ctx)
+}
+
+// hasSameContent reports whether two copies have equal parts. b may be nil.
+func hasSameContent(a, b *state.Firmware) bool {
+	return b != nil && slices.Equal(a.Variables.Content.HMAC, b.Variables.Content.HMAC) &&
+		slices.Equal(a.TPM.Content.HMAC, b.TPM.Content.HMAC)
 }
 
 // keepFirmwareAs records the current copy, if there is one, for another use.
@@ -231,7 +237,7 @@ func (r *Runner) firmwareProperties(d *hypervisor.Domain) map[string]string {
 	return properties
 }
 
-// salvageAtDest keeps what a guest has left on a host that died, before its return overwrites that.
+// salvageAtDest keeps what a guest has left on a former host, before its return overwrites that.
 func (r *Runner) salvageAtDest(ctx context.Context) error {
 	if r.op.Action != state.Migrate && !r.op.Kind.Returns() || !r.copiesFirmware() {
 		return nil

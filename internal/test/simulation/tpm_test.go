@@ -62,7 +62,9 @@ func (s *simulation) checkTPM(d sim.DomainTruth) {
 	canBeGotBack := func() bool {
 		st := s.newestRecord()
 		return slices.ContainsFunc(st.AllFirmware(d.UUID, state.FirmwareLeft), isKept) ||
-			slices.ContainsFunc(st.AllFirmware(d.UUID, state.FirmwareAside), isKept)
+			slices.ContainsFunc(st.AllFirmware(d.UUID, state.FirmwareAside), func(f *state.Firmware) bool {
+				return isKept(f) && !f.At.Before(was.at)
+			})
 	}
 	for _, p := range s.content.permits {
 		if p.guest != d.UUID || p.op.Phase.Final() && p.op.Ended.Before(was.at) {
