@@ -28,30 +28,66 @@ func TestAnUnansweredAttachKeepsItsVolume(t *testing.T) {
 }
 
 func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
+	changes := map[state.Action]func(*lab){
+		state.DeleteVolume: func(l *lab) { l.volumes(3) },
+		state.MoveDisks:    func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" },
+	}
+	for action, change := range changes {
+		for _, kinds := range [][]string{{"own", "lvm"}, {"nfs", "rbd"}, {"rbd", "nfs"}, {"san", "nfs"}} {
+			t.Run(fmt.Sprint(action, " in ", kinds[0]), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := newPoolLab(t, "none", kinds).lab
+					l.startController()
+					defer l.kill()
+					file := l.attachLate()
+					change(l)
+					l.apply()
+					d := l.world.Truth().Domains[0]
+					want := fmt.Sprintf("`virsh detach-disk %s %s --live`", d.Name, strings.TrimPrefix(file, "rbd:"))
+					if op := l.lastOperation(action); op.Phase != state.Failed || !strings.Contains(op.Error, want) {
+						t.Fatalf("the operation is %s: %s", op.Phase, op.Error)
+					}
+					l.must(l.world.OpenDirect(d.Host).DetachDisk(t.Context(), d.UUID, file))
+					l.apply()
+					l.checkPlanEmpty()
+					l.checkVolumes()
+				})
+			})
+		}
+	}
+}
+
+// attachLate returns the file of a detached volume that the only guest has got back. It runs on the last host, which is
+// not the one through which shared pools are reached.
+func (l *lab) attachLate() string {
+	l.spec.Instances[0].Host = "host.kvm3"
+	l.volumes(3)
+	l.apply()
+	l.world.Inject(sim.Fault{Kind: sim.Late, Method: "AttachDisk", After: 3 * time.Minute, Times: 1})
+	l.volumes(3, 0)
+	l.apply()
+	l.spec.Instances[0].Attach = nil
+	l.apply()
+	time.Sleep(5 * time.Minute)
+	volume, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
+	return volume.Path
+}
+
+func TestVolumeInTheDefinitionOfAForeignGuestIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
+		l := newPoolLab(t, "none", []string{"nfs"})
+		l.spec.Instances[0].Attach = nil
 		l.startController()
 		defer l.kill()
-		l.wantInstances(1)
 		l.apply()
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "AttachDisk", After: 3 * time.Minute, Times: 1})
-		l.volumes(1024, 0)
-		l.apply()
-		l.spec.Instances[0].Attach = nil
-		l.apply()
-		time.Sleep(5 * time.Minute)
-
 		volume, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
-		l.volumes(1024)
+		_, err := l.world.DefineForeign("kvm3", "by hand", volume.Path)
+		l.must(err)
+		l.volumes(3)
 		l.apply()
-		d := l.world.Truth().Domains[0]
-		want := fmt.Sprintf("`virsh detach-disk %s %s --current`", d.Name, volume.Path)
+		want := "`virsh detach-disk 'by hand' " + volume.Path + " --config`"
 		if op := l.lastOperation(state.DeleteVolume); op.Phase != state.Failed || !strings.Contains(op.Error, want) {
-			t.Fatalf("the deletion is %s: %s", op.Phase, op.Error)
+			t.Errorf("the deletion is %s: %s", op.Phase, op.Error)
 		}
-		l.must(l.world.OpenDirect(d.Host).DetachDisk(t.Context(), d.UUID, volume.Path))
-		l.apply()
-		l.checkPlanEmpty()
-		l.checkVolumes()
 	})
 }

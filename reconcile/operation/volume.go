@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -35,7 +33,7 @@ func undeleteVolumeSteps() []Step {
 // deleteVolumeSteps only check that the volume is unused. The record moves it to the trash, and housekeeping deletes
 // it.
 func deleteVolumeSteps() []Step {
-	return []Step{{Name: "unused", Does: "Verify that no domain on the host uses the volume.", Do: checkVolumeUnused}}
+	return []Step{{Name: "unused", Does: "Verify that no domain uses the volume.", Do: checkVolumeUnused}}
 }
 
 func growVolumeSteps() []Step {
@@ -137,27 +135,6 @@ func volumeExists(ctx context.Context, r *Runner) (bool, error) {
 func failVolumeMissing(_ context.Context, r *Runner) error {
 	v := r.op.Volume
 	return fmt.Errorf("%w: %s is missing on %s, it can't come back", ErrInvalid, v.Path, r.hostName(r.op.To))
-}
-
-// checkVolumeUnused fails if a domain has a volume that the record gives to none. Somebody has attached it by hand, or
-// an attachment has taken effect late.
-func checkVolumeUnused(ctx context.Context, r *Runner) error {
-	h, err := r.claimedHost(ctx, r.op.From)
-	if err != nil {
-		return err
-	}
-	domains, err := h.ListDomains(ctx)
-	if err != nil {
-		return err
-	}
-	for _, d := range domains {
-		if file := r.op.Volume.Path; slices.Contains(d.Disks, file) {
-			return fmt.Errorf("%w: domain %s on %s has %s; if its guest doesn't need it, run `virsh detach-disk %s %s "+
-				"--current` on that host, and apply again", ErrInvalid, d.Name, r.hostName(r.op.From), r.op.Volume.Address,
-				advise.Quote(d.Name), advise.Quote(strings.TrimPrefix(file, spec.RBDPrefix)))
-		}
-	}
-	return nil
 }
 
 func hasGrown(ctx context.Context, r *Runner) (bool, error) {
