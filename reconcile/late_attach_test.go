@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -29,8 +30,9 @@ func TestAnUnansweredAttachKeepsItsVolume(t *testing.T) {
 
 func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
 	changes := map[state.Action]func(*lab){
-		state.DeleteVolume: func(l *lab) { l.volumes(3) },
-		state.MoveDisks:    func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" },
+		state.DeleteVolume:  func(l *lab) { l.volumes(3) },
+		state.MoveDisks:     func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" },
+		state.RestoreVolume: func(l *lab) { l.asks = []planner.Ask{restoreData} },
 	}
 	for action, change := range changes {
 		for _, kinds := range [][]string{{"own", "lvm"}, {"nfs", "rbd"}, {"rbd", "nfs"}, {"san", "nfs"}} {
@@ -48,7 +50,11 @@ func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
 						t.Fatalf("the operation is %s: %s", op.Phase, op.Error)
 					}
 					l.must(l.world.OpenDirect(d.Host).DetachDisk(t.Context(), d.UUID, file))
+					change(l)
 					l.apply()
+					if op := l.lastOperation(action); op.Phase != state.Done {
+						t.Errorf("after the detachment, the operation is %s: %s", op.Phase, op.Error)
+					}
 					l.checkPlanEmpty()
 					l.checkVolumes()
 				})
@@ -68,6 +74,7 @@ func (l *lab) attachLate() string {
 	l.apply()
 	l.spec.Instances[0].Attach = nil
 	l.apply()
+	l.do(takeData)
 	time.Sleep(5 * time.Minute)
 	volume, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
 	return volume.Path

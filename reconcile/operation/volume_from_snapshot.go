@@ -33,6 +33,11 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
+	if r.op.Action == state.RestoreVolume {
+		if err := checkVolumeUnused(ctx, r); err != nil {
+			return err
+		}
+	}
 	v := r.op.Volume
 	chain, from, err := r.volumeSource()
 	if err != nil {
