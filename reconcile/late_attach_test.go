@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,6 +35,7 @@ func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
 		state.MoveDisks:     func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" },
 		state.RestoreVolume: func(l *lab) { l.asks = []planner.Ask{restoreData} },
 	}
+	thens := map[state.Action]string{state.RestoreVolume: "repeat this restore"}
 	for action, change := range changes {
 		for _, kinds := range [][]string{{"own", "lvm"}, {"nfs", "rbd"}, {"rbd", "nfs"}, {"san", "nfs"}} {
 			t.Run(fmt.Sprint(action, " in ", kinds[0]), func(t *testing.T) {
@@ -45,7 +47,8 @@ func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
 					change(l)
 					l.apply()
 					d := l.world.Truth().Domains[0]
-					want := fmt.Sprintf("`virsh detach-disk %s %s --live`", d.Name, strings.TrimPrefix(file, "rbd:"))
+					want := fmt.Sprintf("`virsh detach-disk %s %s --live` on kvm3, and %s", d.Name,
+						strings.TrimPrefix(file, "rbd:"), cmp.Or(thens[action], "apply again"))
 					if op := l.lastOperation(action); op.Phase != state.Failed || !strings.Contains(op.Error, want) {
 						t.Fatalf("the operation is %s: %s", op.Phase, op.Error)
 					}

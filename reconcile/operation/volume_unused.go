@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -30,13 +31,23 @@ func checkVolumeUnused(ctx context.Context, r *Runner) error {
 		}
 		for _, d := range domains {
 			if flags := detachFlags(d, file, host == r.op.From); flags != "" {
-				return fmt.Errorf("%w: domain %s on %s has %s; if its guest doesn't need it, run `virsh detach-disk %s %s%s` "+
-					"on that host, and apply again", ErrInvalid, d.Name, r.hostName(host), r.op.Volume.Address,
-					advise.Quote(d.Name), advise.Quote(strings.TrimPrefix(file, spec.RBDPrefix)), flags)
+				return r.volumeInUseError(d.Name, host, flags)
 			}
 		}
 	}
 	return nil
+}
+
+// volumeInUseError names the command that takes the operation's volume from a domain.
+func (r *Runner) volumeInUseError(domain string, host spec.Address, flags string) error {
+	then := "apply again"
+	if r.op.Action == state.RestoreVolume { // No later plan has it.
+		then = "repeat this restore or revert"
+	}
+	v, name := r.op.Volume, r.hostName(host)
+	return fmt.Errorf("%w: domain %s on %s has %s; if its guest doesn't need it, run `virsh detach-disk %s %s%s` on %s, "+
+		"and %s", ErrInvalid, domain, name, v.Address, advise.Quote(domain),
+		advise.Quote(strings.TrimPrefix(v.Path, spec.RBDPrefix)), flags, name, then)
 }
 
 // otherHostsSeenWith returns the hosts besides the operation's on which a domain had a shared file in the last
@@ -68,6 +79,9 @@ func detachFlags(d hypervisor.Domain, file string, isOnOwnHost bool) (flags stri
 	}
 	if d.Power.Active() && slices.Contains(d.Disks, file) {
 		flags = " --live"
+		if d.Stamp != nil && !d.Stamp.Adopted { // The same apply corrects its definition, and --config would then fail.
+			return flags
+		}
 	} else if d.Stamp != nil && (d.Power.Active() || !isOnOwnHost) {
 		return ""
 	}
