@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -131,6 +132,63 @@ func TestRenamedWhileAtWork(t *testing.T) {
 				l.checkVolumes()
 			})
 		})
+	}
+}
+
+// TestEachOperationOutlastsARename renames the instances' blocks after the first step of each scenario.
+func TestEachOperationOutlastsARename(t *testing.T) {
+	for _, s := range slices.Concat(scenarios, shelving, restoring, recovering, copying) {
+		t.Run(s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 3, s.shared)
+				var armed atomic.Bool
+				renamed := make(chan struct{})
+				l.opts.Trace = func(op state.Operation, _ string, when operation.TracePoint) {
+					if armed.Load() && op.Instance != "" && when == operation.After {
+						<-renamed
+					}
+				}
+				l.startController()
+				defer l.kill()
+				release := sync.OnceFunc(func() { close(renamed) })
+				defer release()
+				s.setup(l)
+				l.apply()
+				s.change(l)
+				armed.Store(true)
+				l.approve()
+				time.Sleep(10 * time.Second)
+				l.renameInstances()
+				if l.plan().Blocked() == nil {
+					l.approve()
+				} else if !strings.Contains(s.name, "unshelve") { // That has two entries, so its rename must wait.
+					t.Errorf("the rename is refused: %v", l.plan().Blocked())
+				}
+				release()
+				time.Sleep(time.Hour)
+				l.apply()
+				l.checkConverged()
+				if !strings.HasPrefix(s.name, "evacuate") { // The domains on a dead host keep their old stamps.
+					l.checkVolumes()
+				}
+				l.checkBootDisks()
+				if got := l.runningTotal(); got != s.guests {
+					t.Errorf("%d guests run, want %d\n%s", got, s.guests, l.dump())
+				}
+			})
+		})
+	}
+}
+
+// renameInstances gives the block of each instance another name.
+func (l *lab) renameInstances() {
+	for i := range l.spec.Instances {
+		in := &l.spec.Instances[i]
+		block, _, _ := strings.Cut(string(in.Address), "[")
+		m := spec.Moved{From: spec.Address(block), To: spec.Address(block + "_renamed")}
+		if in.Address = m.Now(in.Address); !slices.Contains(l.spec.Moved, m) {
+			l.spec.Moved = append(l.spec.Moved, m)
+		}
 	}
 }
 

@@ -97,10 +97,7 @@ func (r *Runner) awaitAfterUndo(ctx context.Context, o Outcome) Outcome {
 // watch returns what the spec in force asks of the guest. An edit applies to a wait that has begun.
 func (r *Runner) watch() state.Watch {
 	st := r.env.Record.State()
-	if op, ok := st.Operations.Get(r.op.ID); ok {
-		return st.Desired.WatchOf(op.Instance) // It may have been renamed.
-	}
-	return st.Desired.WatchOf(r.op.Instance)
+	return st.Desired.WatchOf(r.addressIn(st))
 }
 
 // isSuperseded reports whether another rebuild of the guest waits for this one, so that its readiness doesn't matter.
@@ -108,6 +105,6 @@ func (r *Runner) isSuperseded() bool {
 	st := r.env.Record.State()
 	return r.op.Action == state.Rebuild && st.Level >= state.LevelRealSize && slices.ContainsFunc(st.WithDependents([]string{r.op.ID}), func(id string) bool {
 		next, _ := st.Operations.Get(id)
-		return id != r.op.ID && next.Action == state.Rebuild && next.Instance == r.op.Instance
+		return id != r.op.ID && next.Action == state.Rebuild && next.Instance == r.addressIn(st)
 	})
 }

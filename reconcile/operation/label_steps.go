@@ -25,7 +25,7 @@ func labelShelved(ctx context.Context, r *Runner) error {
 		return nil
 	}
 	st := r.env.Record.State()
-	in, ok := st.Instances.Get(string(r.op.Instance))
+	in, ok := r.instanceIn(st)
 	if !ok || len(r.images) == 0 {
 		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, r.inst.Address)
 	}
@@ -71,7 +71,7 @@ func deleteShelvedLabel(ctx context.Context, r *Runner) error {
 	err := r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
 		return disk.DropLabels(ctx, h, disk.HostPool(s.Pool), Label{Shelved: s}.Files()[0])
 	})
-	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); err != nil && ok && !s.InReach(r.inst.Host) {
+	if s, ok := r.recordedShelved(); err != nil && ok && !s.InReach(r.inst.Host) {
 		r.log.Warn("the label of its images stays for now", "error", err)
 		return nil
 	}
@@ -80,7 +80,7 @@ func deleteShelvedLabel(ctx context.Context, r *Runner) error {
 
 // withImageHost calls do with a host that can reach the shelved instance's images, if it has any.
 func (r *Runner) withImageHost(ctx context.Context, do func(hypervisor.Host, *state.Shelved) error) error {
-	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+	s, ok := r.recordedShelved()
 	if !ok {
 		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 	}

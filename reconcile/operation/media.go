@@ -41,7 +41,7 @@ func (r *Runner) definitionWithSetup(ctx context.Context, inst *state.Instance) 
 	for _, device := range inst.Setup.Boot {
 		def.Boot = append(def.Boot, hypervisor.BootDevice(device))
 	}
-	if recorded, ok := r.env.Record.State().Instances.Get(string(inst.Address)); ok && inst.Found != nil {
+	if recorded, ok := r.instanceIn(r.env.Record.State()); ok && inst.Found != nil {
 		def.Patched = hypervisorEdits(recorded.Setup)
 	}
 	return def, err
@@ -108,7 +108,7 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 // version keeps that version's file.
 func (r *Runner) findMedium(ctx context.Context, h hypervisor.Host, at spec.Address, d state.Drive) (Image, error) {
 	got, err := r.env.Images.Find(ctx, h, r.cachePool(), spec.CacheKey(d.Medium.Image, d.Medium.Digest), mediumFormat)
-	in, recorded := r.env.Record.State().Instances.Get(string(r.inst.Address))
+	in, recorded := r.instanceIn(r.env.Record.State())
 	if !errors.Is(err, hypervisor.ErrNotFound) || !recorded || in.Phase == state.Building ||
 		state.PoolKey(in.Host, in.Pool) != state.PoolKey(at, r.inst.Pool) {
 		return got, err

@@ -128,7 +128,7 @@ func (r *Runner) isGivenUp(host spec.Address) bool {
 // migration's copied disks, or a replaced config drive. They go to the trash too if the old side is given up.
 func deleteOldFiles(ctx context.Context, r *Runner) error {
 	st, after := r.env.Record.State(), r.result()
-	before, ok := st.Instances.Get(string(r.op.Instance))
+	before, ok := r.instanceIn(st)
 	if !ok {
 		return nil
 	}

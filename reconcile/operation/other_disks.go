@@ -32,7 +32,7 @@ func (r *Runner) reliesOnRecordedDisks(seq Sequence) bool {
 // checkDisksInUse fails if a domain on the instance's recorded host has other disks than the record and this operation
 // give it.
 func (r *Runner) checkDisksInUse(ctx context.Context, address spec.Address, d *hypervisor.Domain) error {
-	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))
+	in, ok := r.instanceIn(r.env.Record.State())
 	if !ok || in.Host != address || d.Next == nil && in.HasDisks(d.Disks) {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (r *Runner) usesThroughOverlays(
 
 // checkDefinable fails if defining inst, on any host, would take the guest off the files that it has been writing to.
 func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error {
-	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))
+	in, ok := r.instanceIn(r.env.Record.State())
 	if !ok || r.op.Action == state.Create || mutant.RollBackSnapshot {
 		return nil
 	}

@@ -13,7 +13,7 @@ func (r *Runner) knownPCI(inst *state.Instance) hypervisor.PCIAddresses {
 	if r.pci != nil {
 		return r.pci
 	}
-	if recorded, ok := r.env.Record.State().Instances.Get(string(inst.Address)); ok && recorded.UUID == inst.UUID {
+	if recorded, ok := r.instanceIn(r.env.Record.State()); ok && recorded.UUID == inst.UUID {
 		return recorded.PCI
 	}
 	return inst.PCI
@@ -39,7 +39,7 @@ func defineFromBackup(ctx context.Context, r *Runner) error {
 func (r *Runner) keepPCI(ctx context.Context, addresses hypervisor.PCIAddresses) error {
 	r.pci = addresses
 	st := r.env.Record.State()
-	recorded, ok := st.Instances.Get(string(r.inst.Address))
+	recorded, ok := st.Instances.Get(string(r.addressIn(st)))
 	if !ok || recorded.UUID != r.inst.UUID || st.Level < state.LevelRealSize || maps.Equal(recorded.PCI, r.pci) {
 		return nil
 	}

@@ -116,15 +116,6 @@ func replaceDisks(have, fresh []state.Disk) []state.Disk {
 	return append(disks, fresh...)
 }
 
-// recordedInstance returns the instance as the record has it, which is with its old disks until the operation ends.
-func (r *Runner) recordedInstance() (*state.Instance, error) {
-	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))
-	if !ok {
-		return nil, fmt.Errorf("%w: %s is not in the record", ErrInvalid, r.op.Instance)
-	}
-	return in, nil
-}
-
 // usesReplacements reports whether a domain has the disks that the operation gives it: those of an attempt, those that
 // a revert restores, or, for an unrescue, no rescue disk.
 func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {

@@ -33,7 +33,7 @@ func replicatedInstance(st state.State, op state.Operation) (*state.Instance, er
 // withShelved passes a step the record's entry of the shelved instance.
 func withShelved(do func(context.Context, *Runner, *state.Shelved) error) func(context.Context, *Runner) error {
 	return func(ctx context.Context, r *Runner) error {
-		s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+		s, ok := r.recordedShelved()
 		if !ok || s.Instance.UUID != r.inst.UUID {
 			return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 		}

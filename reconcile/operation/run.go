@@ -299,7 +299,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 
 // keepsInstanceOnFailure reports whether the operation has an instance that stays in the record if it fails.
 func (r *Runner) keepsInstanceOnFailure() bool {
-	_, recorded := r.env.Record.State().Instances.Get(string(r.op.Instance))
+	_, recorded := r.instanceIn(r.env.Record.State())
 	return recorded && !r.op.Brings()
 }
 

@@ -45,7 +45,7 @@ func unshelveSteps() []Step {
 }
 
 func restoreDisksFromImages(ctx context.Context, r *Runner) error {
-	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+	s, ok := r.recordedShelved()
 	if !ok {
 		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 	}

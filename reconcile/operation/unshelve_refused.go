@@ -76,7 +76,7 @@ func (r *Runner) releaseDomain(
 
 // disksMatchImages reports whether the instance's disks are its images or have the same content.
 func (r *Runner) disksMatchImages(ctx context.Context) (bool, error) {
-	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
+	s, ok := r.recordedShelved()
 	if !ok {
 		return false, fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 	}
