@@ -47,7 +47,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	if op.CancelReason != "" {
 		c.AbortOperation(op.ID)
 	}
-	leave, admitted := c.resolver.Admit(op.Instance)
+	leave, admitted := c.resolver.Admit(op)
 	if !admitted {
 		return workerResult{it, endParked, fmt.Errorf("%s is being resolved", op.Instance)}
 	}
@@ -294,6 +294,9 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		return false
 	}
 	tried := *op
+	if now, ok := c.rec.State().Operations.Get(op.ID); ok { // A block may have been renamed during the run.
+		tried.Instance, tried.Block = now.Instance, now.Block
+	}
 	for range c.opts.Attempts {
 		retry := extscheduler.Retry(ctx, c.rec.State(), seen, time.Now().UTC(), &tried)
 		for _, m := range retry.Errors {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -141,10 +142,11 @@ func TestEachOperationOutlastsARename(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, s.shared)
-				var armed atomic.Bool
+				var armed, held atomic.Bool
 				renamed := make(chan struct{})
 				l.opts.Trace = func(op state.Operation, _ string, when operation.TracePoint) {
 					if armed.Load() && op.Instance != "" && when == operation.After {
+						held.Store(true)
 						<-renamed
 					}
 				}
@@ -156,8 +158,14 @@ func TestEachOperationOutlastsARename(t *testing.T) {
 				l.apply()
 				s.change(l)
 				armed.Store(true)
-				l.approve()
+				ids := l.approve()
 				time.Sleep(10 * time.Second)
+				if !held.Load() && slices.ContainsFunc(ids, func(id string) bool {
+					op, _ := l.rec.State().Operations.Get(id)
+					return op.Instance != "" && op.Phase.Final()
+				}) {
+					t.Error("an operation has ended before the rename")
+				}
 				l.renameInstances()
 				if l.plan().Blocked() == nil {
 					l.approve()
@@ -178,6 +186,69 @@ func TestEachOperationOutlastsARename(t *testing.T) {
 			})
 		})
 	}
+}
+
+// holdAt makes an operation wait before a step, the first time that it gets there. It is called before the controller
+// starts. await returns once an operation waits.
+func (l *lab) holdAt(action state.Action, at string) (await, release func()) {
+	reached, released := make(chan struct{}), make(chan struct{})
+	var once sync.Once
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		if op.Action == action && step == at && when == operation.Before {
+			once.Do(func() { close(reached); <-released })
+		}
+	}
+	return func() { <-reached }, sync.OnceFunc(func() { close(released) })
+}
+
+func TestRebuildIsUndoneAfterARename(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		await, release := l.holdAt(state.Rebuild, "start")
+		l.startController()
+		defer l.kill()
+		defer release()
+		l.spec.Images[0].Properties = map[string]string{"hw_disk_bus": "scsi"}
+		l.wantInstances(1)
+		l.apply()
+		was := l.world.Truth().Domains[0]
+		l.newImage()
+		l.approve()
+		await()
+		l.spec.Images = slices.Clone(l.spec.Images)
+		l.spec.Moved = []spec.Moved{{From: l.spec.Images[0].Address, To: "image.former"}}
+		l.spec.Images[0].Address = "image.former"
+		l.renameInstances()
+		l.approve()
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
+		release()
+		time.Sleep(time.Hour)
+		now := l.world.Truth().Domains[0]
+		if !now.Power.Active() || !slices.Equal(now.Disks, was.Disks) || now.Definition.Properties["hw_disk_bus"] != "scsi" {
+			t.Errorf("it is %s with %v and %v\n%s", now.Power, now.Disks, now.Definition.Properties, l.dump())
+		}
+	})
+}
+
+func TestResolveWaitsForTheOperationOfARenamedInstance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		await, release := l.holdAt(state.Migrate, "migrate")
+		l.startController()
+		defer l.kill()
+		defer release()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.setMode(1, spec.ModeDrain)
+		l.approve()
+		await()
+		l.renameInstances()
+		l.approve()
+		_, err := l.c.Resolve(t.Context(), wire.ResolveRequest{Address: string(l.spec.Instances[0].Address), Keep: "kvm1"})
+		if err == nil || !strings.Contains(err.Error(), "an operation is at work") {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 // renameInstances gives the block of each instance another name.

@@ -149,7 +149,7 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
 	for _, d := range r.inst.AttachedVolumes() {
 		old, ok := st.Volumes.Get(string(d.Volume.Address))
-		if !ok || old.Path == d.Path {
+		if !ok || old.UUID != d.Volume.UUID || old.Path == d.Path { // After a rename, housekeeping labels it.
 			continue
 		}
 		v, pool := *old, disk.HostPool(d.Volume.Pool)

@@ -58,7 +58,7 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 	if written {
 		return r.trashFile(ctx, at, v, "the guest may have written to it")
 	}
-	if f.HoldsData() && f.Stage >= Offered && r.env.Record.State().MayHaveOnlyCopies(&r.op) {
+	if st := r.env.Record.State(); f.HoldsData() && f.Stage >= Offered && st.MayHaveOnlyCopies(r.operationIn(st)) {
 		return r.trashFile(ctx, at, v, "its original is on a fenced host")
 	}
 	if r.lacksOriginal(ctx, f) {

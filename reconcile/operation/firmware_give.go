@@ -50,7 +50,7 @@ func bootFirmwareStep() Step {
 		}
 		err = r.warnUnlessPassing(ctx, "its UEFI variables and TPM state weren't checked", err)
 		if f := r.currentFirmware(); err == nil && f.HasContent() { // Whatever it starts with replaces that copy.
-			err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, "it may start without its "+f.Noun()))
+			err = r.commitFirmware(ctx, asideNote(f, r.address(), "it may start without its "+f.Noun()))
 		}
 		return err
 	}
@@ -198,7 +198,7 @@ func (r *Runner) noteEarlyStart(ctx context.Context) error {
 	switch {
 	case r.isCommitted(stepWroteVariables) || !f.HasContent() || !f.Variables.IsSaved() && r.isCommitted(stepWroteTPM):
 	case isNew && f.Variables.IsSaved():
-		return r.commitFirmware(ctx, asideNote(f, r.inst.Address, "it was started before it got its UEFI variables"))
+		return r.commitFirmware(ctx, asideNote(f, r.address(), "it was started before it got its UEFI variables"))
 	case r.op.RestoresFirmware(r.inst) || r.op.Firmware != "":
 		r.warn("it was started too early to get the saved " + f.Noun())
 	}
@@ -281,7 +281,7 @@ func (r *Runner) setAside(ctx context.Context, file string, content []byte, why 
 	} else {
 		f.Path, f.Variables = file, part
 	}
-	return r.commitFirmware(ctx, asideNote(f, r.inst.Address, why))
+	return r.commitFirmware(ctx, asideNote(f, r.address(), why))
 }
 
 func (r *Runner) hasWrittenFirmware() bool {
@@ -318,7 +318,7 @@ func (r *Runner) keepReplacedFirmware(ctx context.Context, g *givenFirmware) err
 		used.Newer = false
 		err := r.commitFirmware(ctx, &state.NoteFirmware{Put: &used})
 		if f := r.currentFirmware(); err == nil && f.HasContent() {
-			err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, "it gives up its present "+f.Noun()))
+			err = r.commitFirmware(ctx, asideNote(f, r.address(), "it gives up its present "+f.Noun()))
 		}
 		if err != nil {
 			return err
@@ -355,7 +355,7 @@ func takeFirmwareBack(ctx context.Context, r *Runner) error {
 	}
 	if err != nil && !isUnanswered(err) && ctx.Err() == nil {
 		why := fmt.Sprintf("it didn't get its former %s back: %v", f.Noun(), err)
-		err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, why))
+		err = r.commitFirmware(ctx, asideNote(f, r.address(), why))
 	}
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func resealFirmware(ctx context.Context, r *Runner) error {
 	err := r.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", unread)
 	if err == nil && hasNews && note.Put.HasContent() && !hasSameContent(note.Put, r.currentFirmware()) {
 		why := "it goes back to the trash with its earlier " + note.Put.Noun() + ", because a read on its host failed"
-		err = r.commitFirmware(ctx, asideNote(note.Put, r.inst.Address, why))
+		err = r.commitFirmware(ctx, asideNote(note.Put, r.address(), why))
 	}
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func (r *Runner) salvageAtDest(ctx context.Context) error {
 	}
 	for _, f := range r.env.Record.State().FirmwareFrom(r.inst.UUID, state.FirmwareAside, r.op.To) {
 		if f.IsNews(r.op.Started) {
-			r.warn(describeNewer(f) + "; " + adviseOnAside(f.Name, r.inst.Address))
+			r.warn(describeNewer(f) + "; " + adviseOnAside(f.Name, r.address()))
 		}
 	}
 	return nil

@@ -42,7 +42,7 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 	case r.op.Kind == state.Rebuilt:
 		f := st.RevertedFirmware(&r.op)
 		if g.firmwareState, err = r.env.openFirmware(f); err != nil {
-			err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, "only its disks come back: "+err.Error()))
+			err = r.commitFirmware(ctx, asideNote(f, r.address(), "only its disks come back: "+err.Error()))
 		}
 	case r.op.Firmware != "":
 		f := st.KeptFirmware(r.inst.UUID, state.FirmwareAside, r.op.Firmware)
@@ -91,7 +91,7 @@ func (r *Runner) findOwnFirmware(ctx context.Context) (_ *givenFirmware, err err
 	if lacksTPM && r.wantsTPM() {
 		return nil, r.refuseBlankTPM(err)
 	} else if lacksTPM || f.Variables.IsSaved() && has.variables == nil {
-		return g, r.commitFirmware(ctx, asideNote(f, r.inst.Address, err.Error()))
+		return g, r.commitFirmware(ctx, asideNote(f, r.address(), err.Error()))
 	}
 	return g, nil
 }
@@ -105,7 +105,7 @@ func (r *Runner) wantsTPM() bool {
 func (r *Runner) refuseBlankTPM(cause error) error {
 	way := `to give up its keys, apply hw_tpm_version = "none" in its properties`
 	if r.inst.Found != nil {
-		way = advise.Command("restore %s", r.inst.Address) + " brings back a backup instead"
+		way = advise.Command("restore %s", r.address()) + " brings back a backup instead"
 	}
 	return fmt.Errorf("%w: its TPM would be blank: %w; %s", ErrInvalid, cause, way)
 }
@@ -143,7 +143,7 @@ func (r *Runner) findLostFirmware(ctx context.Context) (firmwareState, error) {
 		return s, r.refuseBlankTPM(cmp.Or(closed, unread, fmt.Errorf("only %s has its state", r.hostName(r.op.From))))
 	}
 	if closed != nil {
-		err = r.commitFirmware(ctx, asideNote(f, r.inst.Address, closed.Error()))
+		err = r.commitFirmware(ctx, asideNote(f, r.address(), closed.Error()))
 	}
 	return s, err
 }

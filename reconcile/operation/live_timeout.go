@@ -67,7 +67,7 @@ func (r *Runner) explainTimeout(s *stallDetector, err error) error {
 		return fmt.Errorf(`%w; to finish it, write on_timeout = "pause" there and apply that: %w`, exceeded, err)
 	case errors.Is(exceeded, errDisksOutrun):
 		return fmt.Errorf("%w; move it at a quieter time, or with %s: %w", exceeded,
-			advise.Command("migrate -cold %s", r.op.Instance), err)
+			advise.Command("migrate -cold %s", r.address()), err)
 	default:
 		return fmt.Errorf("%w: %w", exceeded, err)
 	}

@@ -110,7 +110,7 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 				r.hostName(address), advice, err)
 		}
 		if errors.Is(err, ErrForeign) {
-			return false, fmt.Errorf("%w; %s", err, advise.Resolve(r.inst.Address))
+			return false, fmt.Errorf("%w; %s", err, advise.Resolve(r.address()))
 		}
 		if err != nil {
 			return false, err

@@ -142,7 +142,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
 		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: %s, then revert it",
 			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host),
-			advise.Command("migrate -to %s %s", r.hostName(from.Host), r.inst.Address))
+			advise.Command("migrate -to %s %s", r.hostName(from.Host), r.address()))
 	default:
 		err = r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath)))
 	}

@@ -67,10 +67,10 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 }
 
 func failDisksMissing(_ context.Context, r *Runner) error {
-	remedy := advise.Command("rebuild %s", r.inst.Address) + " builds it anew"
+	remedy := advise.Command("rebuild %s", r.address()) + " builds it anew"
 	for _, b := range r.env.Record.State().Backups.All() {
 		if b.UUID == r.inst.UUID {
-			remedy = advise.Command("restore %s", r.inst.Address) + " brings back its backup"
+			remedy = advise.Command("restore %s", r.address()) + " brings back its backup"
 		}
 	}
 	return fmt.Errorf("%w: disks of %s are missing in %s on %s; mount their storage, or if they are lost, %s",

@@ -214,7 +214,7 @@ func (r *Runner) unusedCopies() (left []state.Disk) {
 	for _, f := range r.movedFiles() {
 		switch {
 		case !f.HoldsData(), f.Latest && f.Stage == Current, !f.Latest && f.Stage < Offered:
-		case f.Latest && st.Level < state.LevelRealSize && st.MayHaveOnlyCopies(&r.op):
+		case f.Latest && st.Level < state.LevelRealSize && st.MayHaveOnlyCopies(r.operationIn(st)):
 			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
 				"the move; delete it by hand once you can read the original", f.Disk.Path, r.inst.Disks[f.Of].Path,
 				r.hostName(r.inst.Host)), "code", LogCopyLeft, "path", f.Disk.Path)

@@ -30,6 +30,8 @@ type Runner struct {
 	shutdownSent bool // the guest was asked to shut down
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
 
+	recordedAtStart *state.Instance // or nil; see instanceIn
+
 	oldSideErr error         // why this run has given up the old side; see tryWithoutOldSide
 	undoing    error         // the cause of the undo whose step is running
 	undoErr    error         // the cause of an undo that is repeated for the last time; see undoStep
@@ -83,6 +85,7 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 		wantedImage: st.WantedImage, modeAtStart: st.HostMode, claimChecked: map[spec.Address]bool{},
 		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[disk.Ref]string{},
 	}
+	r.recordedAtStart, _ = st.Instances.Get(string(op.Instance))
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))
 	return r, nil
@@ -117,7 +120,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return rescuedInstance(op, recorded), nil
 	case found && op.Action == state.Revert && op.Build != nil:
 		before := *op.Build
-		before.Generation, before.Setup = recorded.Generation, recorded.Setup
+		before.Address, before.Generation, before.Setup = recorded.Address, recorded.Generation, recorded.Setup
 		if before.Assignment = recorded.Assignment; op.Kind != state.Rebuilt && recorded.Kept != nil {
 			before.Assignment = recorded.Kept.Assignment // It may have moved since op.Build was planned.
 		}

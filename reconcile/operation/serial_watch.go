@@ -54,7 +54,8 @@ func (s *serialWatch) probe(ctx context.Context, r *Runner, text string) (lack s
 	if text == "" || text == s.found {
 		return "", nil
 	}
-	mark := r.env.Record.State().SerialMarkFor(&r.op)
+	st := r.env.Record.State()
+	mark := st.SerialMarkFor(r.operationIn(st))
 	size, host, _ := strings.Cut(mark, " ")
 	from, err := strconv.ParseInt(size, 10, 64)
 	if err != nil || spec.Address(host) != r.inst.Host { // Only what it writes from now on is known to be of this boot.
@@ -64,7 +65,7 @@ func (s *serialWatch) probe(ctx context.Context, r *Runner, text string) (lack s
 	if lack, err = r.probeGuest(ctx, hypervisor.Probe{Serial: text, SerialFrom: from}); lack == "" && err == nil {
 		s.found = text
 	} else if lack != "" && s.beganLate {
-		lack += ", though it may have before the guest came to this host; " + advise.Command("reboot %s", r.inst.Address) +
+		lack += ", though it may have before the guest came to this host; " + advise.Command("reboot %s", r.address()) +
 			" makes it boot again"
 	}
 	return lack, err

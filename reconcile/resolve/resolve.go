@@ -32,13 +32,13 @@ type Resolver struct {
 	Env *operation.Env
 
 	mu        sync.Mutex
-	workers   map[spec.Address]int // the runs of operations, by instance
+	workers   map[string]int // the runs of operations, by ID, because their instances may be renamed
 	resolving map[spec.Address]bool
 }
 
 // New returns a Resolver.
 func New(fleet *reach.Fleet, env *operation.Env) *Resolver {
-	return &Resolver{Fleet: fleet, Env: env, workers: map[spec.Address]int{}, resolving: map[spec.Address]bool{}}
+	return &Resolver{Fleet: fleet, Env: env, workers: map[string]int{}, resolving: map[spec.Address]bool{}}
 }
 
 // Resolve returns the copies of an instance, and keeps the one that the request names, if any.
@@ -89,19 +89,20 @@ func refusef(format string, args ...any) error {
 	return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf(format, args...)}
 }
 
-// Admit lets an operation run on an instance until it calls done, unless the instance is being resolved.
-func (r *Resolver) Admit(instance spec.Address) (done func(), ok bool) {
+// Admit lets an operation run until it calls done, unless its instance is being resolved.
+func (r *Resolver) Admit(op *state.Operation) (done func(), ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.resolving[instance] {
+	if r.resolving[op.Instance] {
 		return nil, false
 	}
-	r.workers[instance]++
+	id := op.ID
+	r.workers[id]++
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.workers[instance]--; r.workers[instance] == 0 {
-			delete(r.workers, instance)
+		if r.workers[id]--; r.workers[id] == 0 {
+			delete(r.workers, id)
 		}
 	}, true
 }
@@ -119,7 +120,13 @@ func (r *Resolver) CheckIdle() error {
 func (r *Resolver) hasWorker(instance spec.Address) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.workers[instance] > 0
+	st := r.Record.State()
+	for id := range r.workers {
+		if op, ok := st.Operations.Get(id); ok && op.Instance == instance {
+			return true
+		}
+	}
+	return false
 }
 
 // excludeOperations waits until no operation runs on an instance, and admits none until release is called.
