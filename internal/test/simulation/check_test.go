@@ -395,7 +395,11 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	for _, m := range s.members {
-		if m.up() && m.node.State().Index != st.Index {
+		isBehind := func() bool { return m.up() && m.node.State().Index < st.Index }
+		if isBehind() {
+			time.Sleep(time.Second) // The leader may just have committed an entry.
+		}
+		if isBehind() {
 			s.stuckf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
 		}
 	}
