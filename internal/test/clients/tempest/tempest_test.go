@@ -19,13 +19,13 @@ import (
 // TestInterop runs the modules that contain the tests of the guideline "OpenStack Powered Compute".
 func TestInterop(t *testing.T) {
 	tier.Of(t, tier.CI)
-	requireFloors(t, "interop.txt")
+	requireFloors(t, "interop.txt", "")
 }
 
 // TestCompute runs all tests of Nova's API.
 func TestCompute(t *testing.T) {
 	tier.Of(t, tier.All)
-	requireFloors(t, "compute.txt")
+	requireFloors(t, "compute.txt", "delay * CopyDisk 3s") // Two tests need an image that is still being saved.
 }
 
 // result is a line that run.py prints.
@@ -36,8 +36,8 @@ type result struct {
 }
 
 // requireFloors runs the modules that a file lists, each with the number of its tests that pass. A test counts for the
-// longest name that it begins with.
-func requireFloors(t *testing.T, file string) {
+// longest name that it begins with. The simulated hosts get the faults, if any.
+func requireFloors(t *testing.T, file, faults string) {
 	cloudtest.Program(t, "tempest", "tempest")
 	floors := map[string]int{}
 	for line := range strings.Lines(read(t, file)) {
@@ -51,7 +51,7 @@ func requireFloors(t *testing.T, file string) {
 	}
 	modules := slices.Sorted(maps.Keys(floors))
 	passed, others := map[string]int{}, map[string]string{}
-	for _, r := range run(t, modules) {
+	for _, r := range run(t, modules, faults) {
 		var module string
 		for _, m := range modules {
 			if strings.HasPrefix(r.Test, m+".") {
@@ -85,8 +85,11 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-func run(t *testing.T, modules []string) (results []result) {
+func run(t *testing.T, modules []string, faults string) (results []result) {
 	c := cloudtest.Start(t, read(t, "fleet.np.hcl"))
+	if faults != "" {
+		c.RestartWithFaults(t, faults)
+	}
 	configure(t, c)
 	// The script makes tokens, so it gets the program and the environment of an admin's command.
 	cmd := c.Command(modules...)
