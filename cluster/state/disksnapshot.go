@@ -48,6 +48,11 @@ type DiskSnapshot struct {
 	Guest *BackupGuest `json:"guest,omitempty"`
 }
 
+// needsBlock reports whether only a block can have asked for the snapshot, which may be nil.
+func (s *DiskSnapshot) needsBlock() bool {
+	return s != nil && !s.Asked && s.BackupOf == "" && !s.Temporary
+}
+
 // Image returns the snapshot as an image that instances can be built from.
 func (s *DiskSnapshot) Image() *spec.Image {
 	const mib = 1 << 20

@@ -296,6 +296,9 @@ func (t *transition) unwanted(op *Operation) spec.Address {
 		return op.Instance
 	case op.Action == CreateVolume && index.Volumes[op.Volume.Address] == nil:
 		return op.Volume.Address
+	case op.Action == TakeSnapshot && t.Level >= LevelRealSize && op.Snapshot.needsBlock() &&
+		index.Images[op.Snapshot.Address] == nil:
+		return op.Snapshot.Address
 	}
 	return ""
 }

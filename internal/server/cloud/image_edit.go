@@ -314,7 +314,7 @@ func (v *View) DeleteImage(ctx context.Context, id string) error {
 		case image.Protected:
 			return nil, Errorf(Forbidden, "Image %s is protected and cannot be deleted.", id)
 		case !image.IsSnapshot() || p.Block.Snapshot != nil:
-		case image.Status == ImageSaving:
+		case image.Status == ImageSaving, image.Status == ImageQueued: // A command copies it, with or without the object.
 			return nil, Errorf(Conflict, "Image %s can be deleted once its copy has ended.", id).Because(WrongState)
 		case image.Snapshot == nil:
 		case v.State.OwnedByAPI(a.Tenant()) && v.isBuiltFrom(a): // Only a block keeps it for those servers.
