@@ -70,7 +70,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 			op = now // It was finished instead of undone.
 		}
 		before := c.rec.State()
-		kind, again, err := c.commitOutcome(ctx, op, withResolveAdvice(op, outcome))
+		kind, again, err := c.commitOutcome(ctx, op, withResolveAdvice(before, op, outcome))
 		if kind == endFinal && adopted {
 			c.trash.IdentifyFresh(ctx, before, op.ID)
 		}

@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -247,6 +250,46 @@ func TestResolveWaitsForTheOperationOfARenamedInstance(t *testing.T) {
 		_, err := l.c.Resolve(t.Context(), wire.ResolveRequest{Address: string(l.spec.Instances[0].Address), Keep: "kvm1"})
 		if err == nil || !strings.Contains(err.Error(), "an operation is at work") {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// freezeWatch passes on the freezes for which its channel has room.
+type freezeWatch struct {
+	reconcile.Record
+	freezes chan *state.Freeze
+}
+
+func (r freezeWatch) Propose(ctx context.Context, c state.Command) (state.Result, error) {
+	if c.Freeze != nil {
+		select {
+		case r.freezes <- c.Freeze:
+		default:
+		}
+	}
+	return r.Record.Propose(ctx, c)
+}
+
+func TestFreezeAfterARenameAdvisesTheNewAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		record := freezeWatch{l.rec, make(chan *state.Freeze, 1)}
+		l.record = record
+		await, release := l.holdAt(state.Migrate, "migrate")
+		l.startController()
+		defer l.kill()
+		defer release()
+		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		l.runningGuest()
+		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
+		l.setMode(1, spec.ModeDrain)
+		l.approve()
+		await()
+		l.renameInstances()
+		l.approve()
+		release()
+		if first := <-record.freezes; !strings.Contains(first.Why, advise.Resolve(l.spec.Instances[0].Address)) {
+			t.Errorf("%s is frozen because %s", first.Instance, first.Why)
 		}
 	})
 }

@@ -21,13 +21,17 @@ func (c *Controller) Resolve(ctx context.Context, req wire.ResolveRequest) (*wir
 }
 
 // withResolveAdvice adds the way out to the error of a run that has frozen its instance, or waits for a choice.
-func withResolveAdvice(op *state.Operation, o operation.Outcome) operation.Outcome {
+func withResolveAdvice(st state.State, op *state.Operation, o operation.Outcome) operation.Outcome {
 	waits := o.End == operation.Parked && operation.RemedyOf(o.Err) != ""
 	if op.Instance == "" || !o.Frozen && !waits {
 		return o
 	}
+	address := op.Instance
+	if now, ok := st.Operations.Get(op.ID); ok { // A block may have been renamed during the run.
+		address = now.Instance
+	}
 	// The cause of an undo is stored, and begins the error of each later run.
-	if advice := advise.Resolve(op.Instance); !strings.Contains(op.Error, advice) {
+	if advice := advise.Resolve(address); !strings.Contains(op.Error, advice) {
 		o.Err = fmt.Errorf("%w; %s", o.Err, advice)
 	}
 	return o
