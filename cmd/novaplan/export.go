@@ -109,7 +109,11 @@ func handOver(ctx context.Context, c *cli.Context, dir string, exported *wire.Ex
 		return err
 	}
 	fmt.Fprintf(c.Out, "The folder owns the stack now, as revision %d. Clients can still read it.\n", done.Revision)
-	if err := restamp(ctx, c, p); err != nil {
+	err = restamp(ctx, c, p)
+	for try := 1; try < restampTries && errors.Is(err, errStaleRestamp); try++ {
+		err = restamp(ctx, c, p)
+	}
+	if err != nil {
 		c.Warnf("run %s: %v", advise.Command("plan %s", dir), err)
 	}
 	return nil
@@ -123,6 +127,11 @@ func withdrawExport(c *cli.Context, dir string, cause error) error {
 	}
 	return cause
 }
+
+// restampTries is how often the new addresses are planned, because a server may work on the guests meanwhile.
+const restampTries = 5
+
+var errStaleRestamp = errors.New("the guests kept changing, so their domains are stamped with their old addresses")
 
 // restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It leaves whatever
 // needs more than that, such as a crashed guest, to the user's own apply.
@@ -142,7 +151,11 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	}
 	request := p.ApplyRequest("the addresses of the export", "")
 	outcome, err := apply.Submit(ctx, p.Session, request, func(wire.Event) error { return nil })
-	if err == nil && (outcome.Stale != nil || len(outcome.Result.Failed)+len(outcome.Result.Left) > 0) {
+	switch {
+	case err != nil:
+	case outcome.Stale != nil:
+		err = errStaleRestamp
+	case len(outcome.Result.Failed)+len(outcome.Result.Left) > 0:
 		err = errors.New("some domains are still stamped with their old addresses")
 	}
 	return errors.Join(rest, err)
