@@ -46,16 +46,42 @@ func (u exporter) await(id, status string) {
 	})
 }
 
-// novaplan runs a command with the user's token, and checks all that it prints.
-func (u exporter) novaplan(line string, succeeds bool, want ...string) {
+// handOver exports the user's project into a folder of that name, and checks that its plan is empty.
+func (u exporter) handOver() {
+	u.t.Helper()
+	u.awaitExport(u.Project)
+	u.novaplan("plan -detailed-exitcode "+u.Project, true)
+}
+
+// awaitExport repeats an export while it is refused, as it is until the last change has been settled.
+func (u exporter) awaitExport(args string, want ...string) {
+	u.t.Helper()
+	var out string
+	cloudtest.Eventually(u.t, func() (err error) { out, err = u.try("export " + args); return err })
+	if lacksAny(out, want) {
+		u.t.Fatalf("novaplan export %s: want %q", args, want)
+	}
+}
+
+func lacksAny(out string, want []string) bool {
+	return slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) })
+}
+
+// try runs a command with the user's token, and logs all that it prints.
+func (u exporter) try(line string) (string, error) {
 	u.t.Helper()
 	cmd := u.Cluster.Command(strings.Fields(line)...)
 	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "NOVAPLAN_CLIENT_") })
 	cmd.Env = append(cmd.Env, "NOVAPLAN_TOKEN="+u.Token)
 	out, err := cmd.CombinedOutput()
 	u.t.Logf("novaplan %s\n%s", line, out)
-	isMissing := func(text string) bool { return !strings.Contains(string(out), text) }
-	if (err == nil) != succeeds || slices.ContainsFunc(want, isMissing) {
+	return string(out), err
+}
+
+// novaplan runs a command with the user's token, and checks all that it prints.
+func (u exporter) novaplan(line string, succeeds bool, want ...string) {
+	u.t.Helper()
+	if out, err := u.try(line); (err == nil) != succeeds || lacksAny(out, want) {
 		u.t.Fatalf("novaplan %s: %v, want %q", line, err, want)
 	}
 }
@@ -82,10 +108,10 @@ func TestExport(t *testing.T) {
 	viewer := c.NewUserWith(t, "clicks", "-role", "viewer", "-stack", "clicks")
 	exporter{viewer, t}.novaplan("export clicks", false, "operator")
 
-	u.novaplan("export -files-only clicks preview", true, "not handed over")
+	u.awaitExport("-files-only clicks preview", "not handed over")
 	u.novaplan("export clicks preview", false, "overwrites nothing")
 	u.Do(t, 200, "PUT /compute/v2.1/servers/"+web, `{"server": {"description": "still mine"}}`, at("2.19")...)
-	u.novaplan("export clicks", true, "The folder owns the stack now", big+") is left out")
+	u.awaitExport("clicks", "The folder owns the stack now", big+") is left out")
 	file := filepath.Join(c.Dir, "clicks", "user-data", "instance.my-web")
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 || info.Size() != int64(len(script)) {
 		t.Errorf("the user data: %v, %v", info, err)
@@ -151,11 +177,7 @@ func TestExportKeepsWhatClientsSee(t *testing.T) {
 		return all
 	}
 	before := look()
-	cloudtest.Eventually(t, func() error { // It is refused until the last change is settled.
-		_, err := u.Cluster.Try("export", "everything")
-		return err
-	})
-	u.novaplan("plan -detailed-exitcode everything", true)
+	u.handOver()
 	for i, now := range look() {
 		if now != before[i] {
 			t.Errorf("clients see\n%s\nand saw\n%s", now, before[i])

@@ -22,8 +22,7 @@ func ownNetwork(t *testing.T, u *cloudtest.User, fields ...string) string {
 // exportedText hands a project over to a folder, checks that the guests are as that says, and returns its text.
 func exportedText(t *testing.T, u *cloudtest.User) string {
 	t.Helper()
-	cloudtest.Eventually(t, func() error { _, err := u.Cluster.Try("export", u.Project); return err })
-	exporter{u, t}.novaplan("plan -detailed-exitcode "+u.Project, true)
+	exporter{u, t}.handOver()
 	var words []string
 	for _, file := range orFatal(filepath.Glob(filepath.Join(u.Cluster.Dir, u.Project, "*.hcl")))(t) {
 		words = append(words, strings.Fields(string(orFatal(os.ReadFile(file))(t)))...)

@@ -76,8 +76,7 @@ func TestNetworksOfProjects(t *testing.T) {
 			group+`", "ip_protocol": "tcp", "from_port": 22, "to_port": 22}}`)
 	}
 
-	cloudtest.Eventually(t, func() error { _, err := c.Try("export", "vlans"); return err })
-	exporter{u, t}.novaplan("plan -detailed-exitcode vlans", true)
+	exporter{u, t}.handOver()
 	awaitField(t, u, subnet, "GET"+neutronAPI+"ports/"+port, "port", "fixed_ips", 0, "subnet_id")
 }
 

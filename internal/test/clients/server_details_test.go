@@ -75,8 +75,7 @@ func TestCertificateAsKeypair(t *testing.T) {
 		t.Errorf("the private key isn't that of %s", shown.Body)
 	}
 	u.await(u.launch(202, u.idOf("flavors", "m1.tiny"), `, "key_name": "k"`), "ACTIVE")
-	exporter{u.User, t}.novaplan("export winrm winrm", true)
-	exporter{u.User, t}.novaplan("plan winrm", true, "No changes")
+	exporter{u.User, t}.handOver()
 }
 
 func TestSettingsOfTheWholeFleet(t *testing.T) {

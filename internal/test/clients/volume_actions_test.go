@@ -18,8 +18,7 @@ func availableVolume(t *testing.T, u *cloudtest.User) string {
 
 func TestReservedAndReadOnlyVolume(t *testing.T) {
 	t.Parallel()
-	c := cloudtest.Shared(t)
-	u := c.NewUser(t, "read-only")
+	u := cloudtest.Shared(t).NewUser(t, "read-only")
 	id, server := availableVolume(t, u), bootServer(t, u, "")
 	act, attachments := "POST"+volumesAPI+id+"/action", "POST"+serversAPI+server+"/os-volume_attachments"
 	attach := `{"volumeAttachment": {"volumeId": "` + id + `"}}`
@@ -40,12 +39,7 @@ func TestReservedAndReadOnlyVolume(t *testing.T) {
 	u.Do(t, 400, act, `{"os-update_readonly_flag": {"readonly": false}}`)
 	u.Do(t, 400, act, `{"os-extend": {"new_size": 2}}`)
 
-	dir, text := filepath.Join(t.TempDir(), "exported"), ""
-	c.Run(t, "export", u.Project, dir)
-	for _, file := range orFatal(filepath.Glob(filepath.Join(dir, "*.hcl")))(t) {
-		text += string(orFatal(os.ReadFile(file))(t))
-	}
-	if !strings.Contains(text, "read_only = true") {
+	if text := exportedText(t, u); !strings.Contains(text, "read_only = true") {
 		t.Errorf("the attachment is not read-only:\n%s", text)
 	}
 }
