@@ -161,11 +161,12 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	return errors.Join(rest, err)
 }
 
-// notRenamed returns the addresses for which a plan has anything but a new address.
+// notRenamed returns the addresses for which a plan asks for anything but a new address. It asks nothing for work that
+// is approved already, such as a rename that the drift controller has begun, and an apply waits for that too.
 func notRenamed(p *wire.Plan) (addresses []string) {
 	for i := range p.Changes {
-		if p.Changes[i].Action != "rename" && !p.Changes[i].IsBlockEdit() {
-			addresses = append(addresses, p.Changes[i].Address)
+		if ch := &p.Changes[i]; ch.Action != "rename" && ch.Action != "continue" && !ch.IsBlockEdit() {
+			addresses = append(addresses, ch.Address)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(addresses)))

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"bufio"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/test/cloudtest"
@@ -57,7 +59,13 @@ func (u exporter) handOver() {
 func (u exporter) awaitExport(args string, want ...string) {
 	u.t.Helper()
 	var out string
-	cloudtest.Eventually(u.t, func() (err error) { out, err = u.try("export " + args); return err })
+	dir := filepath.Join(u.Cluster.Dir, args[strings.LastIndex(args, " ")+1:])
+	cloudtest.Eventually(u.t, func() (err error) {
+		if out, err = u.try("export " + args); err != nil {
+			err = errors.Join(err, os.RemoveAll(dir)) // A handover that is refused leaves the folder.
+		}
+		return err
+	})
 	if lacksAny(out, want) {
 		u.t.Fatalf("novaplan export %s: want %q", args, want)
 	}
@@ -84,6 +92,37 @@ func (u exporter) novaplan(line string, succeeds bool, want ...string) {
 	if out, err := u.try(line); (err == nil) != succeeds || lacksAny(out, want) {
 		u.t.Fatalf("novaplan %s: %v, want %q", line, err, want)
 	}
+}
+
+// The drift controller races an export for the renames. It wins here, because the export is paused after its handover.
+func TestExportWaitsForARenameThatTheServerHasBegun(t *testing.T) {
+	t.Parallel()
+	c := cloudtest.Start(t, cloudtest.Fleet)
+	c.RestartWithFaults(t, "delay * DefineDomain 3s")
+	u := exporter{c.NewUser(t, "hasty"), t}
+	u.await(u.create("web", "m1.tiny", ""), "ACTIVE")
+	u.awaitExport("-files-only hasty preview")
+
+	export := c.Command("export", "hasty")
+	lines := bufio.NewScanner(orFatal(export.StdoutPipe())(t))
+	if err := export.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = export.Process.Kill() }()
+	for lines.Scan() && !strings.HasPrefix(lines.Text(), "The folder owns the stack now") {
+	}
+	_ = export.Process.Signal(syscall.SIGSTOP) // Wait reports an export that has failed.
+	cloudtest.Eventually(t, func() error {
+		out, err := c.Try("plan", "hasty")
+		if strings.Contains(out, "to rename") {
+			return errors.New(out)
+		}
+		return err
+	})
+	if err := errors.Join(export.Process.Signal(syscall.SIGCONT), export.Wait()); err != nil {
+		t.Fatal(err)
+	}
+	u.novaplan("plan -detailed-exitcode hasty", true)
 }
 
 func TestExport(t *testing.T) {
