@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -81,6 +82,7 @@ func scriptParams(files ...string) testscript.Params {
 			"told":   told,
 
 			"datagrams": datagrams,
+			"transfer":  transferLeader,
 			"scheduler": externalScheduler,
 			"serving":   serving,
 		},
@@ -129,6 +131,20 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		time.Sleep(50 * time.Millisecond) // each try starts a process, so leave CPU for the awaited work
 	}
 	ts.Fatalf("%q never matched; last:\n%s", args[0], out)
+}
+
+// transferLeader makes another member the leader: transfer
+//
+// Raft allows one election timeout for that, which a busy machine can miss. Any other error ends the script.
+func transferLeader(ts *testscript.TestScript, _ bool, _ []string) {
+	for try := 1; ; try++ {
+		err := ts.Exec("novaplan", "operator", "raft", "transfer-leader")
+		if err == nil || try == 5 || !strings.Contains(ts.ReadFile("stderr"), "leadership transfer timeout") {
+			ts.Check(err)
+			return
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 // datagrams listens as systemd does and keeps a line of each datagram: datagrams SOCKET FILE
