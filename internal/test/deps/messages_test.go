@@ -18,7 +18,6 @@ import (
 
 // messageReaders are the functions below reconcile that may inspect the text of an error, with the reason.
 var messageReaders = map[string]string{
-	"libvirt.judgeLogin":           "it only sees whether ssh has printed anything, and reads no word",
 	"fencing.isRecorded":           "it avoids recording the same reason twice",
 	"reply.IsAboutMonitors":        "it reads no word, and only chooses between two explanations",
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",

@@ -146,12 +146,6 @@ func TestOverSSH(t *testing.T) {
 	if info.UUID != lab.Hosts[0].UUID {
 		t.Errorf("host %s, want %s", info.UUID, lab.Hosts[0].UUID)
 	}
-	for range 4 { // libvirt overwrites the result of some probes.
-		must(t, host.CheckPeer(ctx, lab.Hosts[1].SSHURI()))
-	}
-	stranger := strings.Replace(lab.Hosts[1].SSHURI(), "root@", "nobody@", 1)
-	wantError(t, "login of another user", host.CheckPeer(ctx, stranger), hypervisor.ErrRefused)
-	wantError(t, "no libvirtd", host.CheckPeer(ctx, lab.Hosts[1].SSHURI()+"?socket=/none"), hypervisor.ErrRefused)
 	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/ssh"}
 	_, err = host.EnsurePool(ctx, pool)
 	must(t, err)

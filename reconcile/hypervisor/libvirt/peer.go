@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"net/url"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -46,30 +46,35 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 
 // probeLogin returns nil if the host of a session can log in to a peer.
 func probeLogin(s *session, dom golibvirt.Domain, peerURI string) error {
-	return judgeLogin(func() error { return migrateProbe(s, dom, peerURI) })
+	return judgeLogin(peerURI, func(uri string) error { return migrateProbe(s, dom, uri) })
 }
 
-// probeTries stays below the five failed logins after which fail2ban blocks an address.
-const probeTries = 4
-
-// judgeLogin repeats a probe whose result may have been overwritten. libvirtd closes its connection to the peer after
-// it has set the probe's error. If it reads the end of ssh's output meanwhile, EIO replaces that error. On a busy host
-// this can happen every time.
-//
-// An ssh that is refused leaves the request unread, which gives ECONNRESET, and a command that fails on the peer says
-// why. An ssh that reads all requests and ends without a word in every try has therefore logged in.
-func judgeLogin(probe func() error) (complaint error) {
-	for range probeTries {
-		err := probe()
-		answer, _ := reply.From(err)
-		if answer.Domain != reply.FromRPC || answer.Errno != reply.EIO {
-			return err
-		}
-		if !strings.Contains(answer.Message, ": : ") {
-			complaint = err
-		}
+// judgeLogin makes a second probe if the result of the first may have been overwritten. libvirtd closes its connection
+// to the peer after it has set the probe's error, and the peer then hangs up. If libvirtd notices that in time, the
+// hangup replaces the error. On a busy host this can happen every time, and it looks like a peer without a libvirtd.
+func judgeLogin(peerURI string, probe func(uri string) error) error {
+	err := probe(peerURI)
+	// A login that ssh refuses gives ECONNRESET. It isn't repeated, because fail2ban counts it.
+	answer, _ := reply.From(err)
+	hungUp := answer.IsConnectionBroken() && (answer.Code != golibvirt.ErrSystemError || answer.Errno == reply.EIO)
+	if hungUp && hadLoggedIn(peerURI, probe) {
+		return nil
 	}
-	return complaint
+	return err
+}
+
+// hadLoggedIn reports whether a peer hung up after the login. It probes a URI with an unknown path, which the peer's
+// libvirtd refuses once the login has worked. That answer is never overwritten, because no connection is left to close.
+func hadLoggedIn(peerURI string, probe func(uri string) error) bool {
+	uri, err := url.Parse(peerURI)
+	if err != nil {
+		return false
+	}
+	uri.Path = "/novaplan-login-check" // The peer's log shows it.
+	err = probe(uri.String())
+	// libvirt 7.0 gives the second code to every failure to open a connection, so its bare hangup came later.
+	return reply.Matches(err, golibvirt.ErrInternalError, reply.FromNone) ||
+		reply.Matches(err, golibvirt.ErrOperationFailed, reply.FromQEMU)
 }
 
 // migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens

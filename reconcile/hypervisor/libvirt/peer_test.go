@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"slices"
 	"testing"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -13,21 +14,35 @@ func TestJudgeLogin(t *testing.T) {
 		return reply.Error{Code: golibvirt.ErrSystemError, Domain: reply.FromRPC, Errno: errno, Message: message}.Pack()
 	}
 	silent := ended(reply.EIO, "End of file while reading data: : Input/output error")
+	banner := ended(reply.EIO, "End of file while reading data: Authorized use only: Input/output error")
 	noCommand := ended(reply.EIO, "End of file while reading data: sh: 1: nc: not found: Input/output error")
 	refused := ended(reply.ECONNRESET, "Cannot recv data: : Connection reset by peer")
+	hangup := reply.Error{Code: golibvirt.ErrInternalError, Domain: reply.FromRPC}.Pack()
+	badPath := reply.Error{Code: golibvirt.ErrInternalError, Domain: reply.FromNone}.Pack()
+	notOpened := reply.Error{Code: golibvirt.ErrOperationFailed, Domain: reply.FromQEMU}.Pack()
+	uris := []string{"qemu://[fd00::2]:7/system?no_verify=1", "qemu://[fd00::2]:7/novaplan-login-check?no_verify=1"}
 	for name, c := range map[string]struct {
 		results []error
 		want    error
 	}{
-		"overwritten once":   {[]error{silent, nil}, nil},
-		"always overwritten": {[]error{silent, silent, silent, silent}, nil},
-		"refused silently":   {[]error{silent, refused}, refused},
-		"no command":         {[]error{silent, noCommand, noCommand, silent}, noCommand},
+		"logged in":               {[]error{nil}, nil},
+		"refused":                 {[]error{refused}, refused},
+		"overwritten":             {[]error{silent, badPath}, nil},
+		"overwritten by a banner": {[]error{banner, badPath}, nil},
+		"overwritten by a hangup": {[]error{hangup, badPath}, nil},
+		"overwritten in 7.0":      {[]error{silent, notOpened}, nil},
+		"no command in 7.0":       {[]error{notOpened}, notOpened},
+		"no command":              {[]error{noCommand, silent}, noCommand},
+		"a command that is mute":  {[]error{silent, silent}, silent},
+		"a peer that hangs up":    {[]error{hangup, hangup}, hangup},
 	} {
-		tries := 0
-		got := judgeLogin(func() error { tries++; return c.results[tries-1] })
-		if got != c.want || tries != len(c.results) {
-			t.Errorf("%s: got %v after %d tries", name, got, tries)
+		var asked []string
+		got := judgeLogin(uris[0], func(uri string) error {
+			asked = append(asked, uri)
+			return c.results[len(asked)-1]
+		})
+		if got != c.want || !slices.Equal(asked, uris[:len(c.results)]) {
+			t.Errorf("%s: got %v after %q", name, got, asked)
 		}
 	}
 }
