@@ -134,7 +134,7 @@ const restampTries = 5
 var errStaleRestamp = errors.New("the guests kept changing, so their domains are stamped with their old addresses")
 
 // restamp writes the new addresses into the stamps on the domains, so that the first plan is empty. It leaves whatever
-// needs more than that, such as a crashed guest, to the user's own apply.
+// needs more than that, such as a crashed guest, to the user's own apply, but waits for work that has begun.
 func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	if err := p.PlanAndCheck(ctx, c, wire.Options{}, secrets.ForApply); err != nil || p.Plan.Empty() {
 		return err
@@ -156,7 +156,7 @@ func restamp(ctx context.Context, c *cli.Context, p *planning.Proposal) error {
 	case outcome.Stale != nil:
 		err = errStaleRestamp
 	case len(outcome.Result.Failed)+len(outcome.Result.Left) > 0:
-		err = errors.New("some domains are still stamped with their old addresses")
+		err = errors.New("some work on the guests has failed or is left, so domains may have their old addresses")
 	}
 	return errors.Join(rest, err)
 }

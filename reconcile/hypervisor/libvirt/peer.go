@@ -70,6 +70,9 @@ func hadLoggedIn(peerURI string, probe func(uri string) error) bool {
 	if err != nil {
 		return false
 	}
+	if uri.Path == "/session" { // Over ssh, any other path leads to the system's daemon.
+		return probe(peerURI) == nil
+	}
 	uri.Path = "/novaplan-login-check" // The peer's log shows it.
 	err = probe(uri.String())
 	// libvirt 7.0 gives the second code to every failure to open a connection, so its bare hangup came later.

@@ -45,4 +45,15 @@ func TestJudgeLogin(t *testing.T) {
 			t.Errorf("%s: got %v after %q", name, got, asked)
 		}
 	}
+
+	const session = "qemu+ssh://ann@kvm2/session"
+	got := judgeLogin(session, func(uri string) error {
+		if uri != session {
+			return badPath
+		}
+		return noCommand
+	})
+	if got != noCommand {
+		t.Errorf("the system's daemon answered for a session: %v", got)
+	}
 }
