@@ -27,6 +27,8 @@ const (
 
 // TestInstall installs novaplan as users do, and uses it outside the checkout. The Debian package gets the binary that
 // go install has built, which saves a second build.
+//
+//tier:race all
 func TestInstall(t *testing.T) {
 	tier.Of(t, tier.CI)
 	tooltest.Need(t, "git", "dpkg-deb")

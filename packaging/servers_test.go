@@ -106,6 +106,8 @@ func (m *machine) await(script string) {
 
 // TestThreeServersFromThePackage installs the package on three machines, and types what init prints. The workstation
 // is also their switch, and an SSH host.
+//
+//tier:race all
 func TestThreeServersFromThePackage(t *testing.T) {
 	tier.Of(t, tier.CI)
 	if os.Geteuid() != 0 {

@@ -337,6 +337,8 @@ func (l *lab) loseDomains() {
 
 // TestKillAtEachStep kills the controller before and after each step that an operation takes, and lets
 // the next epoch go on: it must converge, with nothing doubled, lost or left behind.
+//
+//tier:race all
 func TestKillAtEachStep(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {

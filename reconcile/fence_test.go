@@ -97,6 +97,7 @@ func withOutlets(l *lab) {
 	}
 }
 
+//tier:race all
 func TestWhenASilentHostIsFenced(t *testing.T) {
 	cut, down := inCondition(sim.Cut, "kvm1"), inCondition(sim.Down, "kvm1")
 	local := func(l *lab) { l.spec.Pools[0].Shared = false }

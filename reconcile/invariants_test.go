@@ -46,6 +46,8 @@ func TestAheadBetweenPlanAndStep(t *testing.T) {
 }
 
 // An operation that finds its guest ahead of the record must not keep a takeover from correcting the record.
+//
+//tier:race all
 func TestTakeoverAfterOperationFindsGuestAhead(t *testing.T) {
 	for _, s := range slices.Concat(scenarios, shelving, restoring, copying) {
 		t.Run(s.name, func(t *testing.T) {

@@ -107,6 +107,7 @@ func (tr *trial) checkSettles() {
 	tr.checkInvariants()
 }
 
+//tier:race all
 func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	for _, level := range []uint32{state.LevelTeams, state.Level} {
@@ -139,6 +140,7 @@ func (tr *trial) revoke() []operation.File {
 	})
 }
 
+//tier:race all
 func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	all := []string{"DeleteVolume", "GetVolume", "SelectVolumes", "EnsurePool", "StatFiles"}

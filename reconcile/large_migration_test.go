@@ -22,6 +22,7 @@ type largeDrain struct {
 	mayPause  bool
 }
 
+//tier:race all
 func TestDrainOfLargeGuest(t *testing.T) {
 	pause := spec.Migration{OnTimeout: spec.PauseGuest}
 	for name, c := range map[string]largeDrain{

@@ -123,6 +123,7 @@ func TestGuestThatHasRunAtItsSourceStaysFrozen(t *testing.T) {
 	}
 }
 
+//tier:race all
 func TestGuestThatHasRunAtItsSourceUnseenIsNotStartedOnItsCopy(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		in, copied := l.stoppedGuest()

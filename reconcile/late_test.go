@@ -21,6 +21,8 @@ import (
 //
 // The hosts don't guard against late calls. If disks had the same name on every host (disk.VolumeName), late deletions
 // would destroy the disks of "live" and "cold".
+//
+//tier:race all
 func TestLateCallsOfAMove(t *testing.T) {
 	for _, method := range []string{
 		"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain",

@@ -48,6 +48,7 @@ func whileHalted(command func(*lab)) func(*lab) {
 	}
 }
 
+//tier:race all
 func TestResumedMigrationEndsWithoutItsSource(t *testing.T) {
 	for name, lose := range sourceLosses {
 		for step, cold := range map[string]bool{"clean": false, "start": true} {

@@ -71,6 +71,8 @@ func messageOf(all []planner.Message, code string) string {
 
 // Whichever step an external snapshot precedes, the guest keeps what it writes, and the work is done once the overlay
 // is merged.
+//
+//tier:race all
 func TestExternalSnapshotBeforeEachStep(t *testing.T) {
 	for _, sc := range scenarios {
 		if !slices.Contains([]string{

@@ -325,6 +325,7 @@ func (l *poolLab) bootGold(pool spec.Address, want sim.Data) {
 	}
 }
 
+//tier:race all
 func TestOperationsOnEachTypeOfPool(t *testing.T) {
 	for name, story := range poolStories {
 		t.Run(name, func(t *testing.T) {

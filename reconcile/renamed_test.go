@@ -140,6 +140,8 @@ func TestRenamedWhileAtWork(t *testing.T) {
 }
 
 // TestEachOperationOutlastsARename renames the instances' blocks after the first step of each scenario.
+//
+//tier:race all
 func TestEachOperationOutlastsARename(t *testing.T) {
 	for _, s := range slices.Concat(scenarios, shelving, restoring, recovering, copying) {
 		t.Run(s.name, func(t *testing.T) {

@@ -187,6 +187,7 @@ func inFreezes(t *testing.T, test func(l *lab, all *wire.Copies, chosen wire.Cop
 	}
 }
 
+//tier:race all
 func TestResolveKeepsEachCopy(t *testing.T) {
 	inFreezes(t, func(l *lab, all *wire.Copies, chosen wire.Copy) {
 		want, violations := l.contentOf(chosen), len(l.world.Truth().Violations)
@@ -224,6 +225,8 @@ func (r dyingRecord) Propose(ctx context.Context, c state.Command) (state.Result
 }
 
 // Resolve stops at its first error, so a fault in a call or a commit leaves what a kill there would leave.
+//
+//tier:race all
 func TestInterruptedResolveIsRepeated(t *testing.T) {
 	tier.Of(t, tier.Test)
 	faults := map[string]func(*lab){}
@@ -381,6 +384,8 @@ func TestResolveLetsABlocklistedHostIn(t *testing.T) {
 }
 
 // TestResolveAtEachStep freezes the guest before each step of each scenario, and keeps each copy that can be kept.
+//
+//tier:race all
 func TestResolveAtEachStep(t *testing.T) {
 	tier.Of(t, tier.Test, tier.All)
 	apart := 1

@@ -303,6 +303,7 @@ func TestSiteShutdownResumesNeitherOfTwoCopies(t *testing.T) {
 	})
 }
 
+//tier:race all
 func TestSiteWaitsForASlowHost(t *testing.T) {
 	outage := func(s *siteLab) {
 		s.set(sim.Down, siteHosts...)

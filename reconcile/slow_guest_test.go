@@ -32,6 +32,7 @@ func withLargeGuests(t *testing.T, start time.Duration, test func(*lab)) {
 	})
 }
 
+//tier:race all
 func TestSlowGuestsAreWaitedFor(t *testing.T) {
 	power := func(p spec.Power) func(*lab) { return func(l *lab) { l.setPower(p) } }
 	double := func(l *lab) { l.spec.Flavors[0].RAM *= 2 }

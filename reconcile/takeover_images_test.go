@@ -111,6 +111,8 @@ func TestTakeoverFindsImages(t *testing.T) {
 
 // TestRecordLostWhileShelving kills the controller and loses the record at each step of shelving and unshelving. The
 // hosts and pools must suffice to recover: no guest boots from an older or empty disk, and none runs twice.
+//
+//tier:race all
 func TestRecordLostWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {

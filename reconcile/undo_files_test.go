@@ -96,6 +96,7 @@ func TestRevokedMigrationThatArrivesIsDone(t *testing.T) {
 	})
 }
 
+//tier:race all
 func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 	for _, c := range copyingOperations[:3] {
 		for _, loss := range []string{"missing", "unreadable"} {

@@ -41,6 +41,7 @@ var unaddressed = []string{
 	"spec/lang/instance_resize.go", // is the reference of an attribute
 }
 
+//tier:race all
 func TestAdvisedCommandsExist(t *testing.T) {
 	checked, root := 0, quietRoot()
 	forEachText(t, func(at, text string) {

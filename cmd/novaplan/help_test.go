@@ -33,6 +33,7 @@ func parseLine(line string) (*cobra.Command, error) {
 	return cmd, cmd.ParseFlags(rest)
 }
 
+//tier:race all
 func TestReleasedCommandsAreAccepted(t *testing.T) {
 	text, err := os.ReadFile("testdata/released-commands.txt")
 	if err != nil {

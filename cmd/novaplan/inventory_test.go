@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
+//tier:race all
 func TestRealProgramsReadInventories(t *testing.T) {
 	tier.Of(t, tier.CI)
 	folder, err := exec.Command("../../packaging/testdata/prometheus", "path").Output()

@@ -91,6 +91,7 @@ func TestFunctions(t *testing.T) {
 	}
 }
 
+//tier:race all
 func TestFunctionsRefuse(t *testing.T) {
 	files := map[string]string{
 		"bad.tftpl": "${unknown}", "loop.tftpl": "${templatefile(\"loop.tftpl\", {})}",

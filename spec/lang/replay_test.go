@@ -23,6 +23,7 @@ func wantAccepted(t testing.TB, f *Folder) {
 	}
 }
 
+//tier:race all
 func TestCheckAcceptsExamples(t *testing.T) {
 	fleet, _ := Load(t.Context(), "../../examples/stacks/fleet", Options{})
 	whole, valid := fleet.Spec, 0

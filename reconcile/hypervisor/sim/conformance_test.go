@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 )
 
+//tier:race all
 func TestConformance(t *testing.T) {
 	for name, open := range map[string]func(*testing.T, Options) *World{
 		"memory": func(_ *testing.T, opts Options) *World { return New(opts) },

@@ -139,6 +139,8 @@ instance "web" {
 }
 
 // A result that is larger than agreed isn't read to its end.
+//
+//tier:race all
 func TestEvaluationResultIsBounded(t *testing.T) {
 	dir := fixture.MakeFolder(t,
 		map[string]string{"f.np.hcl": fixture.SmallFleet + strings.Repeat("oops {}\n", 30_000)})

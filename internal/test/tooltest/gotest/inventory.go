@@ -35,8 +35,9 @@ func (n name) top() name {
 type test struct {
 	name
 	tiers     []tier.Tier
-	needsLab  bool // it is built only with the tag lab
-	avoidRace bool // it isn't built for the race detector
+	needsLab  bool      // it is built only with the tag lab
+	avoidRace bool      // it isn't built for the race detector
+	raceTier  tier.Tier // the fastest tier that runs it under the race detector, if it names one
 	folder    *folder
 }
 
@@ -117,7 +118,7 @@ func (f *folder) read(file, pkg string) ([]test, error) {
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %s %w", positions.Position(fn.Pos()), fn.Name, err))
 		}
-		tests = append(tests, test{name{pkg, fn.Name.Name}, tiers, needsLab, avoidRace, f})
+		tests = append(tests, test{name{pkg, fn.Name.Name}, tiers, needsLab, avoidRace, raceTier(fn), f})
 	}
 	return tests, errors.Join(mistakes...)
 }
@@ -169,4 +170,12 @@ func declaredTiers(fn *ast.FuncDecl) ([]tier.Tier, error) {
 		return tiers, nil
 	}
 	return []tier.Tier{tier.Quick}, nil
+}
+
+// raceTier returns tier.All for a test whose comment has the directive of package tier, and else tier.Quick.
+func raceTier(fn *ast.FuncDecl) tier.Tier {
+	if fn.Doc != nil && slices.ContainsFunc(fn.Doc.List, func(c *ast.Comment) bool { return c.Text == tier.RaceInAll }) {
+		return tier.All
+	}
+	return tier.Quick
 }

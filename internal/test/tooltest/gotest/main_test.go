@@ -119,6 +119,40 @@ func TestMany(t *testing.T) {
 	}
 }
 
+func TestRaceDetectorTakesATestInASlowerTier(t *testing.T) {
+	enterSample(t, map[string]string{"a_test.go": header + `
+func TestPlain(t *testing.T) {
+	go t.Log()
+}
+// TestSweep is slow.
+//
+` + tier.RaceInAll + `
+func TestSweep(t *testing.T) {}`})
+	tests, err := readInventory(".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"-part unit test":          "TestPlain TestSweep",
+		"-part race ci":            "TestPlain",
+		"-part race all":           "TestPlain TestSweep",
+		"-part race -from all all": "TestSweep",
+	} {
+		o, err := parseOptions(strings.Fields(args))
+		parts, selectErr := selectParts(tests, o)
+		if err := errors.Join(err, selectErr); err != nil {
+			t.Fatalf("%s: %v", args, err)
+		}
+		var got []string
+		for _, found := range parts[0].tests {
+			got = append(got, found.Test)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s takes %q, want %q", args, got, want)
+		}
+	}
+}
+
 func TestBadDeclarationsAreRefused(t *testing.T) {
 	enterSample(t, map[string]string{
 		"a_test.go": header + `func TestLate(t *testing.T) { t.Parallel(); tier.Of(t, tier.CI) }
@@ -133,6 +167,7 @@ func TestUnsorted(t *testing.T) { tier.Of(t, tier.All, tier.CI) }`,
 	}})
 }
 
+//tier:race all
 func TestEveryTestOfTheModuleHasATier(t *testing.T) {
 	tests, err := readInventory("../../../..")
 	if err != nil || !slices.ContainsFunc(tests, func(found test) bool { return found.Test == t.Name() }) {

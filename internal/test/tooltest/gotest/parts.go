@@ -20,7 +20,7 @@ type part struct {
 	flags     string
 	env       []string
 	needsRoot bool
-	isSample  bool // it leaves out tests on purpose, which the part unit runs
+	isRace    bool // it leaves out tests on purpose, which the part unit runs
 	tests     []test
 }
 
@@ -29,7 +29,7 @@ var allParts = []part{
 	// Many tests wait for servers, so more packages run than there are cores.
 	{name: "unit", flags: "-p 4", env: []string{"GOGC=400"}, takes: func(t test) bool { return !t.needsLab }},
 	// With -short, long tests take some of their cases. Each process would end a second late unless told otherwise.
-	{name: "race", first: tier.CI, flags: "-race -short -p 3 -parallel 2", takes: isRaced, isSample: true,
+	{name: "race", first: tier.CI, flags: "-race -short -p 3 -parallel 2", takes: isRaced, isRace: true,
 		env: []string{"GOGC=300", "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0"}},
 	// More tests at once are slower on two cores, because a boot costs more the longer it is stretched.
 	{name: "lab", flags: "-tags lab -p 2 -parallel 5", needsRoot: true, takes: func(t test) bool { return t.needsLab }},
@@ -53,8 +53,12 @@ func selectParts(tests []test, o options) (parts []part, err error) {
 		if len(o.parts) > 0 && !slices.Contains(o.parts, p.name) {
 			continue
 		}
-		isInRange := func(t tier.Tier) bool { return o.from <= max(t, p.first, tier.Test) && t <= o.to }
 		for _, t := range tests {
+			first := max(p.first, tier.Test)
+			if p.isRace {
+				first = max(first, t.raceTier)
+			}
+			isInRange := func(own tier.Tier) bool { return o.from <= max(own, first) && max(own, first) <= o.to }
 			if p.target == "" && p.takes(t) && slices.ContainsFunc(t.tiers, isInRange) && o.tests.MatchString(t.Test) {
 				p.tests = append(p.tests, t)
 			}

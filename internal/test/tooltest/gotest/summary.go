@@ -86,7 +86,7 @@ func sumUp(out io.Writer, o options, results []*result) error {
 		}
 		fmt.Fprintf(out, "%-10s%8s  %s\n", res.part.name, res.took.Round(time.Second), strings.Join(counts, ", "))
 		for _, s := range statuses[1:] {
-			if s != leftOut || !res.part.isSample {
+			if s != leftOut || !res.part.isRace {
 				res.printDetails(out, s)
 			}
 		}

@@ -38,6 +38,10 @@ const Deferred = "belongs to a slower tier"
 // Independent is logged by a subtest that has a tier of its own, and so doesn't depend on its siblings.
 const Independent = "this case has a tier of its own"
 
+// RaceInAll is a line in the comment of a test that only make test-all runs under the race detector. The test's own
+// tier still runs it without.
+const RaceInAll = "//tier:race all"
+
 var names = []string{"quick", "test", "ci", "all", "manual"}
 
 func (t Tier) String() string { return names[t] }
