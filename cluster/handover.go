@@ -39,7 +39,11 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf(
 			"%s stays the leader, because %v; `novaplan operator raft list` shows the members", n.self.ID, err)}
 	}
-	return n.transferTo(ctx, successor)
+	if err := n.transferTo(ctx, successor); err != nil {
+		return fmt.Errorf("member %q wasn't seen to take over: %w; `novaplan operator raft list` shows who leads now",
+			successor.ID, err)
+	}
+	return nil
 }
 
 // transferTo hands leadership to a voter. Raft refuses all writes meanwhile.

@@ -59,8 +59,9 @@ func TestLeaderThatCannotWriteStops(t *testing.T) {
 		g := inMemory(t)
 		leader := g.bootstrap("a", "b", "c")
 		setHandoverInProgress(leader)
-		if err := leader.TransferLeadership(t.Context(), ""); err == nil {
-			t.Fatal("raft took a second handover")
+		err := leader.TransferLeadership(t.Context(), "")
+		if err == nil || !strings.Contains(err.Error(), "shows who leads") {
+			t.Fatalf("a second handover: %v", err)
 		}
 		time.Sleep(time.Minute)
 		if err := leader.Err(); !errors.Is(err, ErrCannotLead) {
