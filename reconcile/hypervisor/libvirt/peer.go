@@ -70,7 +70,8 @@ func hadLoggedIn(peerURI string, probe func(uri string) error) bool {
 	if err != nil {
 		return false
 	}
-	if uri.Path == "/session" { // Over ssh, any other path leads to the system's daemon.
+	// Over ssh, any other path leads to the system's daemon, so a session's probe can only be repeated.
+	if uri.Scheme == "qemu+ssh" && uri.Path == "/session" {
 		return probe(peerURI) == nil
 	}
 	uri.Path = "/novaplan-login-check" // The peer's log shows it.

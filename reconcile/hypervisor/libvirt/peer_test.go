@@ -47,13 +47,17 @@ func TestJudgeLogin(t *testing.T) {
 	}
 
 	const session = "qemu+ssh://ann@kvm2/session"
-	got := judgeLogin(session, func(uri string) error {
-		if uri != session {
-			return badPath
+	for _, want := range []error{nil, noCommand} {
+		results := []error{noCommand, want}
+		got := judgeLogin(session, func(uri string) (result error) {
+			if uri != session {
+				return badPath // The system's daemon answers.
+			}
+			result, results = results[0], results[1:]
+			return result
+		})
+		if got != want {
+			t.Errorf("a session: got %v, want %v", got, want)
 		}
-		return noCommand
-	})
-	if got != noCommand {
-		t.Errorf("the system's daemon answered for a session: %v", got)
 	}
 }
