@@ -84,6 +84,9 @@ func printParts(out io.Writer, parts []part) {
 			fmt.Fprintf(out, "%s\t[%s]\tmake %s\n", p.name, p.first, p.target)
 		}
 		for _, t := range p.tests {
+			if p.isRace && t.raceTier != tier.Quick {
+				t.tiers = []tier.Tier{t.raceTier}
+			}
 			fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.name, t.tiers, t.Package, t.Test)
 		}
 	}
