@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -58,5 +59,19 @@ func TestDuplicateUUIDs(t *testing.T) {
 	if len(got) != 1 || got[0].Host != "host.kvm3" || got[0].Peer != "host.kvm1" ||
 		got[0].Status != planner.CheckFailed {
 		t.Errorf("got %+v, want one failure of kvm3 against kvm1", got)
+	}
+}
+
+func TestAdviceForAFailedLogin(t *testing.T) {
+	from, to := &spec.Host{Name: "kvm1"}, &spec.Host{Name: "kvm2", URI: "qemu+ssh://kvm2/system"}
+	for peerURI, want := range map[string][2]string{
+		"":                        {"set peer_uri of kvm2", "qemu+ssh://kvm2/system"},
+		"qemu+ssh://other/system": {"correct peer_uri of kvm2", "qemu+ssh://other/system"},
+	} {
+		to.PeerURI = peerURI
+		advice, command, _ := strings.Cut(loginFix(from, to), "\n")
+		if !strings.Contains(advice, want[0]) || command != "virsh -c "+want[1]+" version" {
+			t.Errorf("peer_uri %q: %s\n%s", peerURI, advice, command)
+		}
 	}
 }
