@@ -69,7 +69,7 @@ func TestAdviceForAFailedLogin(t *testing.T) {
 		"qemu+ssh://other/system": {"correct peer_uri of kvm2", "qemu+ssh://other/system"},
 	} {
 		to.PeerURI = peerURI
-		advice, command, _ := strings.Cut(loginFix(from, to), "\n")
+		advice, command, _ := strings.Cut(loginFix(from, to, want[1]), "\n")
 		if !strings.Contains(advice, want[0]) || command != "virsh -c "+want[1]+" version" {
 			t.Errorf("peer_uri %q: %s\n%s", peerURI, advice, command)
 		}

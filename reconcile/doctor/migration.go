@@ -70,7 +70,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 		err = h.CheckPeer(ctx, uri)
 	}
 	if err != nil {
-		p.Detail, p.Fix = err.Error(), loginFix(from, to)
+		p.Detail, p.Fix = err.Error(), loginFix(from, to, uri)
 		return c.unlessUnanswered(err, p)
 	}
 	route, err := h.FindRoute(ctx, operation.RouteRequest(&c.Spec.Migration, to))
@@ -100,14 +100,14 @@ func describeRoute(uri string, route hypervisor.Route) string {
 	return text
 }
 
-// loginFix returns the advice for a host that can't log in to another.
-func loginFix(from, to *spec.Host) string {
+// loginFix returns the advice for a host that can't log in to another at uri.
+func loginFix(from, to *spec.Host, uri string) string {
 	edit := "set peer_uri of " + to.Name + " if other hosts reach it by another URI"
 	if to.PeerURI != "" {
 		edit = "correct peer_uri of " + to.Name
 	}
 	return fmt.Sprintf("let root on %s log in to %s, or %s, until this works as root on %[1]s:\nvirsh -c %[4]s version",
-		from.Name, to.Name, edit, distro.Quote(cmp.Or(to.PeerURI, to.URI)))
+		from.Name, to.Name, edit, distro.Quote(uri))
 }
 
 // routeFix returns the advice for a route that doesn't work.

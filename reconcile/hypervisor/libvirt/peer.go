@@ -76,7 +76,8 @@ func hadLoggedIn(peerURI string, probe func(uri string) error) bool {
 	}
 	uri.Path = "/novaplan-login-check" // The peer's log shows it.
 	err = probe(uri.String())
-	// libvirt 7.0 gives the second code to every failure to open a connection, so its bare hangup came later.
+	// libvirt 7.0 reports every failure to open a connection as ErrOperationFailed. The first probe had another code
+	// there, so its connection had been opened.
 	return reply.Matches(err, golibvirt.ErrInternalError, reply.FromNone) ||
 		reply.Matches(err, golibvirt.ErrOperationFailed, reply.FromQEMU)
 }
