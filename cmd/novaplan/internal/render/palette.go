@@ -1,13 +1,6 @@
 package render
 
-import (
-	"image/color"
-	"strings"
-
-	"charm.land/lipgloss/v2"
-
-	"github.com/novaplan/novaplan/internal/escape"
-)
+import "github.com/novaplan/novaplan/internal/escape"
 
 // Palette decorates text. The zero value leaves it as it is.
 type Palette struct {
@@ -21,49 +14,45 @@ func Colours() Palette { return Palette{enabled: true} }
 // TrustedColours is Colours for text that goes through an escape.Writer.
 func TrustedColours() Palette { return Palette{enabled: true, trusted: true} }
 
-// styled puts a style around s. Only the style's own sequences are trusted, not those in s.
-func (p Palette) styled(style lipgloss.Style, s string) string {
-	around := style.Render("|")
-	if p.trusted {
-		around = escape.Trust(around)
-	}
-	return strings.Replace(around, "|", s, 1)
-}
+// These are the escape sequences of the styles.
+const (
+	reset  = "\x1b[m"
+	bold   = "\x1b[1m"
+	faint  = "\x1b[2m"
+	red    = "\x1b[31m"
+	green  = "\x1b[32m"
+	yellow = "\x1b[33m"
+	cyan   = "\x1b[36m"
+)
 
-func (p Palette) paint(c color.Color, s string) string {
-	if !p.enabled || s == "" {
+// paint puts a style around s. Only the style's own sequences are trusted, not those in s.
+func (p Palette) paint(style, s string) string {
+	switch {
+	case !p.enabled || s == "":
 		return s
+	case p.trusted:
+		return escape.Trust(style) + s + escape.Trust(reset)
 	}
-	return p.styled(lipgloss.NewStyle().Foreground(c), s)
+	return style + s + reset
 }
 
 // Good is for successes and creations.
-func (p Palette) Good(s string) string { return p.paint(lipgloss.Green, s) }
+func (p Palette) Good(s string) string { return p.paint(green, s) }
 
 // Bad is for errors and terminations.
-func (p Palette) Bad(s string) string { return p.paint(lipgloss.Red, s) }
+func (p Palette) Bad(s string) string { return p.paint(red, s) }
 
 // Warn is for warnings and interruptions.
-func (p Palette) Warn(s string) string { return p.paint(lipgloss.Yellow, s) }
+func (p Palette) Warn(s string) string { return p.paint(yellow, s) }
 
 // Move is for changes that interrupt no guest.
-func (p Palette) Move(s string) string { return p.paint(lipgloss.Cyan, s) }
+func (p Palette) Move(s string) string { return p.paint(cyan, s) }
 
 // Faint is for secondary information.
-func (p Palette) Faint(s string) string {
-	if !p.enabled || s == "" {
-		return s
-	}
-	return p.styled(lipgloss.NewStyle().Faint(true), s)
-}
+func (p Palette) Faint(s string) string { return p.paint(faint, s) }
 
 // Bold is for headings.
-func (p Palette) Bold(s string) string {
-	if !p.enabled || s == "" {
-		return s
-	}
-	return p.styled(lipgloss.NewStyle().Bold(true), s)
-}
+func (p Palette) Bold(s string) string { return p.paint(bold, s) }
 
 // Enabled reports whether there are colours.
 func (p Palette) Enabled() bool { return p.enabled }
