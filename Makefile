@@ -6,9 +6,13 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod go.sum internal/server/web/static 2>/dev/null))
-# One way to compile for everything but the race detector: what one step has built, the next needn't.
+# The demo, the checks and the tests share one cheap way to compile, without debug information and without inlining in
+# this module, so what one has built the next needn't. All else is fully optimised, also if a test calls make for it.
+CHEAP   := -gcflags=all=-dwarf=false '-gcflags=github.com/novaplan/novaplan/...=-l -dwarf=false'
 export CGO_ENABLED := 0
-export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
+export GOFLAGS     := $(filter-out -trimpath $(CHEAP),$(shell go env GOFLAGS)) -trimpath
+demo vet lint test test-ci test-all: GOFLAGS := $(GOFLAGS) $(CHEAP)
+vet lint: export GOGC := 400
 
 .PHONY: build deb demo demo-down check vet lint check-web install bench bench-parts bench-hosts fuzz sim mutants clean help
 
@@ -50,13 +54,14 @@ test-platforms: install-platforms build $(PLATFORMS:%=bin/cross/%)
 	GOOS=windows GOARCH=amd64 packaging/with-wine go test -vet=off -exec wine ./internal/platform
 	packaging/with-wine packaging/try-binary bin/novaplan wine "$(CURDIR)/bin/cross/windows_amd64/novaplan.exe"
 
-demo: build ## the main job on three libvirt hosts of this machine (simulated without root)
+demo: ## the main job on three libvirt hosts of this machine (simulated without root)
+	GOGC=400 go build -ldflags '$(LDFLAGS)' -o bin/demo/ ./cmd/novaplan
 	@examples/demo
 
 demo-down: ## remove the demo's server, hosts and guests
 	@examples/demo down
 
-# Each test names its tier in its own code (internal/test/tooltest/tier). These select within a tier, on the command line.
+# A test's tier follows from its own code (internal/test/tooltest/gotest). These select within a tier, on the command line.
 PART   :=
 RUN    :=
 FROM   :=
@@ -65,14 +70,14 @@ LIST   :=
 GOTEST  = go run ./internal/test/tooltest/gotest -part '$(PART)' -run '$(value RUN)' -resume=$(or $(RESUME),0) -list=$(or $(LIST),0)
 
 .PHONY: test test-ci test-all test-kvm
-test: $(if $(LIST),,install build) ## unit tests, scenarios, a browser, and real hosts if you are root; CONTRIBUTING.md has its time
+test: $(if $(LIST),,install) ## unit tests, scenarios, and the main job on real hosts if you are root; CONTRIBUTING.md has its time
 	@$(GOTEST) test
 
-test-ci: $(if $(LIST),,install-ci build) ## what .ci/run adds: the race detector, real clients, more real hosts
+test-ci: $(if $(LIST),,install-ci) ## what .ci/run adds: servers, the simulation, a browser, clients, more real hosts, the race detector
 	@$(GOTEST) -from '$(or $(FROM),ci)' ci
 
 # If something can't be installed, only the tests that need it fail.
-test-all: $(if $(LIST),,build) ## all that runs without whole machines, for hours; takes PART=lab RUN=Ceph FROM=all RESUME=1 LIST=1
+test-all: ## all that runs without whole machines, for hours; takes PART=lab RUN=Ceph FROM=all RESUME=1 LIST=1
 	-@$(if $(LIST),,internal/test/tooltest/install all)
 	@$(GOTEST) -from '$(FROM)' all
 

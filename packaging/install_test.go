@@ -27,10 +27,8 @@ const (
 
 // TestInstall installs novaplan as users do, and uses it outside the checkout. The Debian package gets the binary that
 // go install has built, which saves a second build.
-//
-//tier:race all
 func TestInstall(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	tooltest.Need(t, "git", "dpkg-deb")
 	binary := goInstall(t, publish(t))
 	t.Run("go install", func(t *testing.T) { useInstalled(t, binary) })

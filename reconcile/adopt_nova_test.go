@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -64,6 +65,7 @@ func TestNovasGuestNeedsTheWordForItsOwnHost(t *testing.T) {
 }
 
 func TestKillWhileLeavingNova(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	killAtEach(t, scenario{"leave Nova", false, adoptedFromNova, drainFirst, 1}, func(l *lab) {
 		l.checkConverged()
 		d := l.domainOf(novaGuest())

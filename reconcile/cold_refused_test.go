@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -100,6 +101,7 @@ func TestDestinationRefusesToStart(t *testing.T) {
 
 // TestKillWhileDestinationRefuses kills the controller before and after each step of a migration whose trial fails.
 func TestKillWhileDestinationRefuses(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for name, shared := range map[string]bool{"shared": true, "local": false} {
 		s := scenario{name, shared, func(l *lab) { l.wantInstances(1); l.applyOnFirst() }, func(l *lab) {
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})

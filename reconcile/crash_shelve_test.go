@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -44,6 +45,7 @@ func shelvedGuests(l *lab) {
 // TestKillWhileShelving kills the controller before and after each step, as TestKillAtEachStep does: no data is lost,
 // and nothing is left behind.
 func TestKillWhileShelving(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

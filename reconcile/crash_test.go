@@ -340,6 +340,7 @@ func (l *lab) loseDomains() {
 //
 //tier:race all
 func TestKillAtEachStep(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -377,7 +378,7 @@ func TestEachActionIsKilled(t *testing.T) {
 // check at the end.
 func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	apart := 1
-	if tier.Samples(t, tier.Test) {
+	if tier.Samples(t, tier.CI) {
 		apart = 8
 	}
 	n := 0

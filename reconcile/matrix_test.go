@@ -24,9 +24,9 @@ import (
 //
 //	go test ./reconcile -v -run 'TestMatrix/live_local/host_dies/live_migrate:clean'
 func TestMatrix(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.Test)
+	tier.Of(t, tier.Quick, tier.CI)
 	apart := 1
-	if tier.Samples(t, tier.Test) {
+	if tier.Samples(t, tier.CI) {
 		apart = 29
 	}
 	for i, s := range matrixScenarios() {

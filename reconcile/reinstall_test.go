@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -32,6 +33,7 @@ var recovering = []scenario{
 }
 
 func TestKillAtEachStepOfRecoveries(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range recovering {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -450,6 +451,7 @@ func loseAndRestore(l *lab) {
 }
 
 func TestKillAtEachStepOfRestores(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range restoring {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -266,6 +267,7 @@ var copying = []scenario{
 }
 
 func TestKillAtEachStepOfVolumeCopies(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range copying {
 		killAtEach(t, s, func(l *lab) {
 			l.checkHolds(string(l.spec.Volumes[len(l.spec.Volumes)-1].Address), sim.Data{}.With(11))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -119,6 +120,7 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 
 // TestKillWhileHostRefuses kills the controller before and after each step of unshelvings that one host refuses.
 func TestKillWhileHostRefuses(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	refuses := func(l *lab) {
 		l.setPower(spec.Running)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})

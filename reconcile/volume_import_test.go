@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -25,6 +26,7 @@ func (l *lab) importVolumes() {
 
 // Wherever an import is killed, each volume ends as one file of its full size that stands on no other.
 func TestKilledImportLeavesOneFile(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	attach := scenario{"", true, func(l *lab) { l.wantInstances(2) }, (*lab).importVolumes, 2}
 	killAtEach(t, attach, func(l *lab) {
 		l.checkConverged()

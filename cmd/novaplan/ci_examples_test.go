@@ -28,7 +28,7 @@ import (
 
 // TestCIExamples runs the jobs of examples/ci against a server, with a forge that only keeps comments.
 func TestCIExamples(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	tooltest.Need(t, "git", "bash", "curl", "jq")
 	examples, err := filepath.Abs("../../examples/ci")
 	if err != nil {

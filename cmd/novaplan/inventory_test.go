@@ -23,7 +23,7 @@ func TestRealProgramsReadInventories(t *testing.T) {
 		tooltest.Missing(t, "Ansible", "install-ci")
 	}
 	tooltest.Need(t, "ssh", "jq", "curl")
-	params := scriptParams("testdata/readers/inventory.txtar")
+	params := realTimeParams("testdata/readers/inventory.txtar")
 	setUp := params.Setup
 	params.Setup = func(e *testscript.Env) error {
 		e.Setenv("PROMETHEUS", filepath.Join(strings.TrimSpace(string(folder)), "prometheus"))

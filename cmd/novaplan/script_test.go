@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -41,8 +42,52 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs the command-line scenarios in testdata/script/*.txtar on simulated hosts, whose state persists
-// between commands. With -short it runs only those with servers or concurrent commands.
-func TestScripts(t *testing.T) { testscript.Run(t, scriptParams(scripts(t)...)) }
+// between commands. A plain go test takes every third, and -run chooses among all.
+func TestScripts(t *testing.T) {
+	files := slices.DeleteFunc(scripts(t), func(file string) bool { return takesRealTime(t, file) })
+	if !testing.Short() && !tier.Reaches(t, tier.Test) && flag.Lookup("test.run").Value.String() == "" {
+		var sample []string
+		for three := range slices.Chunk(files, 3) {
+			sample = append(sample, three[0])
+		}
+		files = sample
+	}
+	testscript.Run(t, scriptParams(files...))
+}
+
+// TestScriptsInRealTime runs the scripts that start servers or background processes, or wait.
+func TestScriptsInRealTime(t *testing.T) {
+	tier.Of(t, tier.CI)
+	files := slices.DeleteFunc(scripts(t), func(file string) bool { return !takesRealTime(t, file) })
+	testscript.Run(t, realTimeParams(files...))
+}
+
+// realTimeLine matches a line that runs something in the background, sleeps or has a command of realTimeParams.
+var realTimeLine = regexp.MustCompile(
+	`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|transfer|scheduler)( [^={]|$)`)
+
+func takesRealTime(t *testing.T, script string) bool {
+	text, err := os.ReadFile(script)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return realTimeLine.Match(text)
+}
+
+// realTimeParams adds the commands that wait or serve to scriptParams. Each must be in realTimeLine.
+func realTimeParams(files ...string) testscript.Params {
+	params := scriptParams(files...)
+	maps.Copy(params.Cmds, map[string]func(*testscript.TestScript, bool, []string){
+		"until":     until,
+		"logs":      logs,
+		"serving":   serving,
+		"ports":     ports,
+		"datagrams": datagrams,
+		"transfer":  transferLeader,
+		"scheduler": externalScheduler,
+	})
+	return params
+}
 
 func scriptParams(files ...string) testscript.Params {
 	return testscript.Params{
@@ -69,7 +114,6 @@ func scriptParams(files ...string) testscript.Params {
 			return os.Getuid() == 0, nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"until":  until,
 			"edit":   edit,
 			"absent": absent,
 			"behind": behind,
@@ -77,19 +121,12 @@ func scriptParams(files ...string) testscript.Params {
 			"paste":  paste,
 			"amend":  amend,
 			"hosts":  hosts,
-			"logs":   logs,
-			"ports":  ports,
 			"told":   told,
-
-			"datagrams": datagrams,
-			"transfer":  transferLeader,
-			"scheduler": externalScheduler,
-			"serving":   serving,
 		},
 	}
 }
 
-// scripts returns the scripts to run. A plain go test takes every third, and -run chooses among all.
+// scripts returns all scripts, and with -short only some with servers or concurrent commands.
 func scripts(t *testing.T) []string {
 	patterns := []string{"*"}
 	if testing.Short() {
@@ -103,14 +140,7 @@ func scripts(t *testing.T) []string {
 		}
 		files = append(files, some...)
 	}
-	if testing.Short() || tier.Reaches(t, tier.Test) || flag.Lookup("test.run").Value.String() != "" {
-		return files
-	}
-	var sample []string
-	for three := range slices.Chunk(files, 3) {
-		sample = append(sample, three[0])
-	}
-	return sample
+	return files
 }
 
 // until runs a command again and again until its output matches: until REGEXP COMMAND ARG...

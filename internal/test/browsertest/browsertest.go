@@ -29,9 +29,9 @@ const scriptTimeout = 15 * time.Minute
 // Call it before an expensive setup; Run calls it too.
 func Require(t testing.TB) {
 	t.Helper()
-	tier.Require(t, tier.Test, "a browser")
+	tier.Require(t, tier.CI, "a browser")
 	if err := Check(); err != nil {
-		tooltest.Missing(t, "a browser ("+err.Error()+")", "install")
+		tooltest.Missing(t, "a browser ("+err.Error()+")", "install-ci")
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // Fleet is the spec of the host stack that a cluster begins with.
@@ -53,6 +54,7 @@ var shared struct {
 // host stack as they find it. The package's TestMain must call Main.
 func Shared(t testing.TB) *Cluster {
 	t.Helper()
+	tier.Require(t, tier.CI, "real servers")
 	shared.once.Do(func() { shared.cluster, shared.err = start(Fleet) })
 	if shared.err != nil {
 		t.Fatal(shared.err)
@@ -76,6 +78,7 @@ func Main(m *testing.M) int {
 // Start returns a cluster for one test, with the given host stack.
 func Start(t testing.TB, fleet string) *Cluster {
 	t.Helper()
+	tier.Require(t, tier.CI, "real servers")
 	c, err := start(fleet)
 	if c != nil {
 		t.Cleanup(c.stop)

@@ -60,7 +60,7 @@ func (f *fleet) kindsOfBackups() string {
 
 // TestBackupsComeBackInAnotherFleet backs up a running guest three times, with writes and a live migration between.
 func TestBackupsComeBackInAnotherFleet(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const db = "instance.db"
 	folder := t.TempDir()

@@ -14,7 +14,7 @@ import (
 // TestDestroy checks that destroy removes all of a fleet's domains, moves their disks to the trash, and leaves a
 // foreign domain running.
 func TestDestroy(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newCounterFleet(t, 3, strings.ReplaceAll(pair, `trash_retention  = "0s"`, `trash_retention  = "1h"`))
 	foreign := f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Shared: true, Counter: true})

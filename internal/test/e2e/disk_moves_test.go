@@ -50,7 +50,7 @@ instance "scribe" {
 // TestDataSurvivesMoves moves a writing guest's disks to shared storage, drains its host with its volume still local,
 // and then lets the disks and the volume change places.
 func TestDataSurvivesMoves(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const guest = "instance.scribe"
 	f := newFleet(t, scribe)

@@ -33,7 +33,7 @@ func (f *fleet) marker(address string) string {
 // UEFI variables. When the host returns, it starts nothing and its stale definition is removed. The guest is then
 // terminated and undeleted, again with the same disk.
 func TestDeadHost(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const guest = `
 instance "vm" {

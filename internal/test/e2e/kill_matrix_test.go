@@ -82,7 +82,7 @@ func (s killScenario) moments() (all []string) {
 
 // TestKillMatrixIsComplete fails when an operation is added that the matrix doesn't know.
 func TestKillMatrixIsComplete(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	unknown := map[string]bool{}
 	for name := range touchesNoDisk {

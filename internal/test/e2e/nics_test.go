@@ -46,7 +46,7 @@ instance "web" {
 
 // TestNICsOfARunningGuest adds, changes and removes NICs under one guest, which then migrates.
 func TestNICsOfARunningGuest(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newFleet(t, "")
 	for _, host := range []string{"kvm1", "kvm2"} {

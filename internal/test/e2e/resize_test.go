@@ -41,7 +41,7 @@ done ) 2>/dev/null &
 // TestResize enlarges a running guest, which reboots from the same disk and sees its new size. A revert then restores
 // the old size and disk, discarding later writes.
 func TestResize(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const address = "instance.sized"
 	f := newLinuxFleet(t, 2, sized)

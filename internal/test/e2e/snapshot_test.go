@@ -61,7 +61,7 @@ instance "copy" {
 // TestSnapshots snapshots a running guest and boots a second guest from the snapshot on another host. The second
 // continues the first one's boot count.
 func TestSnapshots(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, pinned)
 	f.uefi()

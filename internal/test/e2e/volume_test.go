@@ -59,7 +59,7 @@ instance "first" {
 // TestVolumes attaches one volume at first boot, then hot-plugs and detaches a second, which is deleted and undeleted.
 // The next instance to attach the volumes finds the first guest's data, and its own after a reverted removal.
 func TestVolumes(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	const first, second = "instance.first", "instance.second"
 	f := newFleet(t, withVolumes)

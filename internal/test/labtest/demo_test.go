@@ -11,7 +11,7 @@ import (
 
 // The demo's lab is a folder that has outlived a reboot, and another lab has its subnet now.
 func TestDemoDownRemovesOnlyTheDemo(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	const script = `
 		mkdir "$1/examples"
 		cp -r ../../../examples/{demo,lab} "$1/examples"

@@ -75,7 +75,7 @@ func (c coverage) String() string {
 // TestEveryOperationIsSimulated does the simulation's edits and chores without faults, until every kind of every action
 // has succeeded.
 func TestEveryOperationIsSimulated(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	if testing.Short() {
 		t.Skip("make test runs it; package reconcile runs every operation under the race detector")
 	}

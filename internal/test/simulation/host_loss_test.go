@@ -179,7 +179,7 @@ func (s *simulation) awaitChecking(isDone func(state.State) bool) bool {
 // TestLockStopsWhatALieBegins cuts a host off just as its switches begin to lie. With leases it is not fenced. Without
 // them it is, and the locks of their disks keep its guests from running twice.
 func TestLockStopsWhatALieBegins(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	checkScenario(t, "lie", 0, 3, 11) // Neither seed has a guest that would be given new disks.
 }
 
@@ -217,7 +217,7 @@ func simulateLie(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
 
 // TestBlocklistStopsCutOffHost cuts all cables of a host whose guests are in Ceph, and so outlive its lease.
 func TestBlocklistStopsCutOffHost(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	checkScenario(t, "blocklist", 0, 3)
 }
 

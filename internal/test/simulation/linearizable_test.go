@@ -93,7 +93,7 @@ func (h *history) add(id int, in registerInput, out registerOutput, call, end in
 // TestLinearizable has clients read and write revisions through any member while leaders are killed, partitioned and
 // made to hand over. The history must be linearizable. The clients don't request stale reads.
 func TestLinearizable(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	checkScenario(t, "linearizable", 4*time.Minute, cmp.Or(*firstSeed, 1))
 }
 

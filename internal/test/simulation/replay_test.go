@@ -19,7 +19,7 @@ import (
 )
 
 func TestSeedReplays(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	needReplay(t)
 	t.Parallel()
 	checkReplay(t, hoursFrom(10, 0.1)[0])
@@ -40,7 +40,7 @@ func TestEveryLayoutReplays(t *testing.T) {
 // TestSeedDecidesChance checks that each source of chance gives the same with one seed, and something else with
 // another.
 func TestSeedDecidesChance(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	needReplay(t)
 	one, two := checkReplay(t, trial{Scenario: "chance", Seed: 1}), checkReplay(t, trial{Scenario: "chance", Seed: 2})
 	for _, line := range one.Transcript {

@@ -19,7 +19,7 @@ var (
 )
 
 func TestOneFixedHour(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	needReplay(t)
 	t.Parallel()
 	checkHours(t, hoursFrom(1, 1))

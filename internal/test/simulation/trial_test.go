@@ -22,6 +22,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/test/simulation/replay"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 // trial is one run of a scenario, in a process of its own.
@@ -105,6 +106,7 @@ func canReplay(t *testing.T) bool {
 
 // needReplay skips a test that can't use the patched Go.
 func needReplay(t *testing.T) {
+	tier.Require(t, tier.CI, "the patched Go")
 	if testing.Short() {
 		t.Skip("-short is for the race detector, which the patched Go is built without")
 	}

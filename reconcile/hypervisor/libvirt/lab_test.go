@@ -31,7 +31,7 @@ var shared = labtest.Shared{Hosts: 2}
 func TestMain(m *testing.M) { os.Exit(shared.Main(m)) }
 
 func TestConformance(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	conformance.Run(t, conformanceFixture(t, shared.Get(t)))
 }
 

@@ -35,6 +35,7 @@ func (n name) top() name {
 type test struct {
 	name
 	tiers     []tier.Tier
+	uses      string    // what has put it into CI, although it names a faster tier or none
 	needsLab  bool      // it is built only with the tag lab
 	avoidRace bool      // it isn't built for the race detector
 	raceTier  tier.Tier // the fastest tier that runs it under the race detector, if it names one
@@ -46,6 +47,7 @@ type folder struct {
 	path         string
 	bytes        int
 	isConcurrent bool
+	helpsTests   bool
 }
 
 var (
@@ -64,7 +66,7 @@ func readInventory(root string) ([]test, error) {
 	}
 	var tests []test
 	var mistakes []error
-	folders := map[string]*folder{}
+	folders, graph := map[string]*folder{}, useGraph{}
 	err = fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -72,26 +74,42 @@ func readInventory(root string) ([]test, error) {
 		case entry.IsDir() && file != "." && ignoredFolder.MatchString(entry.Name()):
 			return fs.SkipDir
 		case entry.IsDir():
-			folders[file] = &folder{path: filepath.Join(root, file)}
+			folders[file] = &folder{path: filepath.Join(root, file), helpsTests: helpsTests(file)}
 		case strings.HasSuffix(file, ".go") && !strings.ContainsAny(entry.Name()[:1], "._"):
 			dir := path.Dir(file)
-			found, err := folders[dir].read(filepath.Join(root, file), path.Join(string(module[1]), dir))
+			found, err := folders[dir].read(filepath.Join(root, file), path.Join(string(module[1]), dir), graph)
 			tests, mistakes = append(tests, found...), append(mistakes, err)
 		}
 		return nil
 	})
+	for i, t := range tests {
+		if !isSlow(t.tiers[0]) && t.String() != mainJob {
+			tests[i].raise(graph.slowUse(t))
+		}
+	}
 	slices.SortStableFunc(tests, func(a, b test) int {
 		return cmp.Or(b.folder.bytes-a.folder.bytes, cmp.Compare(a.Package, b.Package))
 	})
 	return tests, errors.Join(append(mistakes, err)...)
 }
 
-// read adds a Go file to the folder, and returns its tests.
-func (f *folder) read(file, pkg string) ([]test, error) {
+func isSlow(t tier.Tier) bool { return t >= tier.CI }
+
+// raise puts the test into CI for something that it uses, unless that is "".
+func (t *test) raise(uses string) {
+	if uses != "" {
+		slower := slices.DeleteFunc(t.tiers, func(own tier.Tier) bool { return own <= tier.CI })
+		t.uses, t.tiers = uses, append([]tier.Tier{tier.CI}, slower...)
+	}
+}
+
+// read adds a Go file to the folder and the graph, and returns its tests.
+func (f *folder) read(file, pkg string, graph useGraph) ([]test, error) {
 	text, err := os.ReadFile(file)
 	f.bytes += len(text)
 	f.isConcurrent = f.isConcurrent || startsGoroutine.Match(text)
-	if err != nil || !strings.HasSuffix(file, "_test.go") {
+	hasTests := strings.HasSuffix(file, "_test.go")
+	if err != nil || !hasTests && !f.helpsTests {
 		return nil, err
 	}
 	positions := token.NewFileSet()
@@ -99,26 +117,30 @@ func (f *folder) read(file, pkg string) ([]test, error) {
 	if err != nil {
 		return nil, err
 	}
-	var tests []test
-	var mistakes []error
 	needsLab, avoidRace := !isBuilt(file), !isBuilt(file, "race")
+	if !needsLab {
+		graph.add(pkg, syntax)
+	}
 	isUnbuilt := needsLab && !isBuilt(file, "lab")
 	// make test-platforms runs the tests that package platform has for other systems.
-	if isUnbuilt && (build.Default.GOOS != "linux" || path.Base(pkg) == "platform") {
+	if !hasTests || isUnbuilt && (build.Default.GOOS != "linux" || path.Base(pkg) == "platform") {
 		return nil, nil
 	}
+	var tests []test
+	var mistakes []error
 	for _, fn := range testFunctions(syntax) {
-		tiers, err := declaredTiers(fn)
+		tiers, err := declaredTiers(fn.Body)
 		switch {
 		case isUnbuilt:
 			err = errors.New("has a build constraint that no tier meets")
 		case err == nil && needsLab && tiers[0] == tier.Quick:
-			err = errors.New("uses the lab, so it must begin with tier.Of and tier.Test, tier.CI or tier.All")
+			err = errors.New("uses the lab, so it must begin with tier.Of and tier.CI or tier.All")
 		}
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %s %w", positions.Position(fn.Pos()), fn.Name, err))
+			continue
 		}
-		tests = append(tests, test{name{pkg, fn.Name.Name}, tiers, needsLab, avoidRace, raceTier(fn), f})
+		tests = append(tests, test{name{pkg, fn.Name.Name}, tiers, "", needsLab, avoidRace, raceTier(fn), f})
 	}
 	return tests, errors.Join(mistakes...)
 }
@@ -147,8 +169,8 @@ func testFunctions(file *ast.File) (all []*ast.FuncDecl) {
 }
 
 // declaredTiers returns the arguments of the call of tier.Of with which a test begins, or else tier.Quick.
-func declaredTiers(fn *ast.FuncDecl) ([]tier.Tier, error) {
-	for i, statement := range fn.Body.List {
+func declaredTiers(body *ast.BlockStmt) ([]tier.Tier, error) {
+	for i, statement := range body.List {
 		var call *ast.CallExpr
 		if s, ok := statement.(*ast.ExprStmt); ok {
 			call, _ = s.X.(*ast.CallExpr)

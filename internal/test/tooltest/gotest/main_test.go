@@ -87,20 +87,24 @@ func TestEachTierRunsItsTests(t *testing.T) {
 func TestPlain(t *testing.T) { ran(t) }
 func TestSkips(t *testing.T) { t.Skip("the reason") }
 func TestSlow(t *testing.T) { tier.Of(t, tier.CI); ran(t) }
+func TestServer(t *testing.T) { tier.Require(t, tier.CI, "a server"); ran(t) }
 func TestByHand(t *testing.T) { tier.Of(t, tier.Manual); ran(t) }
 func TestMany(t *testing.T) {
 	tier.Of(t, tier.Test, tier.All)
 	t.Run("common", ran)
 	t.Run("rare", func(t *testing.T) { tier.Of(t, tier.All); ran(t) })
 }`,
-		"lab_test.go": labHeader + `func TestHosts(t *testing.T) { tier.Of(t, tier.Test); ran(t) }`,
+		"lab_test.go": labHeader + `func TestHosts(t *testing.T) { tier.Of(t, tier.CI); ran(t) }`,
 	})
 	expect(t,
-		call{args: "sudo test", ran: "Plain Many/common Hosts", says: []string{"the reason\n    sample TestSkips"}},
-		call{args: "test", ran: "Plain Many/common", says: []string{"use sudo\n    sample TestHosts"}},
-		call{args: "-part lab test", fails: true, says: []string{"all selected tests were left out"}},
-		call{args: "sudo -from ci ci", ran: "Slow"},
-		call{args: "sudo -part unit,lab all", ran: "Plain Slow Many/common Many/rare Hosts"},
+		call{args: "sudo test", ran: "Plain Many/common", says: []string{
+			"the reason\n    sample TestSkips", "=== processor time of unit", " s  sample\n", " s  compiling and linking",
+		}},
+		call{args: "-from ci ci", ran: "Slow Server", says: []string{"use sudo\n    sample TestHosts"}},
+		call{args: "-part lab ci", fails: true, says: []string{"all selected tests were left out"}},
+		call{args: "sudo -from ci ci", ran: "Slow Server Hosts"},
+		call{args: "sudo -part unit,lab all", ran: "Plain Slow Server Many/common Many/rare Hosts"},
+		call{args: "-list -run Server ci", says: []string{"[ci]\tsample\tTestServer\tuses a server"}},
 		call{args: "-run Many/rare all", ran: "Many/rare"},
 		call{args: "-run Many/typo all", fails: true, says: []string{"none of its cases"}},
 		call{args: "-run Many/rare test", fails: true, says: []string{"none of its cases"}},
@@ -109,8 +113,8 @@ func TestMany(t *testing.T) {
 	)
 	t.Setenv(tier.Env, "")
 	for args, want := range map[string]string{
-		"": "Plain", "-run Slow|ByHand|Many": "Slow Many/common", "-run Many/rare": "Many/rare",
-		"-tags lab": "Plain Slow Many/common Hosts",
+		"": "Plain", "-run Slow|Server|ByHand|Many": "Slow Server Many/common", "-run Many/rare": "Many/rare",
+		"-tags lab": "Plain Slow Server Many/common Hosts",
 	} {
 		out, err := exec.Command("go", strings.Fields("test -vet=off "+args)...).CombinedOutput()
 		if got := takeRan(); got != want || err != nil {
@@ -121,9 +125,10 @@ func TestMany(t *testing.T) {
 
 func TestRaceDetectorTakesATestInASlowerTier(t *testing.T) {
 	enterSample(t, map[string]string{"a_test.go": header + `
-func TestPlain(t *testing.T) {
-	go t.Log()
+func serve() {
+	go serve()
 }
+func TestPlain(t *testing.T) {}
 // TestSweep is slow.
 //
 ` + tier.RaceInAll + `
@@ -173,6 +178,9 @@ func TestEveryTestOfTheModuleHasATier(t *testing.T) {
 	if err != nil || !slices.ContainsFunc(tests, func(found test) bool { return found.Test == t.Name() }) {
 		t.Fatalf("found %d tests: %v", len(tests), err)
 	}
+	if !slices.ContainsFunc(tests, func(found test) bool { return found.String() == mainJob && found.tiers[0] == tier.Test }) {
+		t.Errorf("make test doesn't run the main job, %s", mainJob)
+	}
 	for _, found := range tests {
 		hasTarget := strings.HasSuffix(found.Package, "/e2e/kvm") || strings.HasPrefix(found.String(), "e2e TestFigures")
 		if slices.Contains(found.tiers, tier.Manual) && !hasTarget {
@@ -188,7 +196,7 @@ func TestNoTestIsLeftOutInSilence(t *testing.T) {
 func slow(t *testing.T) { tier.Of(t, tier.CI) }
 func TestHelper(t *testing.T) { slow(t) }
 func TestCase(t *testing.T) { t.Run("slow", slow) }
-func TestCeph(t *testing.T) { tier.Require(t, tier.CI, "Ceph") }`,
+func TestCeph(t *testing.T) { tier.Require(t, tier.All, "Ceph") }`,
 		"idle/a_test.go":   header + "func TestMain(*testing.M) {}\nfunc TestNever(*testing.T) {}",
 		"broken/a_test.go": header + "func TestBroken(*testing.T) { typo() }",
 	})

@@ -87,7 +87,11 @@ func printParts(out io.Writer, parts []part) {
 			if p.isRace && t.raceTier != tier.Quick {
 				t.tiers = []tier.Tier{t.raceTier}
 			}
-			fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.name, t.tiers, t.Package, t.Test)
+			fmt.Fprintf(out, "%s\t%s\t%s\t%s", p.name, t.tiers, t.Package, t.Test)
+			if t.uses != "" {
+				fmt.Fprint(out, "\tuses ", t.uses)
+			}
+			fmt.Fprintln(out)
 		}
 	}
 }

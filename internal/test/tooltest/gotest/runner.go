@@ -101,15 +101,29 @@ func (r runner) goTest(ctx context.Context, res *result, tests []name) *report {
 	for _, n := range done {
 		report.hasPassedCase[n.top()] = true
 	}
-	selection, err := writeSelection(res.part.tests, tests, r.cases, done)
-	if err == nil {
-		defer os.Remove(selection)
-		err = readEvents(r.command(res.part, tests, selection), report.add)
-	}
-	if err != nil && ctx.Err() == nil && !res.has(failed) {
+	if err := r.runSelected(res, tests, done, report); err != nil && ctx.Err() == nil && !res.has(failed) {
 		res.outcomes[name{"go", "test"}] = outcome{failed, err.Error()}
 	}
 	return report
+}
+
+// runSelected runs tests without the skipped cases, and adds what that has cost to the result.
+func (r runner) runSelected(res *result, tests, skipped []name, report *report) error {
+	dir, err := os.MkdirTemp("", "gotest")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	selection, err := writeSelection(dir, res.part.tests, tests, r.cases, skipped)
+	if err != nil {
+		return err
+	}
+	cmd := r.command(res.part, tests, selection)
+	err = readEvents(cmd, report.add)
+	if ended := cmd.ProcessState; ended != nil {
+		res.costs.add(dir, tests, ended.UserTime()+ended.SystemTime())
+	}
+	return err
 }
 
 func (r runner) command(p part, tests []name, selection string) *exec.Cmd {

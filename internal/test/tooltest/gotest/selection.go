@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -14,15 +13,15 @@ import (
 
 // writeSelection writes a script for go test's -exec that starts each package's binary with its own -test.run and
 // -test.skip, and returns its path. One pattern for all packages would be too long, and would match tests of the same
-// name in other packages.
-func writeSelection(all []test, wanted []name, cases string, skipped []name) (string, error) {
+// name in other packages. The script also notes each package's processor time in dir, for costs.add.
+func writeSelection(dir string, all []test, wanted []name, cases string, skipped []name) (string, error) {
 	run, skip := byPackage(wanted), byPackage(skipped)
 	var script strings.Builder
 	for _, t := range all {
 		if len(run[t.Package]) == 0 {
 			continue
 		}
-		dir, err := filepath.Abs(t.folder.path)
+		folder, err := filepath.Abs(t.folder.path)
 		if err != nil {
 			return "", err
 		}
@@ -30,16 +29,12 @@ func writeSelection(all []test, wanted []name, cases string, skipped []name) (st
 		if cases != "" {
 			pattern += "/" + cases
 		}
-		fmt.Fprintf(&script, "[ . -ef %s ] && exec \"$@\" -test.run=%s -test.skip=%s\n",
-			quote(dir), quote(pattern), quote(patternOf(skip[t.Package])))
+		fmt.Fprintf(&script, "[ . -ef %s ] && { \"$@\" -test.run=%s -test.skip=%s; code=$?; times >%s; exit $code; }\n",
+			quote(folder), quote(pattern), quote(patternOf(skip[t.Package])), quote(timesFile(dir, t.Package)))
 		delete(run, t.Package)
 	}
-	file, err := os.CreateTemp("", "gotest")
-	if err != nil {
-		return "", err
-	}
-	_, err = file.WriteString(script.String())
-	return file.Name(), errors.Join(err, file.Close())
+	file := filepath.Join(dir, "selection")
+	return file, os.WriteFile(file, []byte(script.String()), 0o600)
 }
 
 func byPackage(names []name) map[string][]string {

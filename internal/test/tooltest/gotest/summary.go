@@ -38,10 +38,11 @@ type result struct {
 	names    []name // what the part has to run, in order
 	outcomes map[name]outcome
 	took     time.Duration
+	costs    costs
 }
 
 func newResult(p part) *result {
-	res := &result{part: p, outcomes: map[name]outcome{}}
+	res := &result{part: p, outcomes: map[name]outcome{}, costs: costs{}}
 	if p.target != "" {
 		res.names = []name{{"make", p.target}}
 	}
@@ -76,6 +77,7 @@ func (res *result) byReason(s status) map[string][]string {
 func sumUp(out io.Writer, o options, results []*result) error {
 	var total time.Duration
 	var hasFailed, hasPassed bool
+	printCosts(out, results)
 	fmt.Fprintln(out, "\n=== summary")
 	for _, res := range results {
 		var counts []string

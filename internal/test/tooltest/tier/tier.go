@@ -1,9 +1,10 @@
-// Package tier lets a test say which command runs it. A test that says nothing runs in every go test and in make test.
+// Package tier lets a test say which command runs it.
 //
 //	func TestFencing(t *testing.T) {
-//		tier.Of(t, tier.CI)
+//		tier.Of(t, tier.All)
 //
-// The command gotest finds these calls in the source, so a test's own call must be its first statement.
+// The command gotest finds these calls in the source, so a test's own call must be its first statement. A test that
+// says nothing runs in make test, unless gotest finds that it uses something that belongs in CI.
 package tier
 
 import (
@@ -91,12 +92,17 @@ func Samples(t testing.TB, whole Tier) bool {
 	return !Reaches(t, whole) || testing.Short()
 }
 
-// Require fails a test that uses something in a faster tier than the one that installs it. Without this check, such a
-// test would fail only on a new machine.
+// Require is for helpers that give a test something slow, or something that only a slower tier installs. With CI it
+// puts their callers into CI, because gotest finds the call in the source, and go test runs them only if -run asks for
+// them. A test that requires a slower tier must name it, and fails otherwise.
 func Require(t testing.TB, tier Tier, what string) {
 	t.Helper()
-	if _, isTest := t.(*testing.T); isTest && current(t) < tier {
+	switch _, isTest := t.(*testing.T); {
+	case !isTest || current(t) >= tier:
+	case tier != CI || os.Getenv(Env) != "":
 		t.Fatalf("a test that uses %s belongs to the tier %q or a slower one; say so with tier.Of", what, tier)
+	case runPattern() == "" && !hasLabTag():
+		t.Skipf("%s, because it uses %s: set %s=%s", Deferred, what, Env, tier)
 	}
 }
 
@@ -111,7 +117,7 @@ func tiersOf(t testing.TB) []Tier {
 // the tag lab a test runs as in its first tier, and a pattern with a slash chooses among all of its cases.
 func current(t testing.TB) Tier {
 	t.Helper()
-	name, pattern := os.Getenv(Env), flag.Lookup("test.run").Value.String()
+	name, pattern := os.Getenv(Env), runPattern()
 	switch {
 	case name == "" && strings.Contains(pattern, "/"):
 		return All
@@ -124,6 +130,8 @@ func current(t testing.TB) Tier {
 	}
 	return tier
 }
+
+func runPattern() string { return flag.Lookup("test.run").Value.String() }
 
 var hasLabTag = sync.OnceValue(func() bool {
 	info, ok := debug.ReadBuildInfo()
