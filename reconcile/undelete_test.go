@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -123,6 +124,32 @@ func TestUndeleteStaysWithItsDisks(t *testing.T) {
 		if op := l.lastOperation(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
 			len(op.Tried) > 0 {
 			t.Errorf("%s after %v: %s", op.Phase, op.Tried, op.Error)
+		}
+	})
+}
+
+// TestUndeletedDiskIsOrdinary: an undelete takes its disks out of the trash. A migration right afterwards deletes the
+// source's file before the entry would have expired, and the guest keeps its data.
+func TestUndeletedDiskIsOrdinary(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		root, written := l.only().Disks[0].Path, l.writeAll(1)
+		l.wantInstances(0)
+		l.apply()
+		if !slices.Contains(l.trashedFiles(), root) {
+			t.Fatalf("the trash has %v, want %s", l.trashedFiles(), root)
+		}
+		l.wantInstances(1)
+		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+		l.apply()
+		if files := l.trashedFiles(); len(files) > 0 || l.only().Disks[0].Path != root {
+			t.Fatalf("after the undelete, it has %v, and the trash has %v", l.only().Disks, files)
+		}
+		l.applyEach(drainFirst)
+		l.checkSees("after the migration", written)
+		if _, err := l.world.ReadFile("kvm1", root); err == nil || l.only().Host == "host.kvm1" {
+			t.Errorf("it is on %s, and reading its old file gives %v", l.only().Host, err)
 		}
 	})
 }

@@ -118,7 +118,7 @@ func (s *simulation) updateLedger(st state.State) {
 	}
 	for _, tr := range st.Trash.All() {
 		if slices.ContainsFunc(tr.Disks, func(d state.Disk) bool { return strings.Contains(d.Path, tr.UUID+"-root") }) {
-			s.ledger.trashed[tr.UUID] = trashedFile{tr.ID, tr.Expires}
+			s.ledger.trashed[tr.UUID] = newTrashedFile(tr)
 		}
 		s.ledger.trashedBy[tr.ID] = tr.Operation
 	}
