@@ -124,6 +124,43 @@ func revertBack(t *testing.T, asked bool) {
 	l.checkInvariants()
 }
 
+// TestRevertOfAnUnreadyResize: a resize whose guest doesn't get ready fails, but keeps its new size and its copies. A
+// revert brings back what the guest wrote last before it, and puts its later writes in the trash.
+func TestRevertOfAnUnreadyResize(t *testing.T) {
+	for _, how := range []string{"command", "window"} {
+		t.Run(how, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.wantInstances(1)
+				l.check(nil)
+				l.apply()
+				size, before := l.only().Size, l.writeAll(1)
+				l.growRevertibly()
+				l.spec.Instances[0].Resize.Window, l.spec.Instances[0].Resize.OnExpiry = time.Hour, spec.RevertResize
+				l.failBoots(1)
+				l.apply()
+				op := l.lastOperation(state.Resize)
+				if _, isUnready := op.Lack(); op.Phase != state.Failed || !isUnready || l.only().Kept == nil {
+					t.Fatalf("the resize is %s, and has kept %+v\n%s", op.Phase, l.only().Kept, l.dump())
+				}
+				l.checkSees("after the resize", before)
+				after := l.writeAll(2)
+
+				l.failBoots(0)
+				if how == "command" {
+					ask(revertAll)(l)
+				} else {
+					time.Sleep(time.Hour)
+				}
+				l.apply()
+				l.checkSees("after the revert", before)
+				if in := l.only(); in.Size != size || in.Kept != nil || !l.isInTrash(after[0]) {
+					t.Errorf("after the revert, it is %+v, and the trash has %v", in, l.trashedFiles())
+				}
+			})
+		})
+	}
+}
+
 // TestUnconfirmedStays: operations that would orphan the copies are refused until the resize is confirmed or reverted.
 func TestUnconfirmedStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -57,12 +58,19 @@ func (s *simulation) findTakenBack(revert *permit) (id string) {
 		return s.ledger.trashedBy[revert.op.RevertedTrash()[0]]
 	}
 	for _, p := range s.content.permits {
-		keeps := p.op.Kind == state.Revertible && p.op.Phase == state.Done || p.op.KeepsSource && p.op.Moved()
+		keeps := p.op.Kind == state.Revertible && hasResized(p.op) || p.op.KeepsSource && p.op.Moved()
 		if p.guest == revert.guest && keeps && state.CompareIDs(p.op.ID, id) > 0 {
 			id = p.op.ID
 		}
 	}
 	return id
+}
+
+// hasResized reports whether a resize has ended with its new size in place. One whose guest didn't get ready has
+// failed, but is undone only if it has committed the step "unhealthy".
+func hasResized(op *state.Operation) bool {
+	_, isUnready := op.Lack()
+	return op.Phase == state.Done || op.Phase == state.Failed && isUnready && !slices.Contains(op.Steps, "unhealthy")
 }
 
 // promise returns a test for the data that an operation gives a disk, or nil if it leaves the disk alone.
@@ -276,5 +284,49 @@ func (s *simulation) closePermits(guest string, disks []diskID) {
 	}
 	for _, p := range open {
 		p.closed = p.op.Phase.Final()
+	}
+}
+
+// TestRevertOfResizeIsChecked checks that a revert may give a guest only what its disk held during the resize, and only
+// if that resize has left it the new size.
+func TestRevertOfResizeIsChecked(t *testing.T) {
+	const unready = state.StepNotReady + "it doesn't answer"
+	at := func(minute time.Duration) time.Time { return time.Time{}.Add(minute * time.Minute) }
+	older, copied, newer := sim.Data{}.With(1), sim.Data{}.With(2), sim.Data{}.With(3)
+	for name, c := range map[string]struct {
+		phase  state.Phase
+		steps  []string
+		sees   sim.Data
+		broken bool
+	}{
+		"done":                     {state.Done, nil, copied, false},
+		"done, with older data":    {state.Done, nil, older, true},
+		"unready":                  {state.Failed, []string{unready}, copied, false},
+		"unready, with older data": {state.Failed, []string{unready}, older, true},
+		"unready, with no data":    {state.Failed, []string{unready}, sim.Data{}, true},
+		"unready, and undone":      {state.Failed, []string{"unhealthy", unready}, copied, true},
+		"unready, and revoked":     {state.Revoked, []string{unready}, copied, true},
+		"failed for other causes":  {state.Failed, nil, copied, true},
+	} {
+		s := &simulation{ledger: newLedger(), content: newContents()}
+		s.content.disks[diskID{"a", "root"}] = &guestDisk{now: &branch{data: newer}, history: []version{
+			{older, at(1), at(5)}, {copied, at(5), at(11)}, {newer, at(13), at(20)},
+		}}
+		var st state.State
+		st.Instances = st.Instances.With("instance.a", &state.Instance{UUID: "a"})
+		for _, op := range []*state.Operation{
+			{
+				ID: "1-1", Action: state.Resize, Kind: state.Revertible, Instance: "instance.a",
+				Phase: c.phase, Steps: c.steps, Started: at(10), Ended: at(12),
+			},
+			{ID: "2-1", Action: state.Revert, Instance: "instance.a", Phase: state.Running, Started: at(20)},
+		} {
+			st.Operations = st.Operations.With(op.ID, op)
+		}
+		s.notePermits(st)
+		s.checkView("a", "a", []sim.DiskView{{Disk: hypervisor.Disk{Role: hypervisor.DiskRoot}, Data: c.sees}})
+		if s.failed() != c.broken {
+			t.Errorf("%s: the findings are %q", name, s.findings)
+		}
 	}
 }
