@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -9,7 +10,9 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -152,4 +155,61 @@ func TestUndeletedDiskIsOrdinary(t *testing.T) {
 			t.Errorf("it is on %s, and reading its old file gives %v", l.only().Host, err)
 		}
 	})
+}
+
+// TestReturnWithoutFiles: if the files of a block that is back are gone, nothing empty takes their place unasked, and
+// the failure names the command that leads out.
+func TestReturnWithoutFiles(t *testing.T) {
+	for lost, action := range map[spec.Address]state.Action{
+		"instance.vm[0]": state.Create, "volume.data[0]": state.CreateVolume,
+	} {
+		t.Run(lost.Kind(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 1, false)
+				l.startController()
+				defer l.kill()
+				l.wantInstances(1)
+				l.volumes(1024, 0)
+				l.apply()
+				wanted := l.copySpec()
+				l.wantInstances(0)
+				l.volumes(0)
+				l.apply()
+				l.loseTrashOf(lost)
+				l.spec = wanted
+				l.apply()
+				op := l.lastOperation(action)
+				if op.Kind != state.Undelete || !strings.Contains(op.Error, advise.Command("apply -fresh %s", lost)) {
+					t.Fatalf("%s is %s: %s", op.Kind, op.Phase, op.Error)
+				}
+				l.applyFresh(lost)
+				l.checkVolumes()
+				l.checkPlanEmpty()
+			})
+		})
+	}
+}
+
+// loseTrashOf deletes the files that the trash has of an address, on the first host.
+func (l *lab) loseTrashOf(a spec.Address) {
+	for _, trash := range l.rec.State().Trash.All() {
+		for _, d := range trash.Disks {
+			if trash.Instance == a {
+				pool := hypervisor.Pool{Path: path.Dir(d.Path)}
+				l.must(l.openHost(1).DeleteVolume(l.t.Context(), pool, path.Base(d.Path)))
+			}
+		}
+	}
+}
+
+// applyFresh does what apply -fresh does.
+func (l *lab) applyFresh(a spec.Address) {
+	wanted, opts := l.copySpec(), planner.Options{Fresh: []spec.Address{a}}
+	plan, _, err := l.c.Plan(l.t.Context(), &wanted, opts)
+	l.must(err)
+	approved, err := l.c.Approve(l.t.Context(), planner.Approval{
+		Spec: &wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "test", Request: "fresh",
+	})
+	l.must(err)
+	l.must(l.c.AwaitOperations(l.t.Context(), approved.Operations))
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // undeleteSteps restore a terminated instance from its disks in the trash. They stay in the trash until the operation
@@ -17,7 +19,7 @@ func undeleteSteps() []Step {
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
 		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
-			Do: failDisksMissing},
+			Do: failTrashMissing},
 		sameFilesStep(),
 	}, bootAgainSteps()...)
 }
@@ -103,6 +105,21 @@ func removeReturnedDomain(ctx context.Context, r *Runner) error {
 func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
 	return r.disksExist(ctx, r.inst.Host,
 		r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskData))
+}
+
+func failTrashMissing(_ context.Context, r *Runner) error {
+	return fmt.Errorf("%w: disks of %s are missing in %s on %s; %s",
+		ErrInvalid, r.address(), r.inst.Pool.Dir(), r.hostName(r.inst.Host), r.adviseLostTrash(r.address()))
+}
+
+// adviseLostTrash names the ways out if files are missing from the trash. Nothing empty takes their place unasked,
+// because their storage may only be unmounted. What an API client owns has no folder to apply.
+func (r *Runner) adviseLostTrash(a spec.Address) string {
+	const mount = "mount that storage if it isn't mounted"
+	if r.env.Record.State().OwnedByAPI(a.Tenant()) {
+		return mount
+	}
+	return mount + "; if the data is lost, " + advise.Command("apply -fresh %s", a) + " makes an empty one"
 }
 
 func recreateConfigDrive(ctx context.Context, r *Runner) error {

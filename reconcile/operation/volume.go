@@ -134,7 +134,8 @@ func volumeExists(ctx context.Context, r *Runner) (bool, error) {
 
 func failVolumeMissing(_ context.Context, r *Runner) error {
 	v := r.op.Volume
-	return fmt.Errorf("%w: %s is missing on %s, it can't come back", ErrInvalid, v.Path, r.hostName(r.op.To))
+	return fmt.Errorf("%w: %s is missing on %s, it can't come back; %s",
+		ErrInvalid, v.Path, r.hostName(r.op.To), r.adviseLostTrash(v.Address))
 }
 
 func hasGrown(ctx context.Context, r *Runner) (bool, error) {
