@@ -66,7 +66,7 @@ func (c *Creator) Admit(candidates []*spec.Instance) (admitted []*spec.Instance)
 		switch {
 		case c.holds.Has(in.Address):
 		case c.returns(in):
-			c.returning = append(c.returning, in)
+			c.admitReturn(in)
 		case guard.CheckCreatable(c.given, c.draft, in) &&
 			!c.locator.RefuseStampedDuplicate(in) && !c.locator.RefusePossibleDuplicate(in):
 			admitted = append(admitted, in)
@@ -77,10 +77,10 @@ func (c *Creator) Admit(candidates []*spec.Instance) (admitted []*spec.Instance)
 
 // Place chooses a host for each instance, those that have disks first, and plans to create it there.
 func (c *Creator) Place(unshelving []*fleet.Instance, admitted []*spec.Instance, makeRoom RoomMaker) {
-	for _, in := range orderByHints(c.returning) {
-		c.planReturn(in)
-	}
-	c.searchHosts(c.Requests(unshelving, admitted), makeRoom)
+	release := c.holdRoomOfEnding()
+	defer release()
+	c.placeReturning(makeRoom)
+	c.searchHosts(c.newRequests(unshelving, admitted), makeRoom)
 	c.rejected = placement.Rejected{} // Moves and terminations have made room since Admit.
 	for _, inst := range unshelving {
 		c.unshelve(inst)

@@ -1,10 +1,16 @@
 package create
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,12 +39,92 @@ func (c *Creator) hasOtherImage(in *spec.Instance, was *state.Instance) bool {
 	return len(images.Diff(c.given, &fleet.Instance{Have: was, Want: in})) > 0
 }
 
+// admitReturn keeps an instance for placeReturning unless it is refused, so that no guest moves aside in vain.
+func (c *Creator) admitReturn(in *spec.Instance) {
+	if trash := c.given.Missed(in.Address); c.refuseUndelete(in, trash) {
+		guard.ReportNoReturn(c.draft, trash, in.Source)
+		return
+	}
+	c.returning = append(c.returning, in)
+}
+
+// returnRequests is Requests for instances that return from the trash.
+func (c *Creator) returnRequests(returning ...*spec.Instance) (rs []*placement.Request) {
+	if !c.given.Searches {
+		return nil
+	}
+	for _, in := range returning {
+		rs = append(rs, c.undeleteRequest(in, c.given.Missed(in.Address)))
+	}
+	return rs
+}
+
+// maxLoneSearches limits the searches for single instances in placeReturning, since each looks at the whole fleet.
+const maxLoneSearches = 16
+
+// placeReturning plans the returns from the trash. If there is no room for all, it tries to make room for each alone,
+// so that one without hope doesn't let the disks of the others expire.
+func (c *Creator) placeReturning(makeRoom RoomMaker) {
+	all := orderByHints(c.returning)
+	advice := c.searchHosts(c.returnRequests(all...), makeRoom)
+	c.rejected = placement.Rejected{}
+	var left []*spec.Instance
+	for _, in := range all {
+		if _, found := c.chosen[in.Address]; found {
+			c.planReturn(in)
+		} else {
+			left = append(left, in)
+		}
+	}
+	for k, in := range left {
+		if c.given.Searches && len(all) > 1 && advice == "" && k < maxLoneSearches {
+			c.searchHosts(c.returnRequests(in), makeRoom)
+			c.rejected = placement.Rejected{}
+		}
+		c.planReturn(in)
+	}
+}
+
+// holdRoomOfEnding keeps new instances out of the room of those that a later plan must bring back to the same host.
+// It returns a function that frees the room again.
+func (c *Creator) holdRoomOfEnding() (release func()) {
+	var held []*draft.Job
+	for _, j := range c.draft.Jobs {
+		if c.endsToReturn(j) {
+			c.future.Put(j.From, withoutDisks(j.Occupant))
+			held = append(held, j)
+		}
+	}
+	return func() {
+		for _, j := range held {
+			c.future.Remove(j.From, withoutDisks(j.Occupant))
+		}
+	}
+}
+
+// endsToReturn reports whether a job terminates an instance with a local disk whose block is back. It had begun by
+// then, or it would have been withdrawn.
+func (c *Creator) endsToReturn(j *draft.Job) bool {
+	if !j.Approved || j.Op.Action != state.Terminate || j.From < 0 || c.given.Index.Instances[j.Op.Instance] == nil {
+		return false
+	}
+	in, ok := c.given.State.Instances.Get(string(j.Op.Instance))
+	return ok && in.TrashRetention > 0 && in.Found == nil && j.Op.Reason.Code != state.ReasonDestroy &&
+		slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Role != "config" && !in.PoolOf(d).Shared })
+}
+
+// withoutDisks returns an occupant whose disks take no room, because they are counted as trash.
+func withoutDisks(o placement.Occupant) placement.Occupant {
+	o.Size.DiskMiB, o.Size.EphemeralMiB, o.Size.SwapMiB, o.Size.RescueMiB, o.Size.KeptMiB = 0, 0, 0, 0, 0
+	return o
+}
+
 // planReturn plans to undelete an instance whose block is back. If that fails, the rest of the plan stays valid,
 // because the next plan tries again.
 func (c *Creator) planReturn(in *spec.Instance) {
 	trash := c.given.Missed(in.Address)
 	if !c.planUndelete(in, trash) {
-		guard.ReportNoReturn(c.draft, trash, in.Source)
+		guard.ReportNoReturn(c.draft, trash, in.Source, c.adviseUndelete(in, trash)...)
 		return
 	}
 	var more []string
@@ -47,4 +133,16 @@ func (c *Creator) planReturn(in *spec.Instance) {
 		more = []string{"It has its former size and image at first. The next plan changes those."}
 	}
 	guard.WarnReturned(c.draft, in.Address, in.Source, more...)
+}
+
+// adviseUndelete names the way out if a local volume is no longer on the host of an instance's disks. Only a command
+// lets a guest boot without one of its volumes.
+func (c *Creator) adviseUndelete(in *spec.Instance, trash *state.Trash) []string {
+	q := c.undeleteRequest(in, trash)
+	i := slices.IndexFunc(q.Volumes, func(v placement.Volume) bool { return isElsewhere(v, q) })
+	if i < 0 || trash.Was.IsVolumeBacked() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is on another host. %s boots the guest without volumes, and the next apply "+
+		"attaches them.", q.Volumes[i].Address, advise.Command("undelete %s", in.Address))}
 }

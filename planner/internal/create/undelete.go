@@ -21,7 +21,7 @@ func (c *Creator) undelete(in *spec.Instance) {
 	trash := c.given.Undeletable(in.Address)
 	switch {
 	case trash != nil:
-		if c.planUndelete(in, trash) {
+		if !c.refuseUndelete(in, trash) && c.planUndelete(in, trash) {
 			return
 		}
 	case c.given.AskFor(in.Address).Instance != in.Address:
@@ -38,19 +38,14 @@ func (c *Creator) undelete(in *spec.Instance) {
 	}
 }
 
-// planUndelete plans to create an instance on its disks from the trash, and reports whether it could.
-func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
-	if guard.RefuseDoubted(c.draft, trash, in.Source) || c.locator.RefuseStampedDuplicate(in) ||
-		c.locator.RefusePossibleDuplicate(in) || guard.RefuseOtherBootDisk(c.draft, in, trash.Was) {
-		return false
-	}
-	reason, unasked := guard.ReturnReason(in.Source), c.given.MayReturn()
-	if !unasked {
-		reason = draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
-		if c.volumes.UndeleteAttached(in); !c.volumes.CheckBootVolumeLeft(in) {
-			return false
-		}
-	}
+// refuseUndelete refuses to undelete an instance for the reasons that don't depend on a host.
+func (c *Creator) refuseUndelete(in *spec.Instance, trash *state.Trash) bool {
+	return guard.RefuseDoubted(c.draft, trash, in.Source) || c.locator.RefuseStampedDuplicate(in) ||
+		c.locator.RefusePossibleDuplicate(in) || guard.RefuseOtherBootDisk(c.draft, in, trash.Was)
+}
+
+// undeleteRequest returns what an instance asks of a host as it was when it went to the trash.
+func (c *Creator) undeleteRequest(in *spec.Instance, trash *state.Trash) *placement.Request {
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns = trash.Was.Size, trash.Pool, true
 	c.picker.AskForMachine(q, trash.Was)
@@ -61,7 +56,28 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	if !trash.Pool.Shared || trash.Was.Found != nil || keepsTPM { // These may have left more than disks there.
 		q.Host = trash.Host
 	}
-	at := c.picker.Choose(q)
+	if !c.given.MayReturn() && !trash.Was.IsVolumeBacked() { // It gets its volumes from the next apply.
+		q.Volumes = slices.DeleteFunc(q.Volumes, func(v placement.Volume) bool { return isElsewhere(v, q) })
+	}
+	return q
+}
+
+// isElsewhere reports whether a local volume is on another host than the one that a request is bound to.
+func isElsewhere(v placement.Volume, q *placement.Request) bool {
+	return q.Host != "" && v.Host != "" && v.Host != q.Host
+}
+
+// planUndelete plans to create an instance on its disks from the trash, and reports whether it could.
+func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
+	reason, unasked := guard.ReturnReason(in.Source), c.given.MayReturn()
+	if !unasked {
+		reason = draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
+		if c.volumes.UndeleteAttached(in); !c.volumes.CheckBootVolumeLeft(in) {
+			return false
+		}
+	}
+	q := c.undeleteRequest(in, trash)
+	at := c.choose(q)
 	if at < 0 {
 		c.reportUnplaced(in, q)
 		return false

@@ -15,7 +15,12 @@ import (
 type RoomMaker func([]*placement.Request) (hosts []int, advice string)
 
 // Requests returns the requests that Place will search hosts for, or nil if the plan doesn't search.
-func (c *Creator) Requests(unshelving []*fleet.Instance, admitted []*spec.Instance) (rs []*placement.Request) {
+func (c *Creator) Requests(unshelving []*fleet.Instance, admitted []*spec.Instance) []*placement.Request {
+	return append(c.returnRequests(orderByHints(c.returning)...), c.newRequests(unshelving, admitted)...)
+}
+
+// newRequests is Requests without the instances that return from the trash.
+func (c *Creator) newRequests(unshelving []*fleet.Instance, admitted []*spec.Instance) (rs []*placement.Request) {
 	if !c.given.Searches {
 		return nil
 	}
@@ -46,9 +51,9 @@ func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
 }
 
 // searchHosts chooses hosts for all requests at once, except those that no host takes even alone. If it finds none, it
-// says why, and the instances are placed one by one.
-func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) {
-	for told := ""; len(rs) > 0; {
+// says why, and the instances are placed one by one. It returns the advice about making room that it has given.
+func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) (told string) {
+	for len(rs) > 0 {
 		found := c.picker.Search(rs)
 		if advice := ""; found.Outcome != placement.Found && (told == "" || told == schedule.RoomGaveUp) {
 			if found.Hosts, advice = makeRoom(rs); advice != "" && advice != told {
@@ -61,17 +66,18 @@ func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) {
 			c.chosen[rs[k].Instance] = at
 		}
 		if found.Hosts != nil {
-			return
+			break
 		}
 		if len(found.Homeless) == 0 || found.Outcome == placement.GaveUp {
 			c.draft.Warn(c.picker.DescribeFailure(rs, found))
-			return
+			break
 		}
 		for _, k := range found.Homeless {
 			rs[k] = nil
 		}
 		rs = slices.DeleteFunc(rs, func(q *placement.Request) bool { return q == nil })
 	}
+	return told
 }
 
 // choose returns the host that the search has found for a request, or else the best one, or -1.

@@ -1,0 +1,161 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// rivalries make two guests exclude each other from a host.
+var rivalries = map[string]func(name string) spec.Instance{
+	"memory": func(name string) spec.Instance { return inst(name, "big") },
+	"anti-affinity": func(name string) spec.Instance {
+		in := inst(name, "small")
+		in.Group = "group.apart"
+		return in
+	},
+}
+
+// localSpec returns a spec whose guests have local disks and distinct blocks, and stay in the trash for a day.
+func localSpec(hosts int, instances ...spec.Instance) *spec.Spec {
+	s := fleetSpec(hosts, slices.Clone(instances)...)
+	s.Pools[0].Shared = false
+	s.Groups = []spec.ServerGroup{{Address: "group.apart", Name: "apart", Policy: spec.AntiAffinity}}
+	for i := range s.Instances {
+		in := &s.Instances[i]
+		in.TrashRetention, in.Metadata = spec.DefaultTrashRetention, map[string]string{"n": in.Name}
+	}
+	return s
+}
+
+func pinnedTo(host spec.Address, in spec.Instance) spec.Instance {
+	in.Host = host
+	return in
+}
+
+// withDisks converges to s, and gives each guest a root disk.
+func withDisks(t *testing.T, s *spec.Spec) *testFleet {
+	w := newTestFleet(t, s)
+	w.converge(s)
+	for i := range s.Instances {
+		w.alter(string(s.Instances[i].Address), func(in *state.Instance) {
+			in.Disks = []state.Disk{{Role: "root", Path: "/p/" + in.UUID}}
+		})
+	}
+	return w
+}
+
+func (w *testFleet) uuidOf(a string) string {
+	if in, ok := w.st.Instances.Get(a); ok {
+		return in.UUID
+	}
+	return ""
+}
+
+// A block that is back during its termination keeps its host from new guests, since its disks are only there.
+func TestTerminationKeepsRoomForReturn(t *testing.T) {
+	for name, guest := range rivalries {
+		t.Run(name, func(t *testing.T) {
+			other := pinnedTo("host.h2", inst("other", "three")) // It makes h1 the better host.
+			w := withDisks(t, localSpec(2, pinnedTo("host.h1", guest("a")), other))
+			was := w.uuidOf("instance.a")
+			ending := w.approve(localSpec(2, other), Options{}).Operations[0].ID
+			if r := w.start(ending); r != nil {
+				t.Fatal(r)
+			}
+			s := localSpec(2, guest("a"), guest("b"), other)
+			w.approve(s, Options{})
+			w.finish(ending)
+			w.run()
+			if w.converge(s); w.uuidOf("instance.a") != was {
+				t.Error("another guest has its address")
+			}
+		})
+	}
+}
+
+// A guest whose host has been given away returns with -make-room, and the plan says so.
+func TestRoomIsMadeForReturn(t *testing.T) {
+	for name, guest := range rivalries {
+		for _, hopeless := range []string{"none", "a new guest", "another that returns"} {
+			t.Run(name+"/"+hopeless, func(t *testing.T) {
+				var kept, more []spec.Instance
+				first := []spec.Instance{pinnedTo("host.h1", guest("a"))}
+				if hopeless != "none" {
+					kept = []spec.Instance{pinnedTo("host.h3", guest("fixed"))}
+					more = []spec.Instance{pinnedTo("host.h3", guest("c"))}
+				}
+				if hopeless == "another that returns" {
+					first = append(first, more...)
+				}
+				w := withDisks(t, localSpec(3, first...))
+				was := w.uuidOf("instance.a")
+				w.converge(localSpec(3))
+				w.converge(localSpec(3, append(kept, pinnedTo("host.h1", guest("b")))...))
+				s := localSpec(3, slices.Concat(kept, more, []spec.Instance{guest("a"), guest("b")})...)
+				p := w.plan(s, Options{})
+				advises := slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeMakeRoom })
+				if !advises || len(p.Operations) > 0 {
+					t.Errorf("unasked: %+v, %+v", p.Changes, p.Warnings)
+				}
+				p = w.approve(s, Options{MakeRoom: true, AllowPartial: true})
+				if w.run(); w.uuidOf("instance.a") != was || len(p.Unplaced) != len(more) {
+					t.Errorf("it is not back: %+v, %+v", p.Changes, p.Errors)
+				}
+			})
+		}
+	}
+}
+
+// A guest that could go elsewhere doesn't take the only host to which another can return.
+func TestDrainLeavesRoomForReturn(t *testing.T) {
+	for name, guest := range rivalries {
+		t.Run(name, func(t *testing.T) {
+			other, b := pinnedTo("host.h2", inst("other", "three")), pinnedTo("host.h3", guest("b"))
+			w := withDisks(t, localSpec(3, pinnedTo("host.h1", guest("a")), b, other))
+			was := w.uuidOf("instance.a")
+			w.converge(localSpec(3, b, other))
+			s := localSpec(3, guest("a"), guest("b"), other)
+			s.Hosts[2].Mode = spec.ModeDrain
+			if w.converge(s); w.uuidOf("instance.a") != was {
+				t.Error("another guest has its address")
+			}
+		})
+	}
+}
+
+// A guest can't boot with a local volume that has gone to another host. The plan names the command that brings it back
+// without, and the next plan unites them.
+func TestReturnAfterVolumeHasMoved(t *testing.T) {
+	withVolume := func(guests ...spec.Instance) *spec.Spec {
+		s := localSpec(2, guests...)
+		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p"}}
+		return s
+	}
+	a := inst("a", "small")
+	a.Attach = []spec.Attach{{Volume: "volume.data"}}
+	w := withDisks(t, localSpec(2, pinnedTo("host.h1", inst("a", "small"))))
+	was := w.uuidOf("instance.a")
+	w.converge(localSpec(2))
+	v := &state.Volume{Address: "volume.data", UUID: "v", Host: "host.h2", Path: "/p/v", Bytes: 1 << 30}
+	v.Pool = state.NewPool(withVolume().Pools[0])
+	w.st.Volumes = w.st.Volumes.With("volume.data", v)
+	s := withVolume(a)
+	if p := w.plan(s, Options{}); len(p.Operations) > 0 || len(p.Errors) != 1 ||
+		!strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), advise.Command("undelete %s", a.Address)) {
+		t.Errorf("%+v, %+v", p.Changes, p.Errors)
+	}
+	p := w.approve(s, Options{Asks: []Ask{{Action: AskUndelete, Instance: a.Address}}})
+	if w.run(); w.uuidOf("instance.a") != was {
+		t.Fatalf("it is not back: %+v", p.Unplaced)
+	}
+	p = w.replan()
+	attaches := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Action == state.Attach })
+	if !attaches || len(p.Errors)+len(p.Unplaced) > 0 {
+		t.Errorf("%+v, %+v, %+v", p.Changes, p.Errors, p.Unplaced)
+	}
+}
