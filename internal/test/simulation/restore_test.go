@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -111,6 +112,7 @@ func (s *simulation) checkOldRestore() {
 		s.rebuildRecord()
 		s.removeLostVolumes()
 		s.applyAndWait()
+		s.followReturnAdvice()
 		s.checkBehind(nil)
 	}
 	time.Sleep(10 * time.Second)
@@ -222,7 +224,7 @@ func (s *simulation) applyWithout(lost map[spec.Address]bool) {
 		return
 	}
 	s.log("what the record has is on no host: %v", lost)
-	s.workload.lost = lost
+	s.workload.lost, s.givenUp = lost, slices.AppendSeq(s.givenUp, maps.Keys(lost))
 	s.applyAndWait()
 	s.workload.lost = nil
 }

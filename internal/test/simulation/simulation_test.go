@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/internal/test/simulation/replay"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // simulation holds one cluster, its hosts, and the ledger that they are checked against.
@@ -61,6 +62,7 @@ type simulation struct {
 
 	lateAttachments sync.Map // the attachments that have had no answer
 
+	givenUp  []spec.Address // what an old record had, and no host
 	archives []archive
 	archived time.Duration // when the last archive was saved
 
@@ -291,6 +293,9 @@ func (s *simulation) converge() {
 		s.confirmResizes()
 		s.resolveWhere(s.hasFormerDisk)
 		s.applyAndWait()
+		if round >= 3 {
+			s.followReturnAdvice()
+		}
 		time.Sleep(time.Minute)
 		s.runHousekeeping()
 		s.endShutOutGuests()
@@ -305,6 +310,10 @@ func (s *simulation) converge() {
 // applyAndWait applies the workload and waits for its operations.
 func (s *simulation) applyAndWait() {
 	ids, _ := s.apply(time.Minute, planner.Options{AllowPartial: true})
+	s.awaitOperations(ids)
+}
+
+func (s *simulation) awaitOperations(ids []string) {
 	if _, c := s.pickController(); c != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
