@@ -47,7 +47,7 @@ func child(dir string) {
 }
 
 func TestKillNineLosesNothingAcknowledged(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	t.Run("between proposals", func(t *testing.T) {
 		killRepeatedly(t, 1, func(random *rand.Rand, _ int) killAfter {
 			return killAfter{proposals: 1 + random.IntN(120), isExact: true}
@@ -68,7 +68,7 @@ func TestKillNineLosesNothingAcknowledged(t *testing.T) {
 func killRepeatedly(t *testing.T, seed uint64, choose func(random *rand.Rand, round int) killAfter) {
 	dir := newDir(t)
 	rounds := 25
-	if tier.Samples(t, tier.Test) {
+	if testing.Short() {
 		rounds = 3
 	}
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -147,7 +147,7 @@ func end(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 // TestTornOrGarbledTail damages the end of the log at random: either everything acknowledged is there, or
 // Open and ReadOnly say that the record is damaged; nothing is lost silently, and nothing panics.
 func TestTornOrGarbledTail(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	dir, want := writeRecord(t, 12)
 	path := segment(t, dir)
 	whole, err := os.ReadFile(path)

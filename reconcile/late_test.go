@@ -24,12 +24,13 @@ import (
 //
 //tier:race all
 func TestLateCallsOfAMove(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, method := range []string{
 		"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain",
 	} {
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 			for _, times := range []int{1, 3, 9} { // how many calls in a row
-				if tier.Samples(t, tier.Test) && times == 3 {
+				if tier.Samples(t, tier.CI) && times == 3 {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%s/%d", method, power, times), func(t *testing.T) {

@@ -155,8 +155,9 @@ func (d *disks) alive(files []string) []string {
 // TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in random order while time passes. No
 // disk is deleted early, and each can be restored until it expires.
 func TestNoDiskIsLost(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	seeds := uint64(20)
-	if tier.Samples(t, tier.Test) {
+	if tier.Samples(t, tier.CI) {
 		seeds = 3
 	}
 	for seed := range seeds {

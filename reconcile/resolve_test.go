@@ -228,7 +228,7 @@ func (r dyingRecord) Propose(ctx context.Context, c state.Command) (state.Result
 //
 //tier:race all
 func TestInterruptedResolveIsRepeated(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	faults := map[string]func(*lab){}
 	for _, method := range strings.Fields("DestroyDomain DefineDomain UndefineDomain SetStamp MirrorDisk PivotDisk " +
 		"CopyDisk RepointDisks") {
@@ -387,7 +387,7 @@ func TestResolveLetsABlocklistedHostIn(t *testing.T) {
 //
 //tier:race all
 func TestResolveAtEachStep(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	apart := 1
 	if tier.Samples(t, tier.All) {
 		apart = 11

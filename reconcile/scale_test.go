@@ -16,8 +16,9 @@ import (
 
 // TestManyHosts carries out a fleet's worth of creates: each must be done once.
 func TestManyHosts(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	hosts := 100
-	if tier.Samples(t, tier.Test) {
+	if tier.Samples(t, tier.CI) {
 		hosts = 20
 	}
 	synctest.Test(t, func(t *testing.T) {

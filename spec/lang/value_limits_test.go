@@ -11,7 +11,7 @@ import (
 // TestGrowthIsLimited: a small spec that would expand to a huge value is rejected before allocation, with the limit's
 // name.
 func TestGrowthIsLimited(t *testing.T) {
-	tier.Of(t, tier.Test)
+	tier.Of(t, tier.CI)
 	if testing.Short() {
 		t.Skip("it only evaluates huge values")
 	}

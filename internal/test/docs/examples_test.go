@@ -56,6 +56,7 @@ var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "u
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
 // it is about, and leave nothing to do. A plain go test takes a sample.
 func TestOperationExamples(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	t.Parallel()
 	scripts := operationExamples(t)
 	if len(scripts) != len(proofs) {
@@ -73,7 +74,7 @@ func TestOperationExamples(t *testing.T) {
 	pools := [][]string{nil, {"-ceph"}, {"-lvm"}}
 	for i := range len(pools) * len(scripts) {
 		name, options := scripts[i/len(pools)], pools[i%len(pools)]
-		if !tier.Reaches(t, tier.Test) && i%16 > 0 {
+		if !tier.Reaches(t, tier.CI) && i%16 > 0 {
 			continue
 		}
 		t.Run(name+strings.Join(options, ""), func(t *testing.T) {
