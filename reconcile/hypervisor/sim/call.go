@@ -142,6 +142,9 @@ type sendResult struct {
 
 // send admits a call and delivers it to the host, where run takes effect now or later.
 func (c *conn) send(ctx context.Context, method string, run func(*txn)) sendResult {
+	if err := c.passHolds(ctx, method); err != nil {
+		return sendResult{err: err}
+	}
 	var s sendResult
 	c.world.transact(func(t *txn) {
 		var f Fault

@@ -26,12 +26,18 @@
 // The world's only clock is package time, so inside a testing/synctest bubble it runs in virtual time.
 // Options.TimeScale speeds work up, and the zero Options make everything instant.
 //
+// # Holds
+//
+// A test in real time catches an operation midway with the verbs hold, await and release of DoIn; see Usage. A hold
+// applies to every process that opens the folder with Open, until it is released. Copies from OpenCopy ignore it, so
+// plans and status go on. The calls of a killed process count as waiting until the next Open.
+//
 // # The path of a call
 //
-// A call is admitted if the host is reachable, and matched against the faults. It arrives at the host's libvirtd now or
-// later, and waits there while libvirtd hangs. Then it runs as one transaction, whose changes are journalled before
-// responses and events are sent. The call runs even if its caller has gone by then, which is the case that a controller
-// must survive.
+// A call first waits at the holds that match it. It is admitted if the host is reachable, and matched against the
+// faults. It arrives at the host's libvirtd now or later, and waits there while libvirtd hangs. Then it runs as one
+// transaction, whose changes are journalled before responses and events are sent. The call runs even if its caller has
+// gone by then, which is the case that a controller must survive.
 //
 // Calls in transit or queued at a hung libvirtd exist only in memory. They are lost with the process that holds the
 // World, as a real call is when both ends lose power.

@@ -10,10 +10,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Usage describes the fault language of Do.
+// Usage describes the fault language of Do and DoIn.
 const Usage = `down|cut|hang|up HOST              condition of the host
 fail|drop|lose HOST METHOD          the call fails; gets lost; takes effect, its answer gets lost
 delay|late HOST METHOD DURATION     takes effect and answers later; ErrUnknown now, effect later
+hold HOST METHOD                    the calls wait before they are sent, in whichever process has the hosts open
+await HOST METHOD [N]               returns once a call, or N at a time, wait at that hold
+release HOST METHOD [N]             ends that hold; with N, awaits so many calls and lets only them pass
 stick|break|tear HOST               migrations from HOST never end; fail half way; fail in post-copy
 deaf|hears HOST [UUID]              guests ignore the power button; heed it again
 unready HOST N                      the next N boots there never get ready; with 0, all its guests do
@@ -30,7 +33,8 @@ ceph HOST cut|back                  the host is cut off from Ceph; reaches it ag
 reinstall|wipe|replace HOST         it loses its claim and domains; its local files; its UUID
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
-err=KIND (refused, state, notfound, exists, nospace, unreachable, unsupported).`
+err=KIND (refused, state, notfound, exists, nospace, unreachable, unsupported).
+Only sim.DoIn takes hold, await and release.`
 
 var failures = map[string]error{
 	"refused":     hypervisor.ErrRefused,
@@ -47,6 +51,9 @@ func (w *World) Do(line string) error {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return fmt.Errorf("simulated fault: empty line")
+	}
+	if isAboutHolds(words[0]) {
+		return fmt.Errorf("simulated fault %q: it acts on the hosts' folder from outside, through sim.DoIn", line)
 	}
 	if err := w.do(words[0], words[1:]); err != nil {
 		return fmt.Errorf("simulated fault %q: %w", line, err)

@@ -76,6 +76,9 @@ type admission struct {
 // admitTransfer matches a whole transfer against the faults, once.
 func (c *conn) admitTransfer(ctx context.Context, method string) admission {
 	var a admission
+	if a.err = c.passHolds(ctx, method); a.err != nil {
+		return a
+	}
 	var f Fault
 	c.world.transact(func(t *txn) { f, a.sendResult = c.admit(ctx, t, method) })
 	// A stream can't take effect after its caller has gone, so Late acts like Drop.

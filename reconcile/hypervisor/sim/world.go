@@ -142,6 +142,7 @@ func Open(dir string, opts Options) (*World, error) {
 		j.close()
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
+	forgetHeldCalls(dir)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.resume()
