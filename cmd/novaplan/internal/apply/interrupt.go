@@ -26,14 +26,18 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 	}
 	switch count {
 	case 1:
+		i.cancel(ctx, wire.CancelRequest{Request: i.Request}) // Only then is the note true.
 		i.CLI.Notef("Interrupted: running operations finish, and no others start. Ctrl-C again aborts them.")
 	case 2:
 		i.CLI.Notef("Aborting the running operations. Ctrl-C again leaves at once; `novaplan cancel` then undoes them.")
+		i.cancel(ctx, wire.CancelRequest{Abort: true, Request: i.Request})
 	default:
 		i.Leave()
-		return
 	}
-	if err := i.Session.Cancel(ctx, wire.CancelRequest{Abort: count > 1, Request: i.Request}); err != nil {
+}
+
+func (i Interrupter) cancel(ctx context.Context, request wire.CancelRequest) {
+	if err := i.Session.Cancel(ctx, request); err != nil {
 		i.CLI.PrintError(err)
 	}
 }
@@ -49,7 +53,5 @@ func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) 
 	}
 	i.CLI.Notef("Interrupted: running operations finish, the rest is withdrawn. Ctrl-C again leaves at once, and "+
 		"%s undoes them.", advise.Command("cancel %s", i.Request))
-	if err := i.Session.Cancel(ctx, wire.CancelRequest{Request: i.Request}); err != nil {
-		i.CLI.PrintError(err)
-	}
+	i.cancel(ctx, wire.CancelRequest{Request: i.Request})
 }
