@@ -49,7 +49,7 @@ func TestCompletionInBash(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	bash := inWindow(t, dir, nil, exec.Command("bash", "--rcfile", "rc", "-i"))
+	bash := inWindow(t, dir, exec.Command("bash", "--rcfile", "rc", "-i"))
 	for _, tc := range [][2]string{
 		{"reboot instance.d\tm\t", `<reboot><instance.db["main"]>`},
 		{"console instance.d\ti\t", `<console><instance.db["it's $x; y"]>`},

@@ -6,6 +6,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -13,18 +14,35 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// hosts sends a command in the simulator's fault language: hosts tell kvm-a 192.0.2.7
+// hosts sends a line of the simulator's fault language: hosts [-dir SIM_DIR] tell kvm-a 192.0.2.7
+//
+// Without -dir it goes to the hosts of the current folder. Only hold, await and release work beside a running apply,
+// watch or server.
 func hosts(ts *testscript.TestScript, _ bool, args []string) {
-	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
-	ts.Check(err)
-	defer w.Close()
-	ts.Check(w.Do(strings.Join(args, " ")))
+	dir := folderHosts
+	if len(args) > 2 && args[0] == "-dir" {
+		dir, args = args[1], args[2:]
+	}
+	ts.Check(doOnHosts(ts.MkAbs(dir), strings.Join(args, " ")))
+}
+
+// folderHosts is where a spec folder keeps its simulated hosts.
+const folderHosts = ".novaplan/sim/hosts"
+
+// hangGuard ends a wait for a sign that never comes. No passing test waits for it.
+const hangGuard = 2 * time.Minute
+
+// doOnHosts executes a line of the fault language on the simulated hosts in dir.
+func doOnHosts(dir, line string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), hangGuard)
+	defer cancel()
+	return sim.DoIn(ctx, dir, line)
 }
 
 // behind does something on a simulated host behind novaplan's back:
 // behind HOST destroy|pause|undefine|age|deaf|write ADDRESS
 func behind(ts *testscript.TestScript, _ bool, args []string) {
-	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
+	w, err := sim.Open(ts.MkAbs(folderHosts), sim.Options{})
 	ts.Check(err)
 	defer w.Close()
 	ctx := context.Background()
@@ -69,7 +87,7 @@ func tamper(ctx context.Context, host hypervisor.Host, verb string, d hypervisor
 
 // told matches a simulated guest's current config drive: told ADDRESS REGEXP
 func told(ts *testscript.TestScript, not bool, args []string) {
-	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
+	w, err := sim.Open(ts.MkAbs(folderHosts), sim.Options{})
 	ts.Check(err)
 	defer w.Close()
 	for _, d := range w.Truth().Domains {

@@ -208,7 +208,23 @@ func edit(ts *testscript.TestScript, _ bool, args []string) {
 	if !bytes.Contains(old, []byte(args[1])) {
 		ts.Fatalf("%s has no %q", args[0], args[1])
 	}
+	awaitFileClock(ts)
 	ts.Check(os.WriteFile(path, bytes.ReplaceAll(old, []byte(args[1]), []byte(args[2])), 0o644))
+}
+
+// awaitFileClock waits until files get times after the present. Their clock lags by a few milliseconds, and a server
+// doesn't apply a folder that seems to have been saved before the last revision.
+func awaitFileClock(ts *testscript.TestScript) {
+	now := time.Now()
+	probe, err := os.CreateTemp("", "clock")
+	ts.Check(err)
+	defer os.Remove(probe.Name())
+	defer probe.Close()
+	for !platform.ChangedAt(probe.Name()).After(now) {
+		time.Sleep(time.Millisecond)
+		_, err := probe.WriteString(".")
+		ts.Check(err)
+	}
 }
 
 // absent fails when a text is in any file below a folder: absent TEXT DIR
@@ -246,7 +262,7 @@ func awaitMatch(ts *testscript.TestScript, file, pattern string, offset int) int
 	want := regexp.MustCompile("(?m)" + pattern)
 	poll := time.NewTicker(2 * time.Millisecond)
 	defer poll.Stop()
-	for timeout := time.After(2 * time.Minute); ; {
+	for timeout := time.After(hangGuard); ; {
 		text, _ := os.ReadFile(ts.MkAbs(file)) // The file may not exist yet.
 		if at := want.FindIndex(text[min(offset, len(text)):]); at != nil {
 			return offset + at[1]

@@ -34,16 +34,11 @@ type window struct {
 // onTerminal starts a command in dir on a pseudo-terminal. Use wait to match its output.
 func onTerminal(t *testing.T, dir string, args ...string) *window {
 	t.Helper()
-	return onTerminalWith(t, dir, nil, args...)
-}
-
-func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *window {
-	t.Helper()
-	return inWindow(t, dir, env, exec.Command("novaplan", args...))
+	return inWindow(t, dir, exec.Command("novaplan", args...))
 }
 
 // inWindow starts any program on a pseudo-terminal.
-func inWindow(t *testing.T, dir string, env []string, cmd *exec.Cmd) *window {
+func inWindow(t *testing.T, dir string, cmd *exec.Cmd) *window {
 	t.Helper()
 	// O_NONBLOCK lets Close interrupt a read.
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
@@ -69,7 +64,6 @@ func inWindow(t *testing.T, dir string, env []string, cmd *exec.Cmd) *window {
 	}
 	x.cmd.Dir, x.cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir+"/.config",
 		"XDG_CACHE_HOME="+dir+"/.cache", "NO_COLOR=1", "TERM=dumb")
-	x.cmd.Env = append(x.cmd.Env, env...)
 	x.cmd.Stdin, x.cmd.Stdout, x.cmd.Stderr = slave, slave, slave
 	x.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := x.cmd.Start(); err != nil {
@@ -101,7 +95,7 @@ func (x *window) read() {
 func (x *window) wait(pattern string) {
 	x.t.Helper()
 	want := regexp.MustCompile(pattern)
-	for late := time.After(60 * time.Second); ; {
+	for late := time.After(hangGuard); ; {
 		x.mu.Lock()
 		at := want.FindIndex(x.text.Bytes()[x.seen:])
 		if at != nil {
@@ -127,13 +121,32 @@ func (x *window) types(text string) {
 	}
 }
 
+// hangUp closes the terminal, and waits until the command has lost it. A process that another test is just starting
+// keeps it open for a moment.
+func (x *window) hangUp() {
+	x.t.Helper()
+	x.master.Close()
+	noTerminal := regexp.MustCompile(`\) \S \d+ \d+ \d+ 0 `) // State, parent, group and session precede it.
+	for late := time.After(hangGuard); ; {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", x.cmd.Process.Pid))
+		if err != nil || noTerminal.Match(stat) {
+			return
+		}
+		select {
+		case <-time.After(time.Millisecond):
+		case <-late:
+			x.t.Fatalf("it keeps its terminal: %s", stat)
+		}
+	}
+}
+
 // exits returns the exit code, or -1 after a signal.
 func (x *window) exits() int {
 	x.t.Helper()
 	select {
 	case <-x.ended:
 		return x.cmd.ProcessState.ExitCode()
-	case <-time.After(60 * time.Second):
+	case <-time.After(hangGuard):
 		x.t.Fatalf("it never ended:\n%s", x.text.String())
 		return 0
 	}
@@ -233,16 +246,30 @@ func TestClosedTerminal(t *testing.T) {
 		t.Run(command[0], func(t *testing.T) {
 			t.Parallel()
 			dir, _ := guestsOn(t, 1)
-			x := onTerminalWith(t, dir, []string{"NOVAPLAN_SIM_TIMES=real"}, command...)
+			do := func(line string) {
+				t.Helper()
+				if err := doOnHosts(filepath.Join(dir, folderHosts), line); err != nil {
+					t.Fatal(err)
+				}
+			}
+			wantStatus := func(state string) {
+				t.Helper()
+				out, err := exec.Command("novaplan", "status", dir).CombinedOutput()
+				if err != nil || !regexp.MustCompile(`instance.web\[0\] +a1 +`+state).Match(out) {
+					t.Errorf("the guest isn't %s: %v\n%s", state, err, out)
+				}
+			}
+			do("hold a1 StartDomain")
+			x := onTerminal(t, dir, command...)
 			x.wait(`instance.web\[0\]: create on a1 \.\.\.`)
-			x.master.Close()
+			do("await a1 StartDomain")
+			x.hangUp()
+			wantStatus("creating")
+			do("release a1 StartDomain")
 			if code := x.exits(); code == -1 {
 				t.Errorf("it was killed: %v", x.cmd.ProcessState)
 			}
-			out, err := exec.Command("novaplan", "status", dir).CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "running") {
-				t.Errorf("what ran wasn't finished: %v\n%s", err, out)
-			}
+			wantStatus("running")
 		})
 	}
 }
