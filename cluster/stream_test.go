@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
 )
@@ -77,7 +78,9 @@ func TestGreetings(t *testing.T) {
 }
 
 // TestNobodyAsksInAnothersName checks that a member RPC can't be sent in another member's name.
-func TestNobodyAsksInAnothersName(t *testing.T) {
+func TestNobodyAsksInAnothersName(t *testing.T) { synctest.Test(t, askInAnothersName) }
+
+func askInAnothersName(t *testing.T) {
 	network := clustertest.New()
 	asked := newMemberRPC(certifyingNetwork{network.Port("2"), "mallory"}, LAN.timing().rpcTimeout,
 		func(request, net.Conn) response {

@@ -90,7 +90,7 @@ func TestAgentsChildrenEndWithTheirCaller(t *testing.T) {
 	} {
 		fifo := filepath.Join(t.TempDir(), "fifo")
 		must(t, syscall.Mkfifo(fifo, 0o600))
-		installScripted(t, "(echo began; sleep 30; echo switched) >"+fifo+" & wait")
+		installScripted(t, "(echo began; sleep 120; echo switched) >"+fifo+" & wait")
 		ctx, end := context.WithCancel(t.Context())
 		go call(ctx)
 		pipe, err := os.Open(fifo)

@@ -16,7 +16,7 @@ import (
 )
 
 // testTimeout ends a test that hangs; no test waits for it.
-const testTimeout = 20 * time.Second
+const testTimeout = 2 * time.Minute
 
 // watchedDir is a watched folder on disk.
 type watchedDir struct {

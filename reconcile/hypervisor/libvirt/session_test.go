@@ -48,7 +48,7 @@ func TestSSHFailuresSayWhatToDo(t *testing.T) {
 		"other":   {"echo one >&2; echo 'something odd' >&2; exit 3", "ssh root@kvm1: something odd"},
 		"mute":    {"exit 3", "exit status 3"},
 		"success": {"exit 0", "connection closed"},
-		"banner":  {"echo 'Welcome to kvm1!'; exec sleep 5", "not libvirtd"},
+		"banner":  {"echo 'Welcome to kvm1!'; exec sleep 1000", "not libvirtd"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

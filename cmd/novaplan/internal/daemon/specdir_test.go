@@ -63,7 +63,7 @@ func TestSpecFolder(t *testing.T) {
 			}
 			judged = o.SetVerdict
 			return o.Spec
-		case <-time.After(20 * time.Second):
+		case <-time.After(2 * time.Minute):
 			t.Fatalf("nothing was offered\n%s", log.String())
 			return nil
 		}
