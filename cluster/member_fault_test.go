@@ -56,7 +56,6 @@ func TestHangingDiskOfTheLeader(t *testing.T) {
 	withCluster(t, func(t *testing.T, g *testCluster) {
 		hung := make(chan error, 10)
 		d := faultyDisks(g, func(o *Options) {
-			o.DiskLimit = 300 * time.Millisecond
 			o.Fatal = func(err error) { hung <- err }
 		})
 		leader := g.bootstrap("a", "b", "c")

@@ -232,7 +232,7 @@ func TestTwoMembersOfOneName(t *testing.T) {
 		twin := g.members["twin"]
 		twin.address = twin.port.Address()
 		n, err := Open(t.Context(), twin.dir, Options{Membership: &Membership{
-			ID: name, Network: twin.port, RetryJoin: []string{leader.member.Network.Address()}, tune: fastTiming}})
+			ID: name, Network: twin.port, RetryJoin: []string{leader.member.Network.Address()}, tune: g.tune}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -415,7 +415,7 @@ func TestDeadMemberIsRemovedAndComesBack(t *testing.T) {
 	withCluster(t, func(t *testing.T, g *testCluster) {
 		g.options = func(o *Options) {
 			o.Membership.tune = func(t *timing) {
-				fastTiming(t)
+				g.tune(t)
 				t.removeAfter = 2 * time.Second
 			}
 		}

@@ -140,11 +140,16 @@ func (g *testCluster) member(id string) *testMember {
 	return s
 }
 
-// fastTiming polls often, but keeps the lease long enough that a busy machine doesn't cause spurious elections.
-func fastTiming(t *timing) {
+// tune makes the members poll often. In real time they get raft's timeouts of the WAN profile, so that a busy machine
+// causes no elections.
+func (g *testCluster) tune(t *timing) {
 	t.heartbeat, t.election, t.lease = 500*time.Millisecond, 500*time.Millisecond, 450*time.Millisecond
 	t.pollInterval, t.unhealthyAfter, t.promoteAfter, t.compactInterval = 100*time.Millisecond, time.Second,
 		500*time.Millisecond, time.Second
+	if g.network == nil {
+		wan := WAN.timing()
+		t.heartbeat, t.election, t.lease, t.rpcTimeout = wan.heartbeat, wan.election, wan.lease, wan.rpcTimeout
+	}
 }
 
 // start opens a member at its reserved address and directory.
@@ -170,7 +175,7 @@ func (g *testCluster) open(id string) (*Node, error) {
 		join = append(join, g.members[other].address)
 	}
 	opts := Options{Mode: state.Sim, Membership: &Membership{
-		ID: id, Network: s.port, BootstrapExpect: g.expect, RetryJoin: join, Version: "test", tune: fastTiming,
+		ID: id, Network: s.port, BootstrapExpect: g.expect, RetryJoin: join, Version: "test", tune: g.tune,
 	}}
 	if g.options != nil {
 		g.options(&opts)

@@ -146,6 +146,7 @@ func TestThreeServersFromThePackage(t *testing.T) {
 	installing.Wait()
 	alpha, beta, gamma := servers[0], servers[1], servers[2]
 	alpha.run(`echo 'sim_dir = "`+shared+`/hosts"' >> /etc/novaplan/server.hcl`, "")
+	alpha.run(`echo 'timeouts = "wan"' >> /etc/novaplan/server.hcl`, "") // A busy machine must not cause elections.
 
 	printed := alpha.run("novaplan server init -simulate -certificate-lifetime 10s", "Server alpha is running.")
 	lines := regexp.MustCompile(`(?m)^  (novaplan (server join|login) \S+)$`).FindAllStringSubmatch(printed, -1)

@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -64,7 +63,7 @@ func TestScriptsInRealTime(t *testing.T) {
 
 // realTimeLine matches a line that runs something in the background, sleeps or has a command of realTimeParams.
 var realTimeLine = regexp.MustCompile(
-	`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|transfer|scheduler)( [^={]|$)`)
+	`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|scheduler)( [^={]|$)`)
 
 func takesRealTime(t *testing.T, script string) bool {
 	text, err := os.ReadFile(script)
@@ -83,7 +82,6 @@ func realTimeParams(files ...string) testscript.Params {
 		"serving":   serving,
 		"ports":     ports,
 		"datagrams": datagrams,
-		"transfer":  transferLeader,
 		"scheduler": externalScheduler,
 	})
 	return params
@@ -161,20 +159,6 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		time.Sleep(50 * time.Millisecond) // each try starts a process, so leave CPU for the awaited work
 	}
 	ts.Fatalf("%q never matched; last:\n%s", args[0], out)
-}
-
-// transferLeader makes another member the leader: transfer
-//
-// Raft allows one election timeout for that, which a busy machine can miss. Any other error ends the script.
-func transferLeader(ts *testscript.TestScript, _ bool, _ []string) {
-	for try := 1; ; try++ {
-		err := ts.Exec("novaplan", "operator", "raft", "transfer-leader")
-		if err == nil || try == 5 || !strings.Contains(ts.ReadFile("stderr"), "leadership transfer timeout") {
-			ts.Check(err)
-			return
-		}
-		time.Sleep(time.Second)
-	}
 }
 
 // datagrams listens as systemd does and keeps a line of each datagram: datagrams SOCKET FILE

@@ -4,6 +4,7 @@ package cloudtest
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	_ "embed"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
 // Fleet is the spec of the host stack that a cluster begins with.
@@ -152,6 +154,7 @@ mode = "sim"
 data_dir = %[1]q
 sim_dir = "hosts"
 address = %[2]q
+timeouts = "wan" # A busy machine must not cause elections.
 bootstrap_expect = 3
 retry_join = ["%[3]s"]
 secrets_key = "secrets.key"
@@ -204,6 +207,16 @@ func (c *Cluster) RestartWithFaults(t testing.TB, faults string) {
 			_, err := output(ask)
 			return err
 		})
+	}
+}
+
+// OnHosts executes a line of package sim's fault language that holds, awaits or releases calls to the simulated hosts.
+func (c *Cluster) OnHosts(t testing.TB, line string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := sim.DoIn(ctx, filepath.Join(c.Dir, "hosts"), line); err != nil {
+		t.Fatal(err)
 	}
 }
 

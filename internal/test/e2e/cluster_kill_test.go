@@ -40,7 +40,7 @@ type leaderMoment struct {
 func TestCluster(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
 	t.Parallel()
-	c := newTrio(t, bystander)
+	c := serveWithTimeouts(newFleet(t, bystander), "lan") // It tests and measures failover with the defaults.
 	c.counter()
 	c.apply()
 	c.steady = c.ticks(onlooker)

@@ -50,7 +50,13 @@ func newTrio(t *testing.T, instances string) *trio {
 	return serveByTrio(newFleet(t, instances))
 }
 
+// serveByTrio gives a fleet three servers, with timeouts that a busy machine meets.
 func serveByTrio(f *fleet) *trio {
+	f.t.Helper()
+	return serveWithTimeouts(f, "wan")
+}
+
+func serveWithTimeouts(f *fleet, timeouts string) *trio {
 	t := f.t
 	t.Helper()
 	c := &trio{fleet: f, desk: f.lab.Machine("desk", 210)}
@@ -83,7 +89,7 @@ func serveByTrio(f *fleet) *trio {
 	}
 	c.members[2].disk = f.lab.Disk(256)
 	for i, m := range c.members {
-		m.configure(t, certs, addresses)
+		m.configure(t, certs, addresses, timeouts)
 		m.api = open(addresses[i])
 	}
 	c.api = open(addresses...)
@@ -101,7 +107,7 @@ func serveByTrio(f *fleet) *trio {
 }
 
 // configure writes a member's configuration.
-func (m *member) configure(t *testing.T, certs string, addresses []string) {
+func (m *member) configure(t *testing.T, certs string, addresses []string, timeouts string) {
 	t.Helper()
 	data := filepath.Join(t.TempDir(), "data")
 	if m.disk != nil {
@@ -116,13 +122,14 @@ bootstrap_expect = 3
 retry_join       = ["%s"]
 secrets_key      = %q
 backup_dir       = %q
+timeouts         = %q
 tls {
   ca   = %q
   cert = %q
   key  = %q
 }
 `, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`), certs+"/secrets.key", certs+"/backups",
-		certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name),
+		timeouts, certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name),
 		fmt.Sprintf("%s/server-%s-key.pem", certs, m.name))
 	if err := os.WriteFile(m.config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

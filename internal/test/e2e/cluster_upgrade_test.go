@@ -88,7 +88,7 @@ func newUpgrade(t *testing.T, binary string) *upgrade {
 	for i, name := range upgraded {
 		u.must(u.run(binary, "tls", "cert", "create", "-server", name))
 		u.write(name+".hcl", fmt.Sprintf("mode = \"sim\"\ndata_dir = %q\nsim_dir = \"hosts\"\naddress = %q\n"+
-			"bootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
+			"timeouts = \"wan\"\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
 			"tls {\n  ca = \"ca.pem\"\n  cert = \"server-%[4]s.pem\"\n  key = \"server-%[4]s-key.pem\"\n}\n",
 			name, u.addresses[i], strings.Join(u.addresses, `", "`), name))
 	}

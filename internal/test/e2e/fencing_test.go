@@ -50,7 +50,8 @@ func newGuarded(t *testing.T, hosts int, patience time.Duration, guests map[stri
 		text += fmt.Sprintf(guardedHost, h.Name, h.Address, f.lab.FenceBlock(h.Name))
 	}
 	f.write("fencing.np.hcl", text)
-	g := &guarded{serveByTrio(f), map[string]string{}}
+	// These tests kill leaders, and measure fencing with the default timeouts.
+	g := &guarded{serveWithTimeouts(f, "lan"), map[string]string{}}
 	text = ""
 	for name, settings := range guests {
 		text += fmt.Sprintf(guardedGuest, name, settings)

@@ -59,7 +59,7 @@ func newServers(t *testing.T) *servers {
 		c := &cli.Context{In: &bytes.Buffer{}, Out: io.Discard, Err: log}
 		path := filepath.Join(t.TempDir(), "server.hcl")
 		text := fmt.Sprintf("name = %q\nmode = \"sim\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
-			"data_dir = \"data\"\n"+
+			"data_dir = \"data\"\ntimeouts = \"wan\"\n"+
 			"tls {\n  ca = %q\n  cert = %q\n  key = %q\n}\n", name, s.addresses[i], strings.Join(s.addresses, `", "`),
 			s.file("ca.pem"), s.file("server-"+name+".pem"), s.file("server-"+name+"-key.pem"))
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -144,7 +144,7 @@ func (s *servers) client(r client.Remote) *client.Client {
 // until retries until there is no error.
 func (s *servers) until(what string, so func() error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
 	for {
 		err := so()
@@ -212,7 +212,7 @@ func (s *servers) ended(what string, over <-chan struct{}) {
 	s.t.Helper()
 	select {
 	case <-over:
-	case <-time.After(20 * time.Second): // longer than a stream's keepalive interval
+	case <-time.After(time.Minute): // longer than a stream's keepalive interval, and shorter than idleTimeout
 		s.t.Errorf("still open: %s", what)
 	}
 }

@@ -65,7 +65,7 @@ func TestOnlyGoodTokensAdmit(t *testing.T) {
 
 func TestRepeatingIsSafe(t *testing.T) {
 	s := newSite(t)
-	founded := s.found("alpha", "-simulate")
+	founded := s.foundForSeveral("alpha", "-simulate")
 	s.run("login " + founded.LoginToken)
 	before := s.read("alpha/server.hcl") + s.read("alpha/secrets.key") + s.read("alpha/ca.pem")
 	s.refuses("server init"+s.as("alpha"), "is server alpha already")
@@ -218,7 +218,7 @@ func TestTheAuthorityOutlastsKeysAndRestores(t *testing.T) {
 func TestThreeServersOutliveTheFirstAndTheirCertificates(t *testing.T) {
 	tier.Of(t, tier.CI)
 	s := newSite(t)
-	founded := s.found("alpha", "-simulate -certificate-lifetime 10s -servers 4")
+	founded := s.foundForSeveral("alpha", "-simulate -certificate-lifetime 10s -servers 4")
 	s.join("beta", founded.JoinTokens[0])
 	s.join("gamma", founded.JoinTokens[1])
 	s.run("login " + founded.LoginToken)

@@ -131,6 +131,13 @@ func (s *site) found(name, flags string) (founded setup.Founded) {
 	return founded
 }
 
+// foundForSeveral founds a cluster with timeouts that a busy machine meets. The servers that join inherit them.
+func (s *site) foundForSeveral(name, flags string) setup.Founded {
+	s.Helper()
+	s.write(name+"/server.hcl", `timeouts = "wan"`+"\n")
+	return s.found(name, flags)
+}
+
 func (s *site) join(name, token string) {
 	s.Helper()
 	s.run("server join " + token + s.as(name))
