@@ -3,6 +3,7 @@ package clients
 import (
 	"bufio"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/test/cloudtest"
 )
 
@@ -98,11 +100,11 @@ func (u exporter) novaplan(line string, succeeds bool, want ...string) {
 func TestExportWaitsForARenameThatTheServerHasBegun(t *testing.T) {
 	t.Parallel()
 	c := cloudtest.Start(t, cloudtest.Fleet)
-	c.RestartWithFaults(t, "delay * DefineDomain 3s")
 	u := exporter{c.NewUser(t, "hasty"), t}
 	u.await(u.create("web", "m1.tiny", ""), "ACTIVE")
 	u.awaitExport("-files-only hasty preview")
 
+	c.OnHosts(t, "hold * DefineDomain")
 	export := c.Command("export", "hasty")
 	lines := bufio.NewScanner(orFatal(export.StdoutPipe())(t))
 	if err := export.Start(); err != nil {
@@ -119,7 +121,18 @@ func TestExportWaitsForARenameThatTheServerHasBegun(t *testing.T) {
 		}
 		return err
 	})
-	if err := errors.Join(export.Process.Signal(syscall.SIGCONT), export.Wait()); err != nil {
+	c.OnHosts(t, "await * DefineDomain")
+	_ = export.Process.Signal(syscall.SIGCONT)
+	cloudtest.Eventually(t, func() error { // The export's apply waits for the rename.
+		var status wire.Status
+		out, err := c.Try("status", "-json", "hasty")
+		if json.Unmarshal([]byte(out), &status) != nil || status.Activity == nil || status.Activity.Since.IsZero() {
+			return errors.Join(err, errors.New("no apply runs: "+out))
+		}
+		return nil
+	})
+	c.OnHosts(t, "release * DefineDomain")
+	if err := export.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	u.novaplan("plan -detailed-exitcode hasty", true)
