@@ -18,7 +18,7 @@ import (
 // TestDiskReallyFull fills a small file system until the log can't grow, then gives it more space. It
 // needs root for the mount.
 func TestDiskReallyFull(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	mnt := t.TempDir()
 	if err := syscall.Mount("novaplan-test", mnt, "tmpfs", 0, "size=44m"); err != nil {
 		t.Skipf("mount: %v", err)

@@ -62,8 +62,8 @@ func TestScriptsInRealTime(t *testing.T) {
 }
 
 // realTimeLine matches a line that runs something in the background, sleeps or has a command of realTimeParams.
-var realTimeLine = regexp.MustCompile(
-	`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|scheduler)( [^={]|$)`)
+var realTimeLine = regexp.MustCompile(`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|` +
+	`^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|scheduler) [^={]`)
 
 func takesRealTime(t *testing.T, script string) bool {
 	text, err := os.ReadFile(script)
@@ -73,10 +73,11 @@ func takesRealTime(t *testing.T, script string) bool {
 	return realTimeLine.Match(text)
 }
 
-// realTimeParams adds the commands that wait or serve to scriptParams. Each must be in realTimeLine.
+// realTimeParams adds the commands that wait or serve to scriptParams. Each new one must be in realTimeLine.
 func realTimeParams(files ...string) testscript.Params {
 	params := scriptParams(files...)
 	maps.Copy(params.Cmds, map[string]func(*testscript.TestScript, bool, []string){
+		"edit":      editLater,
 		"until":     until,
 		"logs":      logs,
 		"serving":   serving,
@@ -192,8 +193,13 @@ func edit(ts *testscript.TestScript, _ bool, args []string) {
 	if !bytes.Contains(old, []byte(args[1])) {
 		ts.Fatalf("%s has no %q", args[0], args[1])
 	}
-	awaitFileClock(ts)
 	ts.Check(os.WriteFile(path, bytes.ReplaceAll(old, []byte(args[1]), []byte(args[2])), 0o644))
+}
+
+// editLater is edit beside a server or watcher.
+func editLater(ts *testscript.TestScript, not bool, args []string) {
+	awaitFileClock(ts)
+	edit(ts, not, args)
 }
 
 // awaitFileClock waits until files get times after the present. Their clock lags by a few milliseconds, and a server

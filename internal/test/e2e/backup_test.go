@@ -124,7 +124,7 @@ instance "old" {
 
 // TestAdoptedGuestIsRestored uses a guest with a raw root disk, and a data disk on a file in another folder.
 func TestAdoptedGuestIsRestored(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const old = "instance.old"
 	f := newCounterFleet(t, 1, adoptedWithBackups)

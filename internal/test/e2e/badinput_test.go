@@ -28,7 +28,7 @@ instance "one" {
 
 // TestBadInput covers input that only real hosts can reject. Each case must leave the hosts unchanged.
 func TestBadInput(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newFleet(t, one)
 	tests := map[string]struct {
@@ -78,7 +78,7 @@ func backed(t *testing.T, base string) string {
 
 // TestHostsThatAreNotThere: each unreachable host is reported with its reason, and work continues on the others.
 func TestHostsThatAreNotThere(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, one)
 	f.use("e2e", "1", one)
@@ -117,7 +117,7 @@ host "hung" { uri = "qemu+tcp://%[1]s.12/system" }
 
 // TestOneMachineByTwoURIs checks that two URIs for one machine are rejected, because its guests would be counted twice.
 func TestOneMachineByTwoURIs(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, one)
 	f.write("twin.np.hcl", fmt.Sprintf("host \"twin\" { uri = %q }\n", f.lab.Host("kvm1").UnixURI()))
@@ -126,7 +126,7 @@ func TestOneMachineByTwoURIs(t *testing.T) {
 
 // TestHostOfAnotherCluster: a second cluster changes nothing on a claimed host.
 func TestHostOfAnotherCluster(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, one)
 	f.apply()
@@ -144,7 +144,7 @@ func TestHostOfAnotherCluster(t *testing.T) {
 
 // TestDomainOfTheSameName: a foreign domain that replaced ours under the same name is never touched.
 func TestDomainOfTheSameName(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, one)
 	f.apply()

@@ -86,7 +86,7 @@ var purgeAll = []string{"destroy", "-purge", "-auto-approve", "-confirm", "e2e"}
 
 // TestCallsFollowTheChange has limits that one more call for each instance or file would exceed.
 func TestCallsFollowTheChange(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const n = 40
 	m := newMetered(t)
@@ -121,7 +121,7 @@ func TestCallsFollowTheChange(t *testing.T) {
 }
 
 func TestServerReadsOnlyWhatChanged(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	m := newMetered(t)
 	k := serve(m.fleet, "")

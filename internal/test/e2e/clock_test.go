@@ -44,7 +44,7 @@ instance "sized" {
 // TestServerKeepsTime: a server takes backups on schedule, rotates out the oldest, and reverts a resize that isn't
 // confirmed in time. An earlier resize needs another host and is confirmed.
 func TestServerKeepsTime(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
 	f := newCounterFleet(t, 2, timed)

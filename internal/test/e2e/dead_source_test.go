@@ -18,7 +18,7 @@ import (
 // TestSourceDiesAfterMove kills a drained host when its guest has moved and the old disks are about to be deleted. The
 // move ends without the host, and the old disks wait in the trash for its return.
 func TestSourceDiesAfterMove(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, alone)
 	f.edit("instances.np.hcl", `"0s"`, `"24h"`)

@@ -147,7 +147,7 @@ instance "idle" {
 // TestAdoptedDisksMove drains a running and a stopped adopted guest to a host that lacks their folders, brings them
 // back while their old files are in the trash, and gathers their disks in one pool.
 func TestAdoptedDisksMove(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, mixedDisksSpec)
 	f.lab.Exec("kvm1", "sh", "-c", mixedDisksFiles)

@@ -156,7 +156,7 @@ var memory = regexp.MustCompile(`<(memory|currentMemory) unit='KiB'>\d+<`)
 // TestServerKeepsFleet changes domains by hand on real hosts. Without any command being run, the server must detect the
 // drift, repair it where allowed, and report the rest.
 func TestServerKeepsFleet(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	// Changes without an event, such as a deleted file, are found by the next full observation.

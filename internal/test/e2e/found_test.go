@@ -45,7 +45,7 @@ instance "db" {
 // TestWhatIsOnTheHosts checks that manual changes are reported and recorded: a migration, a different bridge, and a
 // stopped pool.
 func TestWhatIsOnTheHosts(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newFleet(t, "")
 	f.write("instances.np.hcl", fmt.Sprintf(movable, f.subnet()))

@@ -52,7 +52,7 @@ image_sources  = ["127.0.0.1"]
 // sides of each limit. Meanwhile every apply of another team succeeds. That team keeps its history, and the server
 // lives and keeps its disk's reserve.
 func TestAGreedyTeamHarmsNoOther(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 1), dir: t.TempDir(), config: t.TempDir(), served: true}
 	f.use("e2e", "1", greedQuotas)

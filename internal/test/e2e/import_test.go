@@ -39,7 +39,7 @@ instance "keyless" {
 // TestImportedImages boots a guest from an OVA, and moves it to a host whose copy of the image is another conversion.
 // It also checks what plan and apply say about logging in.
 func TestImportedImages(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, imported)
 	f.via = []string{"env", "XDG_CACHE_HOME=" + f.config} // The test removes files from the cache.
@@ -110,7 +110,7 @@ instance "erp" {
 
 // TestImportedVolume fills a volume from the second disk of an OVF, and checks that the guest has that file.
 func TestImportedVolume(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, withDataDisk)
 	f.shell(`for d in root data; do

@@ -100,7 +100,7 @@ func TestDoctor(t *testing.T) {
 
 // TestForeignUseCounts: unmanaged domains count against a host's capacity.
 func TestForeignUseCounts(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	f.edit("hosts.np.hcl", `mode            = contains`,

@@ -72,7 +72,7 @@ func (f *fleet) wantInXML(address string, counts map[string]int) {
 
 // TestInstall installs a guest from an ISO onto an empty disk, moves it, and takes the ISO away.
 func TestInstall(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const guest, drive, medium = "instance.new", "device='cdrom'", "/np-image-"
 	f := newFleet(t, toInstall)
@@ -127,7 +127,7 @@ instance "new" {
 // TestNetworkBootAndPatch checks that the firmware asks the network for a system. A patch that the host refuses must
 // leave the guest able to start.
 func TestNetworkBootAndPatch(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const guest = "instance.new"
 	f := newCounterFleet(t, 1, fromNetwork)
@@ -148,7 +148,7 @@ func TestNetworkBootAndPatch(t *testing.T) {
 
 // TestPatchOfAnAdoptedGuest edits libvirt's own document, which must get each edit once however often it is defined.
 func TestPatchOfAnAdoptedGuest(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const guest, uuid, disk = "instance.old", "3a81e791-b43e-4bea-b454-3e42bb188df2", "/srv/shared/old.qcow2"
 	f := newCounterFleet(t, 1, `

@@ -64,7 +64,7 @@ func TestInterruptTwice(t *testing.T) {
 
 // TestOneAtATime: while an apply runs, a second apply is rejected, but plan and status work.
 func TestOneAtATime(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	p := f.begin("apply", "-auto-approve", "-json")

@@ -14,7 +14,7 @@ import (
 
 // The disks are made as virt-install makes them. One moves to another host, and one to another pool.
 func TestPreallocatedDisksStayThin(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 2), dir: t.TempDir(), config: t.TempDir()}
 	kvm1, kvm2 := f.lab.Hosts[0], f.lab.Hosts[1]

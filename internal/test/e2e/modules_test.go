@@ -12,7 +12,7 @@ import (
 
 // TestMoveIntoModule moves a running guest into a module, rebuilds the record from its stamp, and moves it out again.
 func TestMoveIntoModule(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const (
 		plain    = "instance.web"

@@ -45,7 +45,7 @@ instance "odd" {
 // TestOddSizesSurvive takes a compressed qcow2 disk and a raw one, both with an odd number of sectors, through
 // everything that copies disks.
 func TestOddSizesSurvive(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const odd, size = "instance.odd", 8<<20 + 512
 	f := newLinuxFleet(t, 2, oddInstance)

@@ -45,7 +45,7 @@ const autostartedDomain = `<domain type="qemu"><name>old</name><uuid>0a0a0a0a-00
 // TestWhatTheGuestUses follows the printed ways out of external snapshots, and reboots the new host of a guest that
 // had autostart.
 func TestWhatTheGuestUses(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, otherDisksSpec)
 	f.lab.Exec("kvm1", "qemu-img", "create", "-q", "-f", "qcow2", "/var/lib/libvirt/images/old.qcow2", "16M")

@@ -13,7 +13,7 @@ import (
 // TestPanic: a guest whose kernel panics counts as crashed, regardless of its own panic handling, and is restarted as
 // its block specifies.
 func TestPanic(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, pair)
 	f.counter()

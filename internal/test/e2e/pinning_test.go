@@ -28,7 +28,7 @@ instance "with" {
 // TestPinning divides the CPUs of hosts under a running guest, adds a pinned one and one with a NUMA cell, and moves
 // all three to a host on which the two sets are swapped.
 func TestPinning(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const plain, pinned, numa = "instance.plain", `instance.with["pinned"]`, `instance.with["numa"]`
 	f := newCounterFleet(t, 2, "instance \"plain\" {\nflavor = flavor.tiny\nimage = image.linux\npool = pool.shared\n}")

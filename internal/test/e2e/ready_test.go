@@ -36,7 +36,7 @@ instance "web" {
 // TestReadinessChecks waits for a real guest with every kind of check. After a reboot in which the guest serves nothing,
 // each check fails by itself, although the serial log still has the line of the first boot.
 func TestReadinessChecks(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, lateService)
 	f.apply()

@@ -77,7 +77,7 @@ func TestDrainAtRealSize(t *testing.T) {
 
 // TestDrainOfSparseGuests is the quick form. It would take hours if holes counted against the bandwidth.
 func TestDrainOfSparseGuests(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	drainSparseQuickly(t)
 }
 

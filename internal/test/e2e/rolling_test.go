@@ -30,7 +30,7 @@ instance "web" {
 // evicted on their hosts. On the next flavor change, the second guest dies right after starting. It is rolled back, and
 // the third isn't touched.
 func TestRollingRestart(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	web := []string{"instance.web[0]", "instance.web[1]", "instance.web[2]"}
 	f := newCounterFleet(t, 2, block)

@@ -52,7 +52,7 @@ instance "web" {
 // TestSecurityGroups: only traffic that a rule allows gets through, also after a live migration. A changed rule applies
 // to the running guest.
 func TestSecurityGroups(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newFleet(t, "")
 	calls, err := net.Listen("tcp", f.lab.Gateway+":0")
@@ -147,7 +147,7 @@ func (f *fleet) caller(calls net.Listener) string {
 
 // TestDoctorReadsBridgeSettings: libvirt shows none of these settings, and guests start without them.
 func TestDoctorReadsBridgeSettings(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, `
 security_group "web" {}

@@ -20,7 +20,7 @@ import (
 // TestSPICE reads a guest's screen with spice-gtk's clients, before and after a live migration, through one proxy.
 // It uses SSH, because libvirt would redirect viewers only to a port. TestWeb has SPICE on a socket.
 func TestSPICE(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, strings.Replace(alone, "nic {", "display = \"spice\"\n  nic {", 1))
 	tcp := `"qemu+tcp://` + f.subnet() + `.1${each.key}/system"`

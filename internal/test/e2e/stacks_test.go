@@ -30,7 +30,7 @@ instance "web" {
 // TestTenant runs a tenant's guest with the tenant's own token, has the fleet's operator move it by a drain, and finds
 // it again after the servers were lost.
 func TestTenant(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const web = "shop/instance.web"
 	c := newTrio(t, `quota "shop" { instances = 1 }`)

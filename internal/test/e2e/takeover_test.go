@@ -14,7 +14,7 @@ import (
 // TestSecondCluster applies the same spec from a second directory without a record. The apply is rejected with advice
 // and changes nothing.
 func TestSecondCluster(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, pair)
 	f.apply()

@@ -37,7 +37,7 @@ instance "sealed" {
 // TestTPM follows one TPM through moves, the loss of its domain, the trash and a backup. Each way begins with no copy
 // of the state on the other host.
 func TestTPM(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const address = "instance.sealed"
 	f := newCounterFleet(t, 2, sealed)

@@ -14,7 +14,7 @@ import (
 
 // TestTutorial runs the commands of docs/tutorial.md on the hosts and guests that it describes.
 func TestTutorial(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
 	kvm1, kvm2, kvm3 := f.lab.Hosts[0], f.lab.Hosts[1], f.lab.Hosts[2]

@@ -26,7 +26,7 @@ printf '#!/bin/sh\n[ "$2" != started ] || { echo no guests today >&2; exit 1; }\
 
 // TestMovesThatWouldLoseSomething gives a guest of novaplan's a snapshot behind libvirt's back, and tries every move.
 func TestMovesThatWouldLoseSomething(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const guest = "instance.own"
 	f := newCounterFleet(t, 3, judged)

@@ -148,7 +148,7 @@ func longest() string {
 // TestVolumesMoveAlong attaches many volumes to a running guest. A live migration then copies its own disks, while both
 // hosts share the volumes. The instance's attributes have their maximum lengths.
 func TestVolumesMoveAlong(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 2, roaming)
 	f.write("long.sh", longest()+"#")
@@ -199,7 +199,7 @@ instance "local" {
 
 // TestReadOnlyVolumes gives a guest one at its boot and plugs in another. They are copied, and migrate with it.
 func TestReadOnlyVolumes(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 2, readOnlyVolumes)
 	f.apply()

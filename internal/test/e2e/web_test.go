@@ -33,7 +33,7 @@ instance "desktop" {
 // TestWeb uses the page and the consoles in Chromium; internal/server/web/test/lab.js has the steps. They begin with
 // both guests on kvm1 and alpha as the leader, and the browser talks only to gamma.
 func TestWeb(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	browsertest.Require(t)
 	t.Parallel()
 	c := newTrio(t, webInstances)

@@ -14,7 +14,7 @@ import (
 // TestBitmaps checks what only a real QEMU can show: that incremental copies have all writes, zeros included, and that
 // a bitmap that a crash has broken is neither used nor in the way.
 func TestBitmaps(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}
 	def := defineWithData(t, host, pool, 4<<20)

@@ -11,7 +11,7 @@ import (
 
 // TestMeasureCopy reads a file with several tables, each in a download of its own.
 func TestMeasureCopy(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}
 	_, err := host.EnsurePool(t.Context(), pool)

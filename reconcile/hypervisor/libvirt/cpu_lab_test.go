@@ -11,7 +11,7 @@ import (
 
 // TestCompareCPU: a host says which features of a CPU it can't give a guest.
 func TestCompareCPU(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	host := openHost(t, "kvm1", shared.Get(t).Hosts[0].UnixURI())
 	const poor = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model></cpu>`
 	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model>` +

@@ -46,7 +46,7 @@ func wantDisplay(t *testing.T, name, uri string) {
 
 // TestDisplayOverTCP begins with a guest whose displays are on the loopback, as earlier releases have started them.
 func TestDisplayOverTCP(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	kvm1, kvm2 := lab.Hosts[0], lab.Hosts[1]
 	a, b := openHost(t, "kvm1", kvm1.URI), openHost(t, "kvm2", kvm2.URI)

@@ -24,7 +24,7 @@ import (
 // TestCachedDomainsFollowChanges changes a domain with virsh, mostly in ways that cause no event, and compares the
 // cache with a fresh listing.
 func TestCachedDomainsFollowChanges(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}
 	def := defineWithData(t, host, pool, 4<<20)
@@ -93,7 +93,7 @@ func hangQEMU(t *testing.T, uuid string) (resume func()) {
 
 // TestPoolNameGivenToAnotherFolder has a file of the same name in both folders, as after copying a pool.
 func TestPoolNameGivenToAnotherFolder(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	const dir = "/var/lib/libvirt/renamed"
 	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: dir + "/a"}

@@ -17,7 +17,7 @@ import (
 )
 
 func TestInspectDomain(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	kvm := lab.Hosts[0]
 	host, ctx, id := openHost(t, kvm.Name, kvm.URI), t.Context(), uuid.NewString()

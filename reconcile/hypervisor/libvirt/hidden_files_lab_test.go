@@ -16,7 +16,7 @@ import (
 
 // TestHiddenFilesAndNeeds inspects a domain whose disks are more than they seem, and offers it to a second host.
 func TestHiddenFilesAndNeeds(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	kvm, ctx, id := lab.Hosts[0], t.Context(), uuid.NewString()
 	host, other := openHost(t, kvm.Name, kvm.URI), openHost(t, lab.Hosts[1].Name, lab.Hosts[1].URI)

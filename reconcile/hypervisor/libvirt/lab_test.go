@@ -136,7 +136,7 @@ func smallDefinition(t testing.TB, host hypervisor.Host) hypervisor.Definition {
 }
 
 func TestOverSSH(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	host := openHost(t, "kvm1", lab.Hosts[0].SSHURI())
@@ -164,7 +164,7 @@ func TestOverSSH(t *testing.T) {
 
 // TestBaselineCPU: what two different CPUs have in common is a CPU that a guest can be given.
 func TestBaselineCPU(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := smallDefinition(t, host)
@@ -186,7 +186,7 @@ func TestBaselineCPU(t *testing.T) {
 
 // TestLateCreate: a create sent to a hanging libvirtd is unknown, and then it happens after all.
 func TestLateCreate(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].URI)
 	def := smallDefinition(t, host)
@@ -206,7 +206,7 @@ func TestLateCreate(t *testing.T) {
 
 // TestLibvirtdRestart: the driver comes back by itself, says that events may be lost, and the guest has run on.
 func TestLibvirtdRestart(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := smallDefinition(t, host)
@@ -235,7 +235,7 @@ func TestLibvirtdRestart(t *testing.T) {
 
 // TestDefinitionsAreValid asks libvirt's own schema, which finds elements that it would silently ignore.
 func TestDefinitionsAreValid(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	goldens, err := filepath.Glob("domainxml/testdata/*.xml")
 	must(t, err)
@@ -284,7 +284,7 @@ func bootableDefinition(
 // TestRealGuestMovesWithoutNoticing: a guest that boots from an uploaded image, on hardware that this image chose,
 // counts on through a live migration and answers the power button afterwards.
 func TestRealGuestMovesWithoutNoticing(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	dir := lab.Shared.Outside + "/guests"
@@ -348,7 +348,7 @@ func (u *consoleUser) Write(p []byte) (int, error) {
 }
 
 func TestConsoleTypesAndShows(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := bootableDefinition(t, lab, host, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/console"})
@@ -382,7 +382,7 @@ func TestConsoleTypesAndShows(t *testing.T) {
 
 // TestDisplayOverSSH sees the VNC server of a guest that listens on its host's loopback only.
 func TestDisplayOverSSH(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	host := openHost(t, "kvm2", lab.Hosts[1].SSHURI())

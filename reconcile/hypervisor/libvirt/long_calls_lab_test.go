@@ -15,7 +15,7 @@ import (
 
 // TestSlowStartsLeaveTheHostReadable holds more starts than libvirt serves on one connection.
 func TestSlowStartsLeaveTheHostReadable(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].URI)
 	const script = `#!/bin/bash

@@ -11,7 +11,7 @@ import (
 
 // An earlier try has copied data that the guest has zeroed since.
 func TestMigrationOverwritesAnEarlierTry(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	from, to := lab.Hosts[0], lab.Hosts[1]
 	host := openHost(t, from.Name, from.URI)

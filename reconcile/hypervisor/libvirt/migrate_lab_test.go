@@ -117,7 +117,7 @@ func TestMigrationWhoseDestinationCrashes(t *testing.T) {
 // TestGuestSurvivesAfterMigratingPaused covers the calls that abort a QEMU whose disks are still inactive, and
 // those that are made without activating them.
 func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab, ctx := shared.Get(t), t.Context()
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	def, pool := smallDefinition(t, b), hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}
@@ -185,7 +185,7 @@ func countingDisk() []byte {
 
 // TestEmulatedGuestKeepsItsWrites migrates a guest that writes more than can be copied within QEMU's default downtime.
 func TestEmulatedGuestKeepsItsWrites(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

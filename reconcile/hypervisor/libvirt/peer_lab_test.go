@@ -17,7 +17,7 @@ import (
 )
 
 func TestLoginToAPeer(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host, peer, ctx := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), lab.Hosts[1], t.Context()
 

@@ -15,7 +15,7 @@ import (
 
 // TestPeekPoolLeavesNothingBehind looks at pools that don't exist: a plan must not change a host.
 func TestPeekPoolLeavesNothingBehind(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	kvm := lab.Hosts[0]
 	host := openHost(t, kvm.Name, kvm.URI)

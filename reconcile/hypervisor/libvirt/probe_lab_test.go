@@ -12,7 +12,7 @@ import (
 )
 
 func TestProbeTellsSilenceFromOtherFailures(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	lab.UseSSH()
 	probe := func(uri string, wait time.Duration) (hypervisor.Speaker, error) {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSaveNeedsRoomOnTheSystemDisk(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "var=16M"))
 	lab.Boot("kvm1", labtest.Guest{Name: "large", Counter: true, Shared: true})
 	id := strings.TrimSpace(lab.Virsh("kvm1", "domuuid", "large"))

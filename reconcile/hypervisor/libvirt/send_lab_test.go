@@ -79,7 +79,7 @@ func (w *way) hasNoCopiers() bool {
 }
 
 func TestSendVolume(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	w, ctx, id := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context(), uuid.NewString()
 	var carried atomic.Int64
 	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
@@ -122,7 +122,7 @@ func (c connWithoutQuorum) Write(p []byte) (int, error) {
 }
 
 func TestSendVolumeWithoutQuorum(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	w, ctx := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context()
 	var carried atomic.Int64
 	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
@@ -152,7 +152,7 @@ func TestSendVolumeWithoutQuorum(t *testing.T) {
 
 // TestSendVolumeSkipsHoles would take an hour if holes counted against the bandwidth.
 func TestSendVolumeSkipsHoles(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, to := w.prepareSend()
 	w.shell(`truncate -s 0 $0 $1; truncate -s 4G $0`, from, to)
@@ -166,7 +166,7 @@ func TestSendVolumeSkipsHoles(t *testing.T) {
 }
 
 func TestUploadComparedKeepsHoles(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, to := w.prepareSend()
 	const size = 300000001

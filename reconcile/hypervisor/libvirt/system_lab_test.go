@@ -59,7 +59,7 @@ func TestInspectSystem(t *testing.T) {
 
 // The lab has no AppArmor, so the source's answers get the label that it would add. The destination is unaltered.
 func TestConfinedGuestMovesToAnotherSecurityModel(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	source, err := libvirt.New(libvirt.Options{Dial: dialAsConfined}).
 		Open(t.Context(), hypervisor.Target{Name: "kvm1", URI: lab.Hosts[0].URI})
@@ -121,7 +121,7 @@ func dialAsConfined(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
 
 // virt-aa-helper writes a guest's AppArmor profile. A dry run needs no AppArmor in the kernel, and changes nothing.
 func TestAppArmorHelperAgreesWithAdvice(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	advice := distro.Of(hypervisor.HostInfo{System: hypervisor.System{Security: hypervisor.SecurityAppArmor}})
 	for _, dir := range []string{
 		"/var/lib/libvirt/images", "/srv/my vms", "/data", "/usr/local/vms", "/etcetera",

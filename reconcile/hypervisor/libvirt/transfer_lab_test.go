@@ -23,7 +23,7 @@ exit 1`
 
 // TestUploadToFullDisk: a disk that is full half-way is an error that says so.
 func TestUploadToFullDisk(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	lab := shared.Get(t)
 	host, ctx := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), t.Context()
 	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/full"}
