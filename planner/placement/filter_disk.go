@@ -33,13 +33,20 @@ func diskAmount(f *Fleet, r *Request, i int) amount {
 	}
 	p := f.Hosts[i].Pool(r.Pool)
 	ratio := p.Room.Ratio(f.Hosts[i].Limits.Ratios.Disk)
-	total, allowed := p.Room.TotalMiB, p.AllowedMiB
+	total, allowed := p.Room.TotalMiB, r.allowedMiB(f.Hosts[i], p)
 	if r.Returns {
-		room := p.Room.Returning()
-		total, allowed = room.TotalMiB, room.AllowedMiB(ratio)
+		total = p.Room.Returning().TotalMiB
 	}
 	if r.Existing {
 		total = unlimited
 	}
 	return amount{wanted: wanted, total: total, used: p.Used(), allowed: allowed, ratio: ratio, pool: p}
+}
+
+// allowedMiB returns how much of a host's pool may be allocated with the request's own disks in it.
+func (r *Request) allowedMiB(h *Host, p *Pool) int64 {
+	if r.Returns {
+		return p.Room.Returning().AllowedMiB(h.Limits.Ratios.Disk)
+	}
+	return p.AllowedMiB
 }

@@ -135,7 +135,7 @@ func (s *poolWatch) reset(f *Fleet, r *Request, hosts []int32) {
 			continue
 		}
 		s.pool = p
-		if last := p.AllowedMiB - wanted; last < p.Used() {
+		if last := r.allowedMiB(f.Hosts[i], p) - wanted; last < p.Used() {
 			s.above = max(s.above, last)
 		} else {
 			s.most = min(s.most, last)

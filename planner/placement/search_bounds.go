@@ -58,7 +58,7 @@ func (s *search) findResources() {
 			take(c, 1, resource{name: "places within max_instances_per_host",
 				free: func(i int) int64 { return int64(hosts[i].Limits.MaxInstances - hosts[i].used.Instances) }})
 		}
-		take(c, r.wantedDiskMiB(), s.poolResource(r.Pool))
+		take(c, r.wantedDiskMiB(), s.diskResource(r))
 		for _, part := range r.Data.all() {
 			take(c, part.mib, resource{name: "of data in pool " + part.pool.Dir(), isSize: true,
 				free: func(i int) int64 { return hosts[i].spaceForData(part.pool) }})
@@ -91,6 +91,20 @@ func (s *search) poolResource(pool state.Pool) resource {
 		p := s.fleet.Hosts[i].Pool(pool)
 		return p.AllowedMiB - p.Used()
 	}}
+}
+
+// diskResource returns the resource that a request's own disks take. Those that return may also use the space of the
+// trash, so they have a resource of their own.
+func (s *search) diskResource(r *Request) resource {
+	x := s.poolResource(r.Pool)
+	if r.Returns {
+		x.name += " and its trash"
+		x.free = func(i int) int64 {
+			p := s.fleet.Hosts[i].Pool(r.Pool)
+			return r.allowedMiB(s.fleet.Hosts[i], p) - p.Used()
+		}
+	}
+	return x
 }
 
 // priceResources sets the prices, and the sizes of the kinds. It drops the resources for which nobody competes.
