@@ -93,6 +93,8 @@ const (
 	RemedyTakeover  = plan.RemedyTakeover
 	RemedyExtend    = plan.RemedyExtend
 	RemedyGrowFirst = plan.RemedyGrowFirst
+	RemedyUndelete  = plan.RemedyUndelete
+	RemedyFresh     = plan.RemedyFresh
 )
 
 // Summary holds the totals of a plan. See [plan.Summary].

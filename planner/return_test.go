@@ -146,6 +146,7 @@ func TestReturnAfterVolumeHasMoved(t *testing.T) {
 	w.st.Volumes = w.st.Volumes.With("volume.data", v)
 	s := withVolume(a)
 	if p := w.plan(s, Options{}); len(p.Operations) > 0 || len(p.Errors) != 1 ||
+		p.Errors[0].Remedy.Kind != RemedyUndelete ||
 		!strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), advise.Command("undelete %s", a.Address)) {
 		t.Errorf("%+v, %+v", p.Changes, p.Errors)
 	}
@@ -157,5 +158,31 @@ func TestReturnAfterVolumeHasMoved(t *testing.T) {
 	attaches := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Action == state.Attach })
 	if !attaches || len(p.Errors)+len(p.Unplaced) > 0 {
 		t.Errorf("%+v, %+v, %+v", p.Changes, p.Errors, p.Unplaced)
+	}
+}
+
+// A guest can't do without its boot volume, so the plan advises a new guest on that volume.
+func TestReturnAfterBootVolumeHasMoved(t *testing.T) {
+	a := inst("a", "small")
+	a.Image, a.Attach = "", []spec.Attach{{Volume: "volume.sys", Boot: true}}
+	withVolume := func(guests ...spec.Instance) *spec.Spec {
+		s := localSpec(2, guests...)
+		s.Volumes = []spec.Volume{{Address: "volume.sys", Name: "sys", Size: 1024, Pool: "pool.p", Image: "image.i"}}
+		return s
+	}
+	w := newTestFleet(t, withVolume())
+	w.converge(withVolume(pinnedTo("host.h1", a)))
+	w.converge(withVolume())
+	v, _ := w.st.Volumes.Get("volume.sys")
+	moved := *v
+	moved.Host = "host.h2"
+	w.st.Volumes = w.st.Volumes.With("volume.sys", &moved)
+	if p := w.plan(withVolume(a), Options{}); len(p.Errors) != 1 || p.Errors[0].Remedy.Kind != RemedyFresh {
+		t.Errorf("%+v, %+v", p.Changes, p.Errors)
+	}
+	w.approve(withVolume(a), Options{Fresh: []spec.Address{a.Address}})
+	w.run()
+	if v, _ = w.st.Volumes.Get("volume.sys"); v.UUID != moved.UUID || v.Instance != a.Address {
+		t.Errorf("the new guest doesn't have the volume: %+v", v)
 	}
 }

@@ -19,4 +19,6 @@ const (
 	RemedyTakeover  RemedyKind = "takeover"   // run novaplan takeover
 	RemedyExtend    RemedyKind = "extend"     // extend a logical volume with lvextend
 	RemedyGrowFirst RemedyKind = "grow_first" // apply a disk's new size before its new pool
+	RemedyUndelete  RemedyKind = "undelete"   // run novaplan undelete, and then apply
+	RemedyFresh     RemedyKind = "fresh"      // apply with -fresh for the instance, which keeps its volumes
 )

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,7 +125,7 @@ func withoutDisks(o placement.Occupant) placement.Occupant {
 func (c *Creator) planReturn(in *spec.Instance) {
 	trash := c.given.Missed(in.Address)
 	if !c.planUndelete(in, trash) {
-		guard.ReportNoReturn(c.draft, trash, in.Source, c.adviseUndelete(in, trash)...)
+		c.reportNoReturn(in, trash)
 		return
 	}
 	var more []string
@@ -135,14 +136,30 @@ func (c *Creator) planReturn(in *spec.Instance) {
 	guard.WarnReturned(c.draft, in.Address, in.Source, more...)
 }
 
-// adviseUndelete names the way out if a local volume is no longer on the host of an instance's disks. Only a command
-// lets a guest boot without one of its volumes.
-func (c *Creator) adviseUndelete(in *spec.Instance, trash *state.Trash) []string {
-	q := c.undeleteRequest(in, trash)
-	i := slices.IndexFunc(q.Volumes, func(v placement.Volume) bool { return isElsewhere(v, q) })
-	if i < 0 || trash.Was.IsVolumeBacked() {
-		return nil
+// reportNoReturn reports a failed return, and names the way out if a local volume is no longer on the host of the
+// instance's disks. Only a command lets a guest boot without its volumes, and only if it doesn't boot from one.
+func (c *Creator) reportNoReturn(in *spec.Instance, trash *state.Trash) {
+	volume := findVolumeElsewhere(c.undeleteRequest(in, trash))
+	if volume == "" {
+		guard.ReportNoReturn(c.draft, trash, in.Source)
+		return
 	}
-	return []string{fmt.Sprintf("%s is on another host. %s boots the guest without volumes, and the next apply "+
-		"attaches them.", q.Volumes[i].Address, advise.Command("undelete %s", in.Address))}
+	remedy, advice := plan.RemedyUndelete,
+		advise.Command("undelete %s", in.Address)+" boots the guest without volumes, and the next apply attaches them."
+	if trash.Was.IsVolumeBacked() {
+		remedy, advice = plan.RemedyFresh, "A new guest would boot from the same volume, with its data."
+	}
+	m := guard.DescribeNoReturn(trash, in.Source, fmt.Sprintf("%s is on another host. %s", volume, advice))
+	m.Remedy.Kind = remedy
+	c.draft.Fail(m)
+}
+
+// findVolumeElsewhere returns a local volume that is not on the host that a request is bound to, or "".
+func findVolumeElsewhere(q *placement.Request) spec.Address {
+	for _, v := range q.Volumes {
+		if isElsewhere(v, q) {
+			return v.Address
+		}
+	}
+	return ""
 }

@@ -39,11 +39,16 @@ func WarnReturned(out *draft.Draft, a spec.Address, at spec.Source, more ...stri
 }
 
 // ReportNoReturn says that an instance or volume can't come back now, and so isn't made at all.
-func ReportNoReturn(out *draft.Draft, trash *state.Trash, at spec.Source, advice ...string) {
+func ReportNoReturn(out *draft.Draft, trash *state.Trash, at spec.Source) {
+	out.Fail(DescribeNoReturn(trash, at))
+}
+
+// DescribeNoReturn returns the error of ReportNoReturn, with further advice.
+func DescribeNoReturn(trash *state.Trash, at spec.Source, advice ...string) plan.Message {
 	kept := "Its data is kept until " + phrase.Time(trash.Expires) + "."
-	out.Fail(plan.Message{Code: plan.CodeReturned, Address: trash.Instance, Source: at,
+	return plan.Message{Code: plan.CodeReturned, Address: trash.Instance, Source: at,
 		Summary: fmt.Sprintf("%s can't come back from the trash now, and no empty one is made", trash.Instance),
-		Detail:  slices.Concat([]string{kept}, advice, []string{adviseFresh(trash.Instance)})})
+		Detail:  slices.Concat([]string{kept}, advice, []string{adviseFresh(trash.Instance)})}
 }
 
 func adviseFresh(a spec.Address) string {
