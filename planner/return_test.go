@@ -186,3 +186,33 @@ func TestReturnAfterBootVolumeHasMoved(t *testing.T) {
 		t.Errorf("the new guest doesn't have the volume: %+v", v)
 	}
 }
+
+// No guest moves aside for one that no host could bring back.
+func TestNoRoomIsMadeForRefusedReturn(t *testing.T) {
+	for name, refuse := range map[string]func(s *spec.Spec, a *spec.Instance){
+		"its network is gone": func(s *spec.Spec, a *spec.Instance) { s.Networks, a.NICs = nil, nil },
+		"its filters are too large": func(s *spec.Spec, a *spec.Instance) {
+			rules := make([]spec.SecurityRule, spec.MaxFilterEntries)
+			s.SecurityGroups = []spec.SecurityGroup{{Address: "security_group.g", Name: "g", Rules: rules}}
+			a.SecurityGroups = []spec.Address{"security_group.g"}
+		},
+		"its volume can't be attached": func(s *spec.Spec, a *spec.Instance) {
+			s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p"}}
+			a.Attach = []spec.Attach{{Volume: "volume.data", ReadOnly: true}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := inst("a", "big"), inst("b", "big")
+			b.NICs = nil
+			w := withDisks(t, localSpec(2, pinnedTo("host.h1", a)))
+			w.converge(localSpec(2))
+			w.converge(localSpec(2, pinnedTo("host.h1", b)))
+			s := localSpec(2, a, b)
+			refuse(s, &s.Instances[0])
+			p := w.plan(s, Options{MakeRoom: true, AllowPartial: true})
+			if len(p.Errors) != 2 || len(p.Unplaced) > 0 || p.Summary.Live > 0 {
+				t.Errorf("%v, %+v, %+v", subjects(p), p.Errors, p.Unplaced)
+			}
+		})
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -40,9 +41,12 @@ func (c *Creator) hasOtherImage(in *spec.Instance, was *state.Instance) bool {
 	return len(images.Diff(c.given, &fleet.Instance{Have: was, Want: in})) > 0
 }
 
-// admitReturn keeps an instance for placeReturning unless it is refused, so that no guest moves aside in vain.
+// admitReturn keeps an instance for placeReturning unless every host would refuse it, so that no guest moves aside in
+// vain. Only a lack of IP addresses and a taken domain name are found later.
 func (c *Creator) admitReturn(in *spec.Instance) {
-	if trash := c.given.Missed(in.Address); c.refuseUndelete(in, trash) {
+	trash := c.given.Missed(in.Address)
+	if c.refuseUndelete(in, trash) || port.RefuseLargeFilters(c.given, c.draft, in) ||
+		c.ports.RefuseFormerNetworks(in, trash.Was) || !c.volumes.CheckAtBoot(in, nil) {
 		guard.ReportNoReturn(c.draft, trash, in.Source)
 		return
 	}

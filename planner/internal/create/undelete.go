@@ -38,7 +38,7 @@ func (c *Creator) undelete(in *spec.Instance) {
 	}
 }
 
-// refuseUndelete refuses to undelete an instance for the reasons that don't depend on a host.
+// refuseUndelete refuses to undelete an instance that may exist already, or whose block has another boot disk.
 func (c *Creator) refuseUndelete(in *spec.Instance, trash *state.Trash) bool {
 	return guard.RefuseDoubted(c.draft, trash, in.Source) || c.locator.RefuseStampedDuplicate(in) ||
 		c.locator.RefusePossibleDuplicate(in) || guard.RefuseOtherBootDisk(c.draft, in, trash.Was)

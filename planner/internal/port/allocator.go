@@ -127,25 +127,41 @@ func (al *Allocator) reportTakenMAC(in *spec.Instance, mac string, holder spec.A
 		Summary: fmt.Sprintf("%s can't have MAC %s: it belongs to %s", in.Address, mac, al.given.Describe(holder))})
 }
 
-// Reassign gives the undeleted instance b its former IP addresses, or new ones where those are taken. On failure it
-// adds an error and returns false.
-func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
-	b.NICs = slices.DeleteFunc(slices.Clone(b.NICs), func(n state.NIC) bool {
-		return n.SegmentationID != 0 && al.given.Index.Networks[n.Network] == nil // The VLAN may be another's by now.
-	})
-	nics := make([]state.NIC, len(b.NICs))
-	for i, n := range b.NICs {
-		nics[i] = n
+// RefuseFormerNetworks refuses to undelete an instance that can't join a network in which it was.
+func (al *Allocator) RefuseFormerNetworks(in *spec.Instance, was *state.Instance) bool {
+	for _, n := range al.keptNICs(was) {
 		network := al.given.Index.Networks[n.Network]
 		if network == nil {
 			al.draft.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s had an interface in %s, which isn't in the spec any more",
 					in.Address, n.Network)})
-			return false
+			return true
 		}
 		if al.refuseContestedVLAN(in, network) {
-			return false
+			return true
 		}
+	}
+	return false
+}
+
+// keptNICs returns the interfaces with which an instance comes back from the trash.
+func (al *Allocator) keptNICs(was *state.Instance) []state.NIC {
+	return slices.DeleteFunc(slices.Clone(was.NICs), func(n state.NIC) bool {
+		return n.SegmentationID != 0 && al.given.Index.Networks[n.Network] == nil // The VLAN may be another's by now.
+	})
+}
+
+// Reassign gives the undeleted instance b its former IP addresses, or new ones where those are taken. On failure it
+// adds an error and returns false.
+func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
+	if al.RefuseFormerNetworks(in, b) {
+		return false
+	}
+	b.NICs = al.keptNICs(b)
+	nics := make([]state.NIC, len(b.NICs))
+	for i, n := range b.NICs {
+		nics[i] = n
+		network := al.given.Index.Networks[n.Network]
 		nics[i].SegmentationID = network.SegmentationID
 		a := al.subnetOf(network)
 		use := func(ip string) Use { return Use{in.Address, network, n.VLAN, canonical(ip)} }

@@ -18,10 +18,8 @@ import (
 // AttachAtBoot returns the volume disks that a new instance on h boots with, and the jobs that must come first. If a
 // volume is unavailable, it adds an error and returns false.
 func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.Disk, after []*draft.Job, ok bool) {
-	for _, at := range in.Attach {
-		if !l.checkAvailable(in, l.entries[at.Volume], h, false) {
-			return nil, nil, false
-		}
+	if !l.CheckAtBoot(in, h) {
+		return nil, nil, false
 	}
 	for _, at := range bootFirst(in.Attach) {
 		v := l.entries[at.Volume]
@@ -58,6 +56,17 @@ func (l *Ledger) BootImage(in *spec.Instance) *state.VolumeImage {
 	return cmp.Or(l.entries[boot].have.Image, l.given.State.VolumeImage(boot), &state.VolumeImage{})
 }
 
+// CheckAtBoot reports whether a new instance on h can have all its volumes, and adds an error if not. With a nil h it
+// checks only what doesn't depend on the host.
+func (l *Ledger) CheckAtBoot(in *spec.Instance, h *fleet.Host) bool {
+	for _, at := range in.Attach {
+		if !l.checkAvailable(in, l.entries[at.Volume], h, false) {
+			return false
+		}
+	}
+	return true
+}
+
 // checkAvailable reports whether an instance on h can have a volume now, and adds an error if not. If the
 // caller fetches the volume, it may be on any host that answers.
 func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetches bool) bool {
@@ -78,7 +87,7 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetc
 		reason = "an operation is still under way on it"
 	case v.have.Instance != "" && v.have.Instance != in.Address:
 		reason = "it is still attached to " + string(v.have.Instance)
-	case !v.have.Pool.Shared && v.have.Host != h.Address() && (!fetches || l.AccessHost(v.have) == nil):
+	case h != nil && !v.have.Pool.Shared && v.have.Host != h.Address() && (!fetches || l.AccessHost(v.have) == nil):
 		reason = fmt.Sprintf("it is in a local pool of %s, and the instance is on %s",
 			l.given.HostName(v.have.Host), h.Name())
 	default:
