@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -214,5 +215,69 @@ func TestNoRoomIsMadeForRefusedReturn(t *testing.T) {
 				t.Errorf("%v, %+v, %+v", subjects(p), p.Errors, p.Unplaced)
 			}
 		})
+	}
+}
+
+// named returns n guests with blocks of their own on a host.
+func named(prefix, flavor string, n int, host spec.Address) (all []spec.Instance) {
+	for i := range n {
+		all = append(all, pinnedTo(host, inst(fmt.Sprint(prefix, i), flavor)))
+	}
+	return all
+}
+
+// Guests that fit anyway, or whose host is closed, don't use up the searches for single guests.
+func TestRoomIsMadeForReturnAfterManyOthers(t *testing.T) {
+	for _, mode := range []spec.Mode{spec.ModeActive, spec.ModeDrain} {
+		guest := rivalries["anti-affinity"]
+		others := append(named("x", "small", 8, "host.h3"), named("y", "small", 8, "host.h4")...)
+		c, d := pinnedTo("host.h5", inst("c", "big")), pinnedTo("host.h5", inst("d", "big")) // Only one of them fits.
+		w := withDisks(t, localSpec(5, append(others, c, pinnedTo("host.h1", guest("z")))...))
+		was := w.uuidOf("instance.z")
+		w.converge(localSpec(5))
+		w.converge(localSpec(5, d))
+		w.alter("instance.d", func(in *state.Instance) { in.Disks = []state.Disk{{Role: "root", Path: "/p/d"}} })
+		w.converge(localSpec(5, pinnedTo("host.h1", guest("b"))))
+		s := localSpec(5, append(others, c, d, guest("z"), guest("b"))...)
+		s.Hosts[2].Mode, s.Hosts[3].Mode = mode, mode
+		p := w.approve(s, Options{MakeRoom: true, AllowPartial: true})
+		if w.run(); w.uuidOf("instance.z") != was {
+			t.Errorf("%s: it is not back: %s", mode, messagesOf(p))
+		}
+	}
+}
+
+// If the search for all gives up, each guest is still tried alone, and the plan says only once that it gave up.
+func TestRoomIsMadeForReturnAfterSearchGaveUp(t *testing.T) {
+	const hosts = 13
+	guest := rivalries["anti-affinity"]
+	x := pinnedTo("host.h1", inst("x", "three")) // Each host will have 1 GiB free, so no move helps this one.
+	w := withDisks(t, localSpec(hosts, x, pinnedTo("host.h2", guest("a"))))
+	was := w.uuidOf("instance.a")
+	w.converge(localSpec(hosts))
+	fill := []spec.Instance{pinnedTo("host.h2", guest("b"))}
+	for _, h := range localSpec(hosts).Hosts {
+		fill = append(fill, named(h.Name+"-", "three", 5, h.Address)...)
+	}
+	w.converge(localSpec(hosts, fill...))
+	for i := range fill {
+		fill[i].Host = ""
+	}
+	p := w.approve(localSpec(hosts, append(fill, x, guest("a"))...), Options{MakeRoom: true, AllowPartial: true})
+	if w.run(); w.uuidOf("instance.a") != was || strings.Count(messagesOf(p), "gave up") != 1 {
+		t.Errorf("%v: %s", subjects(p), messagesOf(p))
+	}
+}
+
+// The advice to make room is given once, and doesn't call a returning guest new.
+func TestRoomForReturnsIsAdvisedOnce(t *testing.T) {
+	on := func(name string, host spec.Address) spec.Instance { return pinnedTo(host, inst(name, "big")) }
+	back := []spec.Instance{on("a", "host.h1"), on("b", "host.h2")}
+	w := withDisks(t, localSpec(3, back...))
+	w.converge(localSpec(3))
+	w.converge(localSpec(3, on("c", "host.h1"), on("d", "host.h2")))
+	p := w.plan(localSpec(3, append(back, inst("c", "big"), inst("d", "big"))...), Options{})
+	if all := messagesOf(p); strings.Count(all, "-make-room") != 1 || strings.Contains(all, "new instance") {
+		t.Error(all)
 	}
 }

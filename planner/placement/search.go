@@ -80,6 +80,9 @@ func (x *Index) Accepts(r *Request, i int) bool {
 	return passes(x.static, x.fleet, r, i) && passes(x.dynamic, x.fleet, r, i)
 }
 
+// HasCandidates reports whether any host passes the static filters for r. If none does, no move makes room for it.
+func (x *Index) HasCandidates(r *Request) bool { return len(x.candidates(r.facts(), r)) > 0 }
+
 // Footprint is Occupant together with the volumes that are made for the instance, or travel with it.
 func (r *Request) Footprint() Occupant {
 	o := r.Occupant()

@@ -80,7 +80,7 @@ func (c *Creator) Place(unshelving []*fleet.Instance, admitted []*spec.Instance,
 	release := c.holdRoomOfEnding()
 	defer release()
 	c.placeReturning(makeRoom)
-	c.searchHosts(c.newRequests(unshelving, admitted), makeRoom)
+	c.searchHosts(c.newRequests(unshelving, admitted), makeRoom, "")
 	c.rejected = placement.Rejected{} // Moves and terminations have made room since Admit.
 	for _, inst := range unshelving {
 		c.unshelve(inst)

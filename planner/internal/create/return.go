@@ -71,7 +71,7 @@ const maxLoneSearches = 16
 // so that one without hope doesn't let the disks of the others expire.
 func (c *Creator) placeReturning(makeRoom RoomMaker) {
 	all := orderByHints(c.returning)
-	advice := c.searchHosts(c.returnRequests(all...), makeRoom)
+	told := c.searchHosts(c.returnRequests(all...), makeRoom, "")
 	c.rejected = placement.Rejected{}
 	var left []*spec.Instance
 	for _, in := range all {
@@ -81,13 +81,24 @@ func (c *Creator) placeReturning(makeRoom RoomMaker) {
 			left = append(left, in)
 		}
 	}
-	for k, in := range left {
-		if c.given.Searches && len(all) > 1 && advice == "" && k < maxLoneSearches {
-			c.searchHosts(c.returnRequests(in), makeRoom)
+	searches := 0
+	for _, in := range left {
+		if len(all) > 1 && isRoomUnknown(told) && searches < maxLoneSearches && c.isWorthSearch(in) {
+			told = c.searchHosts(c.returnRequests(in), makeRoom, told)
 			c.rejected = placement.Rejected{}
+			searches++
 		}
 		c.planReturn(in)
 	}
+}
+
+// isWorthSearch reports whether a returning instance has no host now, and a search for room might find it one.
+func (c *Creator) isWorthSearch(in *spec.Instance) bool {
+	if !c.given.Searches || c.picker.Budget().IsSpent() {
+		return false
+	}
+	q := c.undeleteRequest(in, c.given.Missed(in.Address))
+	return c.picker.Index.HasCandidates(q) && findVolumeElsewhere(q) == "" && c.picker.Index.Pick(q) < 0
 }
 
 // holdRoomOfEnding keeps new instances out of the room of those that a later plan must bring back to the same host.

@@ -51,14 +51,15 @@ func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
 }
 
 // searchHosts chooses hosts for all requests at once, except those that no host takes even alone. If it finds none, it
-// says why, and the instances are placed one by one. It returns the advice about making room that it has given.
-func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) (told string) {
+// says why, and the instances are placed one by one. It takes and returns the last advice about making room that
+// was given for such requests, which it doesn't repeat.
+func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker, told string) string {
 	for len(rs) > 0 {
 		found := c.picker.Search(rs)
-		if advice := ""; found.Outcome != placement.Found && (told == "" || told == schedule.RoomGaveUp) {
+		if advice := ""; found.Outcome != placement.Found && isRoomUnknown(told) {
 			if found.Hosts, advice = makeRoom(rs); advice != "" && advice != told {
 				c.draft.Warn(plan.Message{Code: schedule.CodeOfAdvice(advice), Address: rs[0].Instance,
-					Summary: "not every new instance has a host. " + advice})
+					Summary: describeLack(rs[0]) + advice})
 				told = advice
 			}
 		}
@@ -78,6 +79,17 @@ func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker) (told
 		rs = slices.DeleteFunc(rs, func(q *placement.Request) bool { return q == nil })
 	}
 	return told
+}
+
+// isRoomUnknown reports whether the advice so far names no way to make room.
+func isRoomUnknown(told string) bool { return told == "" || told == schedule.RoomGaveUp }
+
+// describeLack returns the sentence that precedes the advice about making room for requests like q.
+func describeLack(q *placement.Request) string {
+	if q.Returns {
+		return "not every instance has room to come back from the trash. "
+	}
+	return "not every new instance has a host. "
 }
 
 // choose returns the host that the search has found for a request, or else the best one, or -1.
