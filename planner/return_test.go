@@ -281,3 +281,58 @@ func TestRoomForReturnsIsAdvisedOnce(t *testing.T) {
 		t.Error(all)
 	}
 }
+
+// A termination keeps its room only for a guest that will return, and that has no other host to return to.
+func TestTerminationKeepsRoomOnlyForReturn(t *testing.T) {
+	const a = "shop/instance.a"
+	type setup struct {
+		*testFleet
+		back        *spec.Spec
+		ends, plans Options
+	}
+	for name, c := range map[string]struct {
+		before, after func(*setup) // the start of the termination
+		keeps         bool
+	}{
+		"it returns":   {keeps: true},
+		"destroy":      {before: func(c *setup) { c.ends = Options{Destroy: true, Tenant: "shop"} }},
+		"no retention": {after: func(c *setup) { c.back.Instances[0].TrashRetention = 0 }},
+		"shared pool":  {after: func(c *setup) { c.alter(a, func(in *state.Instance) { in.Pool.Shared = true }) }},
+		"fresh":        {after: func(c *setup) { c.plans.Fresh = []spec.Address{a} }},
+		"older record": {after: func(c *setup) { c.st.Level = state.LevelRealSize - 1 }},
+		"other image":  {after: func(c *setup) { c.back.Instances[0].Image = "image.other" }},
+		"API": {after: func(c *setup) {
+			c.st = Propose(c.st, c.back, Options{})
+			c.st.Desired.Base, c.back, c.plans.Tenant = nil, nil, "shop"
+			for _, rev := range c.st.Revisions.All() {
+				rev.API = rev.Stack == "shop"
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			base, guests := localSpec(1), localSpec(1, inst("a", "big"), inst("b", "big")).Instances
+			base.Images = append(base.Images,
+				spec.Image{Address: "image.other", Name: "other", Location: "/other", Format: "qcow2"})
+			w := &setup{testFleet: newTestFleet(t, base), back: tenantSpec("shop", guests...)}
+			w.converge(base)
+			w.converge(tenantSpec("shop", guests[0]))
+			w.alter(a, func(in *state.Instance) { in.Disks = []state.Disk{{Role: "root", Path: "/p/a"}} })
+			if c.before != nil {
+				c.before(w)
+			}
+			if r := w.start(w.approve(tenantSpec("shop"), w.ends).Operations[0].ID); r != nil {
+				t.Fatal(r)
+			}
+			if c.after != nil {
+				c.after(w)
+			}
+			if w.back != nil {
+				w.st = Propose(w.st, w.back, w.plans)
+			}
+			p := Compute(w.st, w.obs, w.now(), w.plans)
+			if slices.Contains(subjects(p), "create shop/instance.b") == c.keeps {
+				t.Errorf("%v: %s", subjects(p), messagesOf(p))
+			}
+		})
+	}
+}

@@ -25,12 +25,17 @@ func (c *Creator) returns(in *spec.Instance) bool {
 // isAnother reports whether a block describes a replacement of the instance that had its address: one with another
 // name, another image or boot volume, or a smaller disk. The old disks could not serve it.
 func (c *Creator) isAnother(in *spec.Instance, trash *state.Trash) bool {
-	was, flavor, boot := trash.Was, c.given.Index.Flavors[in.Flavor], in.BootVolume()
-	if in.Name != was.Name { // That is the name with which it was created.
+	if in.Name != trash.Was.Name { // That is the name with which it was created.
 		if old := c.given.SpecBefore(trash).Instances[in.Address]; old != nil && old.Name != in.Name {
 			return true
 		}
 	}
+	return c.needsOtherDisks(in, trash.Was)
+}
+
+// needsOtherDisks is isAnother without the name.
+func (c *Creator) needsOtherDisks(in *spec.Instance, was *state.Instance) bool {
+	flavor, boot := c.given.Index.Flavors[in.Flavor], in.BootVolume()
 	return flavor == nil || was.Found != nil ||
 		was.IsVolumeBacked() != (boot != "") || c.volumes.IsMadeAnew(boot) ||
 		in.Image != was.Image && c.hasOtherImage(in, was) ||
@@ -118,14 +123,18 @@ func (c *Creator) holdRoomOfEnding() (release func()) {
 	}
 }
 
-// endsToReturn reports whether a job terminates an instance with a local disk whose block is back. It had begun by
-// then, or it would have been withdrawn.
+// endsToReturn reports whether a job terminates an instance with a local disk that a later plan will bring back.
+// The job had begun when the block came back, or it would have been withdrawn.
 func (c *Creator) endsToReturn(j *draft.Job) bool {
-	if !j.Approved || j.Op.Action != state.Terminate || j.From < 0 || c.given.Index.Instances[j.Op.Instance] == nil {
+	if !j.Approved || j.Op.Action != state.Terminate || j.From < 0 || j.Op.Reason.Code == state.ReasonDestroy {
+		return false
+	}
+	want := c.given.Index.Instances[j.Op.Instance]
+	if want == nil || !c.given.MayReturn() || c.given.WantsEmpty(want.Address) {
 		return false
 	}
 	in, ok := c.given.State.Instances.Get(string(j.Op.Instance))
-	return ok && in.TrashRetention > 0 && in.Found == nil && j.Op.Reason.Code != state.ReasonDestroy &&
+	return ok && in.TrashRetention > 0 && !c.needsOtherDisks(want, in) &&
 		slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Role != "config" && !in.PoolOf(d).Shared })
 }
 

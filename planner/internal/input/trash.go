@@ -36,11 +36,16 @@ func (g *Given) Undeletable(a spec.Address) *state.Trash {
 // has then asked for a destroy or for an empty successor. An API client names what it wants back.
 func (g *Given) Missed(a spec.Address) *state.Trash {
 	last := g.LastLife(a)
-	if last == nil || last.Succeeded || last.Destroyed && !last.Wanted || g.State.OwnedByAPI(a.Tenant()) ||
-		slices.ContainsFunc(g.Options.Fresh, func(f spec.Address) bool { return f == plan.FreshAll || f.Covers(a) }) {
+	if last == nil || last.Succeeded || last.Destroyed && !last.Wanted || g.WantsEmpty(a) {
 		return nil
 	}
 	return last
+}
+
+// WantsEmpty reports whether a new block at an address asks for an empty instance or volume, whatever the trash has.
+func (g *Given) WantsEmpty(a spec.Address) bool {
+	return g.State.OwnedByAPI(a.Tenant()) ||
+		slices.ContainsFunc(g.Options.Fresh, func(f spec.Address) bool { return f == plan.FreshAll || f.Covers(a) })
 }
 
 // MayReturn reports whether the plan brings back from the trash what no command names.
