@@ -33,7 +33,9 @@ func (s *simulation) notePermits(st state.State) {
 	for id, b := range st.Backups.All() {
 		c.backups[id] = cmp.Or(c.backups[id], b)
 	}
-	for id, op := range st.Operations.All() {
+	ops := maps.Collect(st.Operations.All())
+	for _, id := range slices.SortedFunc(maps.Keys(ops), state.CompareIDs) { // A revert needs the earlier permits.
+		op := ops[id]
 		if p := c.permits[id]; p != nil {
 			p.op = op
 			continue
@@ -288,7 +290,7 @@ func (s *simulation) closePermits(guest string, disks []diskID) {
 }
 
 // TestRevertOfResizeIsChecked checks that a revert may give a guest only what its disk held during the resize, and only
-// if that resize has left it the new size.
+// if that resize has left it the new size. The ID of the revert comes first in the order of strings.
 func TestRevertOfResizeIsChecked(t *testing.T) {
 	const unready = state.StepNotReady + "it doesn't answer"
 	at := func(minute time.Duration) time.Time { return time.Time{}.Add(minute * time.Minute) }
@@ -316,10 +318,10 @@ func TestRevertOfResizeIsChecked(t *testing.T) {
 		st.Instances = st.Instances.With("instance.a", &state.Instance{UUID: "a"})
 		for _, op := range []*state.Operation{
 			{
-				ID: "1-1", Action: state.Resize, Kind: state.Revertible, Instance: "instance.a",
+				ID: "99-1", Action: state.Resize, Kind: state.Revertible, Instance: "instance.a",
 				Phase: c.phase, Steps: c.steps, Started: at(10), Ended: at(12),
 			},
-			{ID: "2-1", Action: state.Revert, Instance: "instance.a", Phase: state.Running, Started: at(20)},
+			{ID: "100-1", Action: state.Revert, Instance: "instance.a", Phase: state.Running, Started: at(20)},
 		} {
 			st.Operations = st.Operations.With(op.ID, op)
 		}
