@@ -91,11 +91,11 @@ func pickFrom[T any](s *simulation, table iter.Seq2[string, *T], fits func(*T) b
 // ask plans and approves a one-off command, without waiting for the result. Many are refused.
 func (s *simulation) ask(a planner.Ask) { s.askWith(nil, a) }
 
-// askWith is ask with a spec to propose, which may be nil.
-func (s *simulation) askWith(part *spec.Spec, a planner.Ask) {
+// askWith is ask with a spec to propose, which may be nil. It returns the approved operations.
+func (s *simulation) askWith(part *spec.Spec, a planner.Ask) (ids []string) {
 	m, c := s.pickController()
 	if c == nil {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -117,6 +117,7 @@ func (s *simulation) askWith(part *spec.Spec, a planner.Ask) {
 	}
 	s.log("%s was asked to %s %s %s %s: %v, stale %t, %v", m.id, a.Action, a.Instance, a.Name, a.Disk,
 		approved.Operations, approved.Stale, err)
+	return approved.Operations
 }
 
 // rebalance spreads or packs the fleet, without waiting for the result.

@@ -15,10 +15,11 @@ import (
 // remedy is what the operator has done for a guest that the faults have left frozen.
 type remedy struct{ uuid, name, why, code string }
 
-// noteRemedy notes the first remedy that the operator tries for a guest.
+// noteRemedy notes each remedy that the operator tries for a guest, once.
 func (s *simulation) noteRemedy(r remedy) {
 	s.log("the operator tries %s for %s: %s; it is %v", r.code, r.name, r.why, s.describeDomains(r.uuid))
-	if !slices.ContainsFunc(s.remedies, func(tried remedy) bool { return tried.uuid == r.uuid }) {
+	isSame := func(tried remedy) bool { return tried.uuid == r.uuid && tried.code == r.code }
+	if !slices.ContainsFunc(s.remedies, isSame) {
 		s.remedies = append(s.remedies, r)
 	}
 }

@@ -3,10 +3,12 @@ package simulation
 import (
 	"context"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,8 +37,8 @@ func findUnreturned(st state.State, part *spec.Spec) (waiting []*state.Trash) {
 	return waiting
 }
 
-// helpToReturn makes room if the plan says that this helps. It asks for an empty guest or volume only if there is no
-// room even so, or if the operator has given it up and its files are gone. Any other refusal stays a finding.
+// helpToReturn follows the advice of the plan, and asks for an empty guest or volume if the operator has given it up
+// and its files are gone.
 func (s *simulation) helpToReturn(part *spec.Spec, waiting []*state.Trash) {
 	_, c := s.pickController()
 	if c == nil {
@@ -49,27 +51,69 @@ func (s *simulation) helpToReturn(part *spec.Spec, waiting []*state.Trash) {
 	if err != nil {
 		return
 	}
+	var undeletes []string
 	for _, trash := range waiting {
 		a := trash.Instance
-		switch {
-		case slices.Contains(s.givenUp, a) && s.lacksFiles(trash):
+		if slices.Contains(s.givenUp, a) && s.lacksFiles(trash) {
 			s.log("the operator asks for an empty %s, whose files are gone", a)
 			opts.Fresh = append(opts.Fresh, a)
-		case findUnplaced(plan, a) == nil || !hasMessage(plan.Errors, planner.CodeReturned, a):
-		case slices.ContainsFunc(waiting, func(other *state.Trash) bool {
-			return hasMessage(plan.Warnings, planner.CodeMakeRoom, other.Instance) // One warning stands for all.
-		}):
-			s.noteRemedy(remedy{trash.UUID, string(a), "its host has no room for its return", "-make-room"})
+			continue
+		}
+		code, why := chooseReturnRemedy(plan, a, waiting)
+		if code != "" {
+			s.noteRemedy(remedy{trash.UUID, string(a), why, code})
+		}
+		switch code {
+		case "undelete":
+			undeletes = append(undeletes, s.askWith(part, planner.Ask{Action: planner.AskUndelete, Instance: a})...)
+		case "-make-room":
 			opts.MakeRoom = true
-		default:
-			s.noteRemedy(remedy{trash.UUID, string(a), "no room can be made for its return", "-fresh"})
+		case "-fresh":
 			opts.Fresh = append(opts.Fresh, a)
 		}
 	}
-	if opts.MakeRoom || len(opts.Fresh) > 0 {
+	if len(undeletes) > 0 {
+		s.awaitOperations(undeletes)
+	}
+	if opts.MakeRoom || len(opts.Fresh)+len(undeletes) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // The undeletes may have taken long.
+		defer cancel()
 		ids, _ := s.applyParts(ctx, []*spec.Spec{part}, opts)
 		s.awaitOperations(ids)
 	}
+}
+
+// roomFilters are the filters that reject a host for its capacity, or for the groups of its guests.
+var roomFilters = []string{
+	"ram", "disk", "core", "num_instances", "pci_passthrough", "numa_topology",
+	"server_group_affinity", "server_group_anti_affinity",
+}
+
+// chooseReturnRemedy returns what the operator does for a guest that can't return, and why. It returns nothing for a
+// refusal that must stay a finding.
+func chooseReturnRemedy(plan *planner.Plan, a spec.Address, waiting []*state.Trash) (code, why string) {
+	unplaced := findUnplaced(plan, a)
+	i := slices.IndexFunc(plan.Errors, func(m planner.Message) bool {
+		return m.Code == planner.CodeReturned && m.Address == a
+	})
+	if i < 0 || unplaced == nil || len(unplaced.Placement.Rejections) == 0 {
+		return "", ""
+	}
+	rejections, advised := unplaced.Placement.Rejections, plan.Errors[i].Remedy.Kind
+	// The last filter has rejected the hosts that came closest. The earlier ones include the binding to a host.
+	switch filter := rejections[len(rejections)-1].Filter; {
+	case filter == "volume" && advised == planner.RemedyUndelete:
+		return "undelete", "its local volume is on another host"
+	case filter == "volume" && advised == planner.RemedyFresh:
+		return "-fresh", "it boots from a volume, and has one on another host"
+	case slices.ContainsFunc(waiting, func(other *state.Trash) bool {
+		return hasMessage(plan.Warnings, planner.CodeMakeRoom, other.Instance) // One warning stands for all.
+	}):
+		return "-make-room", "its host has no room for its return"
+	case slices.Contains(roomFilters, filter):
+		return "-fresh", "no room can be made for its return: " + filter
+	}
+	return "", ""
 }
 
 // lacksAnyRoom reports whether an error is about a guest that can't return, and for which no host would have room
@@ -108,4 +152,33 @@ func (s *simulation) lacksFiles(trash *state.Trash) bool {
 		_, err := s.world.ReadFile(trash.Host.Short(), d.Path)
 		return err != nil && d.Role != "config"
 	})
+}
+
+// TestOperatorHidesNoRefusedReturn checks that only lack of room or the plan's advice leads to -fresh.
+func TestOperatorHidesNoRefusedReturn(t *testing.T) {
+	for _, c := range []struct {
+		filter  string
+		advised planner.RemedyKind
+		want    string
+	}{
+		{"ram", "", "-fresh"},
+		{"server_group_anti_affinity", "", "-fresh"},
+		{"volume", planner.RemedyUndelete, "undelete"},
+		{"volume", planner.RemedyFresh, "-fresh"},
+		{"volume", "", ""},
+		{"compatibility", "", ""},
+		{"compute", planner.RemedyUndelete, ""},
+	} {
+		const a = "instance.a"
+		plan := &planner.Plan{
+			Errors: []planner.Message{{Code: planner.CodeReturned, Address: a, Remedy: planner.Remedy{Kind: c.advised}}},
+			Unplaced: []planner.Unplaced{{
+				Address: a, Reason: state.Reason{Code: planner.CodeNoValidHost},
+				Placement: &placement.Placement{Rejections: []placement.Rejection{{Filter: "host"}, {Filter: c.filter}}},
+			}},
+		}
+		if got, _ := chooseReturnRemedy(plan, a, nil); got != c.want {
+			t.Errorf("%+v: the remedy is %q", c, got)
+		}
+	}
 }
