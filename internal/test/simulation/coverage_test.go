@@ -77,7 +77,7 @@ func (c coverage) String() string {
 func TestEveryOperationIsSimulated(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
 	if testing.Short() {
-		t.Skip("make test runs it; package reconcile runs every operation under the race detector")
+		t.Skip("the part unit runs it; package reconcile runs every operation under the race detector")
 	}
 	checkScenario(t, "operations", 6*time.Hour, 1)
 }

@@ -18,17 +18,10 @@ var (
 	ordinary  = flag.Bool("ordinary", false, "run all seeds of TestSimulation on ordinary Go")
 )
 
-func TestOneFixedHour(t *testing.T) {
+func TestFixedHours(t *testing.T) {
 	tier.Of(t, tier.CI)
 	needReplay(t)
-	t.Parallel()
-	checkHours(t, hoursFrom(1, 1))
-}
-
-func TestFourFixedHours(t *testing.T) {
-	tier.Of(t, tier.CI)
-	needReplay(t)
-	checkHours(t, hoursFrom(2, 4))
+	checkHours(t, hoursFrom(1, 5))
 }
 
 // TestEveryLayout simulates an hour of each layout of pools. That is long enough to require the rarer events too.

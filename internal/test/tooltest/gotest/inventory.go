@@ -35,10 +35,10 @@ func (n name) top() name {
 type test struct {
 	name
 	tiers     []tier.Tier
-	uses      string    // what has put it into CI, although it names a faster tier or none
+	uses      string    // something that it uses and that belongs in CI
 	needsLab  bool      // it is built only with the tag lab
 	avoidRace bool      // it isn't built for the race detector
-	raceTier  tier.Tier // the fastest tier that runs it under the race detector, if it names one
+	raceTier  tier.Tier // the fastest tier that runs it under the race detector, if that isn't its own
 	folder    *folder
 }
 
@@ -82,25 +82,11 @@ func readInventory(root string) ([]test, error) {
 		}
 		return nil
 	})
-	for i, t := range tests {
-		if !isSlow(t.tiers[0]) && t.String() != mainJob {
-			tests[i].raise(graph.slowUse(t))
-		}
-	}
+	deriveTiers(tests, graph)
 	slices.SortStableFunc(tests, func(a, b test) int {
 		return cmp.Or(b.folder.bytes-a.folder.bytes, cmp.Compare(a.Package, b.Package))
 	})
 	return tests, errors.Join(append(mistakes, err)...)
-}
-
-func isSlow(t tier.Tier) bool { return t >= tier.CI }
-
-// raise puts the test into CI for something that it uses, unless that is "".
-func (t *test) raise(uses string) {
-	if uses != "" {
-		slower := slices.DeleteFunc(t.tiers, func(own tier.Tier) bool { return own <= tier.CI })
-		t.uses, t.tiers = uses, append([]tier.Tier{tier.CI}, slower...)
-	}
 }
 
 // read adds a Go file to the folder and the graph, and returns its tests.

@@ -133,29 +133,30 @@ func TestPlain(t *testing.T) {}
 //
 ` + tier.RaceInAll + `
 func TestSweep(t *testing.T) {}`})
-	tests, err := readInventory(".")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for args, want := range map[string]string{
 		"-part unit test":          "TestPlain TestSweep",
 		"-part race ci":            "TestPlain",
 		"-part race all":           "TestPlain TestSweep",
 		"-part race -from all all": "TestSweep",
 	} {
-		o, err := parseOptions(strings.Fields(args))
-		parts, selectErr := selectParts(tests, o)
-		if err := errors.Join(err, selectErr); err != nil {
-			t.Fatalf("%s: %v", args, err)
-		}
-		var got []string
-		for _, found := range parts[0].tests {
-			got = append(got, found.Test)
-		}
-		if strings.Join(got, " ") != want {
+		if got := selectedTests(t, args); strings.Join(got, " ") != want {
 			t.Errorf("%s takes %q, want %q", args, got, want)
 		}
 	}
+}
+
+// selectedTests returns the names of the tests that a command line selects in its first part.
+func selectedTests(t *testing.T, args string) (names []string) {
+	tests, readErr := readInventory(".")
+	o, err := parseOptions(strings.Fields(args))
+	parts, selectErr := selectParts(tests, o)
+	if err := errors.Join(readErr, err, selectErr); err != nil {
+		t.Fatalf("%s: %v", args, err)
+	}
+	for _, found := range parts[0].tests {
+		names = append(names, found.Test)
+	}
+	return names
 }
 
 func TestBadDeclarationsAreRefused(t *testing.T) {
@@ -178,7 +179,7 @@ func TestEveryTestOfTheModuleHasATier(t *testing.T) {
 	if err != nil || !slices.ContainsFunc(tests, func(found test) bool { return found.Test == t.Name() }) {
 		t.Fatalf("found %d tests: %v", len(tests), err)
 	}
-	if !slices.ContainsFunc(tests, func(found test) bool { return found.String() == mainJob && found.tiers[0] == tier.Test }) {
+	if !slices.ContainsFunc(tests, func(found test) bool { return found.String() == mainJob && !isSlow(found.tiers[0]) }) {
 		t.Errorf("make test doesn't run the main job, %s", mainJob)
 	}
 	for _, found := range tests {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
 	"go/types"
@@ -9,9 +10,6 @@ import (
 	"strconv"
 	"strings"
 )
-
-// mainJob is the only test that make test runs whatever it uses.
-const mainJob = "e2e TestQuickstart"
 
 // These are the things that put a test into CI, besides those for which a helper calls tier.Require.
 const (
@@ -153,7 +151,7 @@ type useReader struct {
 func (r useReader) visit(node ast.Node) bool {
 	switch node := node.(type) {
 	case *ast.FuncDecl: // A method's name is not that of a function.
-		ast.Inspect(&ast.FuncLit{Type: node.Type, Body: node.Body}, r.visit)
+		ast.Inspect(&ast.FuncLit{Type: node.Type, Body: cmp.Or(node.Body, &ast.BlockStmt{})}, r.visit)
 		return false
 	case *ast.CommClause: // A timer among other cases only ends a test that hangs.
 		ast.Inspect(&ast.BlockStmt{List: node.Body}, r.visit)

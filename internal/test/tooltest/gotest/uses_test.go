@@ -65,9 +65,33 @@ func TestCase(t *testing.T) {
 		"Helper": ci + realWait, "Table": ci + realWait, "Method": ci + realWait, "Timer": ci + realWait,
 		"Goroutine": ci + realGoroutine, "Group": ci + realGoroutine, "Process": ci + backgroundProcess,
 		"Server": ci + realServer, "Browser": ci + "a browser", "Hosts": ci + realHosts, "BesideTheSDK": ci + awsSDK,
-		"Insists": "[ci all] " + realWait, "Rare": "[all]", "Case": "[quick all]", "Quickstart": "[test]",
+		"Insists": "[ci all] " + realWait, "Rare": "[all] " + realWait, "Case": "[quick all]",
+		"Quickstart": "[test] " + realHosts,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestRaceDetectorSamplesLargePackagesInCI(t *testing.T) {
+	large := header + "func serve() {\n\tgo serve()\n}\n"
+	for i := range 2 * maxRaced {
+		large += fmt.Sprintf("func TestVirtual%d(t *testing.T) {}\nfunc TestReal%[1]d(t *testing.T) { serve() }\n", i)
+	}
+	enterSample(t, map[string]string{"a_test.go": large})
+	count := func(args, prefix string) (n int) {
+		for _, name := range selectedTests(t, args) {
+			if strings.HasPrefix(name, prefix) {
+				n++
+			}
+		}
+		return n
+	}
+	sample, rest := count("-part race ci", "TestVirtual"), count("-part race -from all all", "TestVirtual")
+	if sample == 0 || sample > maxRaced || sample+rest != 2*maxRaced {
+		t.Errorf("of %d tests in virtual time, CI takes %d and make test-all adds %d", 2*maxRaced, sample, rest)
+	}
+	if n := count("-part race ci", "TestReal"); n != 2*maxRaced {
+		t.Errorf("of %d tests in real time, CI takes %d", 2*maxRaced, n)
 	}
 }
