@@ -129,6 +129,21 @@ func TestDrainLeavesRoomForReturn(t *testing.T) {
 	}
 }
 
+// The drain leaves that room also if there is none for all new guests.
+func TestDrainLeavesRoomForReturnBesideTooManyGuests(t *testing.T) {
+	guest := rivalries["anti-affinity"]
+	other, b := pinnedTo("host.h2", inst("other", "three")), pinnedTo("host.h3", guest("b"))
+	w := withDisks(t, localSpec(3, pinnedTo("host.h1", guest("a")), b, other))
+	was := w.uuidOf("instance.a")
+	w.converge(localSpec(3, b, other))
+	s := localSpec(3, guest("a"), guest("b"), guest("new"), other)
+	s.Hosts[2].Mode = spec.ModeDrain
+	p := w.approve(s, Options{AllowPartial: true})
+	if w.run(); w.uuidOf("instance.a") != was {
+		t.Errorf("it is not back: %+v, %+v", p.Changes, p.Errors)
+	}
+}
+
 // A guest can't boot with a local volume that has gone to another host. The plan names the command that brings it back
 // without, and the next plan unites them.
 func TestReturnAfterVolumeHasMoved(t *testing.T) {

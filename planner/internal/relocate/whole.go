@@ -48,6 +48,11 @@ func (r *relocator) placeEverything() {
 	if len(creates) > 0 {
 		hosts = r.searchHosts(all, creates, nil)
 	}
+	// New instances can wait for room, but the disks of those in the trash expire.
+	returns := slices.DeleteFunc(slices.Clone(creates), func(q *placement.Request) bool { return !q.Returns })
+	if hosts == nil && len(returns) > 0 && len(returns) < len(creates) {
+		hosts = r.searchHosts(all, returns, nil)
+	}
 	var failed failure
 	if hosts == nil && misplaced > 0 {
 		hosts = r.searchHosts(all, nil, &failed)
