@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/lang/patch"
@@ -101,6 +102,7 @@ func writeFolder(t *testing.T, dir string, files map[string]string) *lang.Folder
 
 // Git accepts every patch, also below the top of a repository, and the patched folder has exactly the promised spec.
 func TestPatchGivesThePromisedSpec(t *testing.T) {
+	tooltest.Need(t, "git")
 	repository := t.TempDir()
 	if text, err := exec.Command("git", "init", repository).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, text)

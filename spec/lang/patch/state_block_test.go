@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/lang/patch"
@@ -85,6 +86,7 @@ func TestStartTakesBackWhatStopWrote(t *testing.T) {
 }
 
 func TestGitAppliesPatchesOfStateBlocks(t *testing.T) {
+	tooltest.Need(t, "git")
 	for name, c := range callers {
 		f := folderWithService(t, c.file, c.text)
 		for _, step := range []struct {
