@@ -44,6 +44,9 @@ func TestMain(m *testing.M) {
 // between commands. A plain go test takes every third, and -run chooses among all.
 func TestScripts(t *testing.T) {
 	files := slices.DeleteFunc(scripts(t), func(file string) bool { return takesRealTime(t, file) })
+	if len(files) == 0 && testing.Short() {
+		t.Skip("all scripts of -short take real time")
+	}
 	if !testing.Short() && !tier.Reaches(t, tier.Test) && flag.Lookup("test.run").Value.String() == "" {
 		var sample []string
 		for three := range slices.Chunk(files, 3) {

@@ -54,7 +54,7 @@ var proofs = map[string][]string{
 var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "update", "volume"}
 
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
-// it is about, and leave nothing to do. A plain go test takes a sample.
+// it is about, and leave nothing to do. make test takes a sample.
 func TestOperationExamples(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
 	t.Parallel()

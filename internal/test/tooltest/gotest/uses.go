@@ -24,7 +24,8 @@ const (
 // usesOfFunctions says what a test uses if it mentions a function.
 var usesOfFunctions = map[string]string{
 	"time.Sleep": realWait, "time.Tick": realWait, "time.NewTicker": realWait,
-	"net.Listen": realServer, "tls.Listen": realServer,
+	"net.Listen": realServer, "net.ListenUnix": realServer, "net.ListenUnixgram": realServer,
+	"net.ListenPacket": realServer, "tls.Listen": realServer, "transport.Listen": realServer,
 	"httptest.NewServer": realServer, "httptest.NewTLSServer": realServer, "httptest.NewUnstartedServer": realServer,
 }
 
@@ -153,9 +154,9 @@ func (r useReader) visit(node ast.Node) bool {
 	case *ast.FuncDecl: // A method's name is not that of a function.
 		ast.Inspect(&ast.FuncLit{Type: node.Type, Body: cmp.Or(node.Body, &ast.BlockStmt{})}, r.visit)
 		return false
-	case *ast.CommClause: // A timer among other cases only ends a test that hangs.
+	case *ast.CommClause: // A timer whose case does something ends a test that hangs. Without a body it is a pause.
 		ast.Inspect(&ast.BlockStmt{List: node.Body}, r.visit)
-		return false
+		return len(node.Body) == 0
 	case *ast.SelectorExpr:
 		r.readSelector(node)
 		return false

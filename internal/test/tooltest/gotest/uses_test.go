@@ -32,6 +32,7 @@ func TestIdleMethod(t *testing.T) { newSlow() }
 func TestShadow(t *testing.T)     { pause := 1; t.Log(pause) }
 func TestTimer(t *testing.T)      { <-time.After(1) }
 func TestGuard(t *testing.T)      { select { case <-done: case <-time.After(1): t.Fatal() } }
+func TestPoll(t *testing.T)       { select { case <-done: case <-time.After(1): } }
 func TestGoroutine(t *testing.T)  { go t.Log() }
 func TestGroup(t *testing.T)      { group.Go(t.Fail) }
 func TestBubble(t *testing.T)     { synctest.Test(t, func(t *testing.T) { go pause() }) }
@@ -63,6 +64,7 @@ func TestCase(t *testing.T) {
 	want := map[string]string{
 		"Pure": quick, "OtherType": quick, "IdleMethod": quick, "Shadow": quick, "Guard": quick, "Bubble": quick,
 		"Helper": ci + realWait, "Table": ci + realWait, "Method": ci + realWait, "Timer": ci + realWait,
+		"Poll":      ci + realWait,
 		"Goroutine": ci + realGoroutine, "Group": ci + realGoroutine, "Process": ci + backgroundProcess,
 		"Server": ci + realServer, "Browser": ci + "a browser", "Hosts": ci + realHosts, "BesideTheSDK": ci + awsSDK,
 		"Insists": "[ci all] " + realWait, "Rare": "[all] " + realWait, "Case": "[quick all]",
