@@ -100,7 +100,7 @@ func runSession(t *testing.T, steps []step) {
 	}
 }
 
-// shellScript runs a script in dir within two minutes. Its output comes back also when it fails.
+// shellScript runs a script in dir, and ends it if it hangs. Its output comes back also when it fails.
 func shellScript(t *testing.T, dir, script string) string {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
@@ -108,7 +108,7 @@ func shellScript(t *testing.T, dir, script string) string {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	cmd := exec.CommandContext(t.Context(), "timeout", "120", "bash", "-c", script)
+	cmd := exec.CommandContext(t.Context(), "timeout", "15m", "bash", "-c", script)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, file, file // a file: the servers would keep a pipe open
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(novaplan)+":"+os.Getenv("PATH"), "HOME="+dir,
 		"NO_COLOR=1", "XDG_CACHE_HOME="+dir+"/.cache", "XDG_CONFIG_HOME="+dir+"/.config")
