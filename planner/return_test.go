@@ -112,6 +112,20 @@ func TestRoomIsMadeForReturn(t *testing.T) {
 	}
 }
 
+// Giving up the data is not the only advice for a guest whose host is taken.
+func TestReturnWithoutHostLeadsToTheReason(t *testing.T) {
+	guest := rivalries["anti-affinity"]
+	w := withDisks(t, localSpec(1, guest("a")))
+	w.converge(localSpec(1))
+	w.converge(localSpec(1, guest("b")))
+	for _, asks := range [][]Ask{nil, {{Action: AskUndelete, Instance: "instance.a"}}} {
+		p := w.plan(localSpec(1, guest("a"), guest("b")), Options{Asks: asks})
+		if len(p.Errors) != 1 || !strings.Contains(fmt.Sprint(p.Errors[0].Detail), "novaplan explain instance.a") {
+			t.Errorf("with %v: %+v", asks, p.Errors)
+		}
+	}
+}
+
 // A guest that could go elsewhere doesn't take the only host to which another can return.
 func TestDrainLeavesRoomForReturn(t *testing.T) {
 	for name, guest := range rivalries {

@@ -165,7 +165,7 @@ func (c *Creator) planReturn(in *spec.Instance) {
 func (c *Creator) reportNoReturn(in *spec.Instance, trash *state.Trash) {
 	volume := findVolumeElsewhere(c.undeleteRequest(in, trash))
 	if volume == "" {
-		guard.ReportNoReturn(c.draft, trash, in.Source)
+		c.draft.Fail(guard.DescribeNoReturn(trash, in.Source, c.describeNoHost(in.Address)...))
 		return
 	}
 	remedy, advice := plan.RemedyUndelete,

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
@@ -34,8 +35,19 @@ func (c *Creator) undelete(in *spec.Instance) {
 	}
 	if len(c.draft.Errors) == earlier {
 		c.draft.Fail(plan.Message{Code: plan.CodeNotInTrash, Address: in.Address, Source: in.Source, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be undeleted now; its disks stay in the trash", in.Address)})
+			Summary: fmt.Sprintf("%s can't be undeleted now; its disks stay in the trash", in.Address),
+			Detail:  c.describeNoHost(in.Address)})
 	}
+}
+
+// describeNoHost gives the reason and the ways out if an instance in the trash has just found no host.
+func (c *Creator) describeNoHost(a spec.Address) []string {
+	all := c.draft.Unplaced
+	if len(all) == 0 || all[len(all)-1].Address != a {
+		return nil
+	}
+	return []string{fmt.Sprintf("No host takes it, and %s says why. If other guests are in its way, migrate them.",
+		advise.Command("explain %s", a))}
 }
 
 // refuseUndelete refuses to undelete an instance that may exist already, or whose block has another boot disk.
