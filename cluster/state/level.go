@@ -11,7 +11,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 12
+const Level uint32 = 13
 
 // The levels.
 const (
@@ -48,6 +48,8 @@ const (
 	// slow work, and a record of what each guest got at its first boot. It also adds the ways out of mishaps: resolve,
 	// cancel, lost hosts and pools, and the shutdown of a site. Rollouts wait until guests are ready.
 	LevelRealSize uint32 = 12
+	// LevelDrift adds what the record needs to follow changes that were made by hand.
+	LevelDrift uint32 = 13
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
