@@ -19,6 +19,8 @@ type Plan struct {
 	LeftOut  []LeftOut  // the hosts that Summary.Unseen counts
 	Outdated []Outdated // they make no plan non-empty
 	Rollouts []Rollout
+	// InForce is set if nothing of a proposed spec can be done, but that spec is in force already.
+	InForce bool `json:",omitempty"`
 
 	Operations []state.Operation // the new operations that an approval commits, in order
 	Cancel     []string          // IDs of obsolete pending operations, which are withdrawn first
@@ -180,6 +182,8 @@ type Message struct {
 	// Blocks means that the proposed spec must not be approved, because the protection behind this error would be lost
 	// with the revision that it replaces. See Plan.Blocked.
 	Blocks bool
+	// Unreached marks a warning that something stays other than the spec says, with neither a change nor an error.
+	Unreached bool `json:",omitempty"`
 	// Remedy repeats the advice in Detail for programs. It is zero for most messages.
 	Remedy Remedy `json:",omitzero"`
 }

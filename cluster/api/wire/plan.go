@@ -2,7 +2,7 @@ package wire
 
 // PlanFormat is the format_version of a plan: major.minor. A reader refuses a major number that it
 // doesn't know and ignores fields that it doesn't know.
-const PlanFormat = "1.3"
+const PlanFormat = "1.4"
 
 // Plan lists the changes that an apply would make, with their reasons.
 type Plan struct {
@@ -22,6 +22,8 @@ type Plan struct {
 	Cancel     []string    `json:"cancel,omitempty"` // ids of operations approved earlier that are withdrawn first
 	Hosts      []PlanHost  `json:"hosts"`
 	Summary    Summary     `json:"summary"`
+
+	InForce bool `json:"in_force,omitempty" doc:"nothing of the spec can be done, but it is in force already"`
 
 	LeftOut []LeftOut `json:"left_out,omitempty" doc:"hosts that couldn't be read; nothing is decided about them"`
 
@@ -153,6 +155,8 @@ type Message struct {
 	Detail  []string `json:"detail,omitempty"`
 	Source  Source   `json:"source,omitzero"`
 	Blocks  bool     `json:"blocks,omitempty"` // the error blocks the whole plan
+
+	Unreached bool `json:"unreached,omitempty" doc:"the warning says that something stays other than the spec says"`
 }
 
 // Source is a line of the spec.
@@ -243,12 +247,15 @@ func (p *Plan) Incomplete() bool {
 // Blocked reports whether the plan has errors or unplaced instances.
 func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 }
 
-// LeftAsTheyAre returns the instances that differ from the spec although the plan has neither a change nor an error
-// for them: those that are frozen, missing or off. A fenced host stands for the guests that wait for it.
+// LeftAsTheyAre returns the addresses that differ from the spec although the plan has neither a change nor an error
+// for them, such as guests that are frozen, missing or off. A fenced host stands for the guests that wait for it.
 func (p *Plan) LeftAsTheyAre() (addresses []string) {
 	for _, m := range p.Warnings {
-		switch m.Code {
+		switch m.Code { // An earlier server marks no warnings.
 		case "other-disks", "stays-off", "frozen", "missing", "fenced", "rolling", "rollout-halted":
+			m.Unreached = true
+		}
+		if m.Unreached {
 			addresses = append(addresses, m.Address)
 		}
 	}

@@ -178,8 +178,8 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 }
 
 func (c *comparison) warnStays(inst *fleet.Instance, why string, advice ...string) {
-	c.draft.Warn(plan.Message{Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Source(), Detail: advice,
-		Summary: fmt.Sprintf("%s is not evacuated from %s: %s", inst.Address(), inst.Host.Name(), why)})
+	c.draft.WarnUnreached(plan.Message{Code: plan.CodeFenced, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is not evacuated from %s: %s", inst.Address(), inst.Host.Name(), why), Detail: advice})
 }
 
 // mayRunUnobserved warns and returns true if a lost instance may be running on another silent host, because an
@@ -194,7 +194,7 @@ func (c *comparison) mayRunUnobserved(inst *fleet.Instance) bool {
 	if c.hosts.HasAnySpoken(doubtful) {
 		advice = "It is evacuated once these hosts can be read."
 	}
-	c.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
+	c.draft.WarnUnreached(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s is not evacuated from %s: it may be on %s",
 			inst.Address(), inst.Host.Name(), phrase.List(doubtful, 4)),
 		Detail: []string{advice}})
@@ -236,7 +236,7 @@ func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.
 				"They are left alone: started elsewhere, they would run twice. " + advice}})
 	}
 	if len(stranded) > 0 {
-		out.Warn(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.FencedAt(),
+		out.WarnUnreached(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.FencedAt(),
 			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s",
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
 			Detail: []string{

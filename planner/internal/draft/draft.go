@@ -140,3 +140,10 @@ func (d *Draft) Fail(m plan.Message) { d.Errors = append(d.Errors, m) }
 
 // Warn appends a warning.
 func (d *Draft) Warn(m plan.Message) { d.Warnings = append(d.Warnings, m) }
+
+// WarnUnreached appends a warning that something stays other than the spec says. As long as plans repeat it, it needs
+// attention, and no plan claims that the fleet matches the spec. It must name a way out.
+func (d *Draft) WarnUnreached(m plan.Message) {
+	m.Unreached = true
+	d.Warn(m)
+}

@@ -20,7 +20,11 @@ func Blocks(given *input.Given, p *plan.Plan, follow func(spec.Address) spec.Add
 	was, is := specsToCompare(given)
 	// Commands don't record a spec of which nothing can be carried out. With a line they would.
 	isRefused := p.Empty() && (len(p.Errors) > 0 || len(p.Unplaced) > 0 && !given.Options.Unasked)
-	if was == nil || isRefused {
+	if was == nil {
+		return
+	}
+	if isRefused {
+		p.InForce = hasBlocks(was) && len(specdiff.Compare(was, is)) == 0
 		return
 	}
 	// In a first plan, also after a takeover, every block is new. Only a stack without hosts and guests needs lines.

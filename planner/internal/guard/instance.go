@@ -81,7 +81,7 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 					"block, and apply. Or run `novaplan fence %[1]s`.", dead.Name()))
 		}
 	}
-	out.Warn(m)
+	out.WarnUnreached(m)
 }
 
 // silentHost returns a host of the operation that does not answer and is not fenced, or nil.

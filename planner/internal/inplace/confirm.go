@@ -31,7 +31,7 @@ func (u *Updater) ExpireResize(inst *fleet.Instance) bool {
 		reason.Message = "the host that it came from has left the spec"
 	}
 	if obstacle := expiryObstacle(inst, end); obstacle != "" {
-		u.draft.Warn(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
+		u.draft.WarnUnreached(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("the last %s of %s isn't %sed by itself while it is %s",
 				inst.Have.Kept.Noun(), inst.Address(), end, obstacle)})
 		return false
@@ -145,7 +145,7 @@ func (u *Updater) warnResizeReverted(inst *fleet.Instance) bool {
 	if inst.Have.Flavor == inst.Want.Flavor {
 		write = fmt.Sprintf("Take back what was changed of %s.", inst.Want.Flavor)
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s keeps the size of %s: its resize to %s was reverted",
 			inst.Address(), inst.Have.Flavor.Short(), inst.Want.Flavor.Short()),
 		Detail: []string{

@@ -41,7 +41,7 @@ func (u *Updater) checkCPU(inst *fleet.Instance) {
 	default:
 		return
 	}
-	u.draft.Warn(m)
+	u.draft.WarnUnreached(m)
 }
 
 // baseCPU returns the processor that the guest's flavor asked for before the proposal.

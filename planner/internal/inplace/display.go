@@ -24,7 +24,7 @@ func (u *Updater) warnAboutDisplay(inst *fleet.Instance) {
 	default:
 		return
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeDisplay, Address: inst.Address(), Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeDisplay, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s: %s", inst.Address(), summary), Detail: []string{advice}})
 }
 

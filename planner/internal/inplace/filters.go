@@ -99,7 +99,7 @@ func (u *Updater) withMemberRules(members *state.Membership, in *spec.Instance, 
 		if m.Blocks = u.given.Desired.Base != nil && !isCurrent; m.Blocks {
 			u.draft.Fail(m)
 		} else {
-			u.draft.Warn(m)
+			u.draft.WarnUnreached(m)
 		}
 	}
 	if isCurrent {

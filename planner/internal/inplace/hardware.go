@@ -124,7 +124,7 @@ func (u *Updater) WarnAboutHardware() {
 				continue
 			}
 			if why := hardware.Conflict(h.Offer(), taken, in.Assignment); why != "" {
-				u.draft.Warn(plan.Message{Code: plan.CodeHardware, Address: h.Address,
+				u.draft.WarnUnreached(plan.Message{Code: plan.CodeHardware, Address: h.Address,
 					Summary: fmt.Sprintf("%s keeps hardware that %s doesn't have for it: %s", in.Address, h.Name, why),
 					Detail:  []string{"It gets other hardware when it migrates, or is shelved and brought back."}})
 			}

@@ -76,7 +76,7 @@ func (u *Updater) warnUnknownRoot(inst *fleet.Instance) bool {
 	if inst.Have.RootOrigin != state.RootUnknown {
 		return false
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s keeps its restored root disk, which may be of %s already",
 			inst.Address(), inst.Want.Image),
 		Detail: []string{fmt.Sprintf("Write `lifecycle { ignore_changes = [image] }` into its block, or say %s to have "+
@@ -106,7 +106,7 @@ func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
 	if inst.Have.RootOrigin == state.RootRestored {
 		why = "it was restored while its block asked for " + undone
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s keeps its root disk from %s: %s", inst.Address(), kept, why),
 		Detail: []string{fmt.Sprintf("%s, or say %s to have it built from %s again.", advice,
 			advise.Command("rebuild %s", inst.Address()), inst.Want.Image.Short())}})

@@ -115,7 +115,7 @@ func (u *Updater) reportAffected(guests *affectedGuests, m plan.Message) {
 	if guests.blocksChange {
 		u.draft.Fail(m)
 	} else {
-		u.draft.Warn(m)
+		u.draft.WarnUnreached(m)
 	}
 }
 

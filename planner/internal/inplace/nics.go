@@ -143,7 +143,7 @@ func (u *Updater) warnReplugPending(inst *fleet.Instance) {
 		if is, should := fleet.DescribePlugs(was, want); plugged {
 			still = fmt.Sprintf("is plugged into %s, not %s", is, should)
 		}
-		u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+		u.draft.WarnUnreached(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s %s, until it starts the next time", inst.Address(), still),
 			Detail:  []string{fmt.Sprintf("%s does that now.", advise.Command("reboot -hard %s", inst.Address()))}})
 	}

@@ -114,7 +114,7 @@ func (u *Updater) warnStaysOff(inst *fleet.Instance) {
 	if u.given.Options.Unasked || !u.given.Chooses(a) || u.given.ObjectOf(a) != nil {
 		return
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: a, Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeStaysOff, Address: a, Source: inst.Source(),
 		Summary: fmt.Sprintf("%s should run, but is off, and no apply starts it", a),
 		Detail: []string{
 			advise.Command("start %s", a) + " starts it, and " + advise.Command("stop %s", a) +

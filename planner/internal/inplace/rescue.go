@@ -107,7 +107,7 @@ func (u *Updater) rescueEvacuated(inst *fleet.Instance) {
 // warnRescueImageEdited warns that a new rescue_image does not affect a rescue in progress.
 func (u *Updater) warnRescueImageEdited(inst *fleet.Instance) {
 	if image := inst.Want.RescueImage; image != "" && !images.Same(u.given, inst.Have.Rescue, image) {
-		u.draft.Warn(plan.Message{Code: plan.CodeRescued, Address: inst.Address(), Source: inst.Source(),
+		u.draft.WarnUnreached(plan.Message{Code: plan.CodeRescued, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is rescued with %s, and stays so: %s counts the next time",
 				inst.Address(), inst.Have.Rescue, image),
 			Detail: []string{`Apply state = "running", then state = "rescued" again.`}})

@@ -204,7 +204,7 @@ func (u *Updater) warnDrivesPending(inst *fleet.Instance, drives []state.Drive) 
 	if len(waiting) == 0 || !inst.Domain.Power.Active() {
 		return
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+	u.draft.WarnUnreached(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s has no drive for %s until its next start", inst.Address(), describeDrives(waiting)),
 		Detail: []string{fmt.Sprintf("Once this is applied, %s restarts it.",
 			advise.Command("reboot %s", inst.Address()))}})

@@ -47,7 +47,7 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 	want := images.KeepingTPM(inst.Want, inst.Have, asked)
 	switch {
 	case want != asked:
-		u.draft.Warn(message(plan.CodeProperties,
+		u.draft.WarnUnreached(message(plan.CodeProperties,
 			fmt.Sprintf("keeps its TPM %s, although its flavor and properties ask for %s", have.TPM, asked.TPM),
 			guard.AdviseGivingUpTPM))
 	case want.TPM.IsZero() && !have.TPM.IsZero():
@@ -59,7 +59,8 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 	}
 	if lack := u.future.Hosts[inst.Host.Ordinal].MissingHardware(compat.Hardware("").WithSecurity(want)); lack != "" {
 		// The plan may move it, so this is no error.
-		u.draft.Warn(message(plan.CodeNoValidHost, "keeps its hardware while it is on "+inst.Host.Name()+": it "+lack,
+		u.draft.WarnUnreached(message(plan.CodeNoValidHost,
+			"keeps its hardware while it is on "+inst.Host.Name()+": it "+lack,
 			"Apply again once it is on another host. A TPM that only its image asks for takes another rebuild."))
 		return have
 	}

@@ -74,7 +74,7 @@ func WarnOfRollouts(given *input.Given, out *draft.Draft) {
 	}
 	for _, in := range given.State.Setbacks() {
 		if want := given.Index.Instances[in.Address]; want != nil && given.HaltedBy(want) == in && given.Owns(in.Address) {
-			out.Warn(describeHalt(given, out, in, want))
+			out.WarnUnreached(describeHalt(given, out, in, want))
 		}
 	}
 }

@@ -138,7 +138,7 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 	if r.given.Options.AllowPartial {
 		m.Code = plan.CodeDrainPartial
 		m.Detail = append(m.Detail, fmt.Sprintf("What fits elsewhere moves; %s stays draining.", h.Name()))
-		r.draft.Warn(m)
+		r.draft.WarnUnreached(m)
 		return
 	}
 	m.Detail = append(m.Detail,

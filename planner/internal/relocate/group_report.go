@@ -46,7 +46,7 @@ func (r *relocator) warnSplitGroup(group *affinityGroup, hosts []int) {
 	case group.maySplit:
 		detail = []string{"Neither of these hosts can take all of it. Make room on one of them, or use soft-affinity."}
 	}
-	r.draft.Warn(plan.Message{Code: plan.CodeGroupImpossible, Address: g.Address, Source: g.Source,
+	r.draft.WarnUnreached(plan.Message{Code: plan.CodeGroupImpossible, Address: g.Address, Source: g.Source,
 		Summary: fmt.Sprintf("group %s has policy affinity and is on %s", g.Name, r.hosts.Names(hosts)),
 		Detail:  detail})
 }

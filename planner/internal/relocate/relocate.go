@@ -182,7 +182,7 @@ func (r *relocator) trySwap(all []*fleet.Instance) []*move {
 // reportUnmoved reports an instance that should move and cannot.
 func (r *relocator) reportUnmoved(inst *fleet.Instance) {
 	if r.awaitsHost(inst) {
-		r.draft.Warn(plan.Message{Code: plan.CodeOverruled, Address: inst.Address(), Source: inst.Source(),
+		r.draft.WarnUnreached(plan.Message{Code: plan.CodeOverruled, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s stays on %s while %s is out of service",
 				inst.Address(), inst.Host.Name(), cmp.Or(inst.Want.Host, inst.Want.Zone)),
 			Detail: []string{"It moves there once the fleet's operators have ended the drain."}})

@@ -110,7 +110,7 @@ func dueBackups(given *input.Given, out *draft.Draft, tt *timetable, kept []*fle
 			continue
 		}
 		if o := have.Lacks(state.CanSnapshot); o != nil {
-			out.Warn(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
+			out.WarnUnreached(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s gets no %ss, it %s", in.Address, in.Backup.Noun(), o)})
 			continue
 		}

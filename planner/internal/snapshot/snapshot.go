@@ -52,7 +52,7 @@ func warnOtherScope(given *input.Given, out *draft.Draft, b *spec.Snapshot) {
 	if !taken || !given.Owns(b.Address) || s.AllDisks == b.AllDisks && s.IsImage() == b.IsImage() {
 		return
 	}
-	out.Warn(plan.Message{Code: plan.CodeNameTaken, Address: b.Address, Source: b.Source,
+	out.WarnUnreached(plan.Message{Code: plan.CodeNameTaken, Address: b.Address, Source: b.Source,
 		Summary: fmt.Sprintf("%s exists and is not taken again: it has %s", b.Address, describeScope(s)),
 		Detail:  []string{"Let the block say that, or give it another label for a new snapshot."}})
 }

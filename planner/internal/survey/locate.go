@@ -29,7 +29,7 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 		return false
 	}
 	if inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
-		l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
+		l.draft.WarnUnreached(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is being migrated by somebody else; it is left alone until that ends",
 				inst.Address())})
 		return false
@@ -91,7 +91,7 @@ func (l *Locator) refuseHeld(inst *fleet.Instance) bool {
 		holder = "a start, which can take minutes for a large guest,"
 	}
 	if inst.Domain.Power == fleet.PowerFor(inst.Want.State) {
-		report = l.draft.Warn
+		report = l.draft.WarnUnreached
 	}
 	report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("libvirt on %s doesn't let anything be done to %s: "+
@@ -127,7 +127,7 @@ func (l *Locator) checkOtherCopy(inst *fleet.Instance, s hostedDomain, here *hos
 	switch {
 	case s.isActive() && here != nil && here.isActive():
 		if here.domain.Migrating || s.domain.Power == observed.PowerIncoming {
-			l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
+			l.draft.WarnUnreached(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
 				Summary: fmt.Sprintf("%s is being migrated to %s by somebody else; it is left alone until that ends",
 					inst.Address(), s.host.Name())})
 			return false
@@ -171,7 +171,7 @@ func (l *Locator) isNowhereElse(inst *fleet.Instance) bool {
 		return false
 	}
 	if s, ok := l.unrecorded[inst.Address()]; ok {
-		l.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
+		l.draft.WarnUnreached(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is missing on %s, and %s on %s is stamped as it",
 				inst.Address(), inst.Host.Name(), s.domain.Name, s.host.Name()),
 			Detail: []string{"The record is older than the hosts: `novaplan takeover` records what is there."}})
@@ -197,7 +197,7 @@ func (l *Locator) isNowhereElse(inst *fleet.Instance) bool {
 			m.Detail = append(m.Detail,
 				"If "+unseen[0]+" is off for good, run "+advise.Command("takeover -host-gone %s", unseen[0])+".")
 		}
-		l.draft.Warn(m)
+		l.draft.WarnUnreached(m)
 		return false
 	}
 	return true
@@ -210,7 +210,7 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) *draft.Job {
 	}
 	if l.given.LeavesAt(inst.Address(), plan.ReasonFoundMissing) {
 		if !l.given.Options.Unasked && l.given.Chooses(inst.Address()) {
-			l.draft.Warn(plan.Message{Code: plan.CodeStaysOff, Address: inst.Address(), Source: inst.Source(),
+			l.draft.WarnUnreached(plan.Message{Code: plan.CodeStaysOff, Address: inst.Address(), Source: inst.Source(),
 				Summary: fmt.Sprintf("%s is missing on %s, and the cluster's drift policy ignores that",
 					inst.Address(), inst.Host.Name())})
 		}

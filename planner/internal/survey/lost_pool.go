@@ -117,7 +117,7 @@ func WarnUnusableDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draft,
 	} else if waits {
 		advice = "If the data is lost, " + advise.Command("restore %s", in.Address) + " brings back a backup."
 	}
-	out.Warn(plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Source: inst.Source(),
+	out.WarnUnreached(plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Source: inst.Source(),
 		Summary: fmt.Sprintf("%s can't be evacuated: no host that answers can use its disk %s in %s",
 			in.Address, disks[i].Name, in.PoolOf(disks[i].Disk).Dir()),
 		Detail: []string{"If that pool can be mended or mounted, do so and apply again.", advice}})
@@ -244,6 +244,6 @@ func warnLostPools(given *input.Given, out *draft.Draft) {
 			}
 		}
 		m.Detail = append(m.Detail, "  "+advise.Command("trash delete -pool %s", pool))
-		out.Warn(m)
+		out.WarnUnreached(m)
 	}
 }

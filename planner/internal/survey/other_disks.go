@@ -78,7 +78,7 @@ func (l *Locator) reportOtherDisks(
 			}
 		}
 	}
-	l.draft.Warn(m)
+	l.draft.WarnUnreached(m)
 }
 
 // wayOut words the commands that give a domain its recorded disks back, without losing what the guest has written.

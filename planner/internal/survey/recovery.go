@@ -43,12 +43,12 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 		return false
 	case loss.leaving.LeavesPool() && !loss.isGivenUp(inst.Want):
 		if len(l.given.Options.Asks) == 0 {
-			l.draft.Warn(describeLoss(inst, loss, "be copied to another pool"))
+			l.draft.WarnUnreached(describeLoss(inst, loss, "be copied to another pool"))
 		}
 		return false
 	case isLost && !(canRecover && loss.isGivenUp(inst.Want)):
 		if len(l.given.Options.Asks) == 0 {
-			l.draft.Warn(describeLoss(inst, loss, "start"))
+			l.draft.WarnUnreached(describeLoss(inst, loss, "start"))
 		}
 		return inst.Domain != nil && inst.Want != nil && inst.Want.State == spec.Stopped
 	case inst.Domain != nil:
@@ -196,7 +196,7 @@ func warnLostFiles(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	const removeBlock = "remove its block and apply"
 	warn := func(a, host spec.Address, file, remedy string) {
 		if hosts.Lacks(host, file) && given.Owns(a) && !slices.Contains(out.Discard, a) {
-			out.Warn(plan.Message{Code: plan.CodeMissing, Address: a,
+			out.WarnUnreached(plan.Message{Code: plan.CodeMissing, Address: a,
 				Summary: fmt.Sprintf("%s doesn't find the file of %s", given.HostName(host), a),
 				Detail:  []string{"If its storage isn't mounted, mount it.", "If the data is lost, " + remedy + "."}})
 		}

@@ -56,7 +56,7 @@ func findUnreadHosts(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 		if h.Spec != nil {
 			m.Source = h.Spec.Source
 		}
-		out.Warn(m)
+		out.WarnUnreached(m)
 	}
 }
 

@@ -38,11 +38,12 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		l.createOrGrow(v, h)
 		return
 	}
-	reason := "its pool is local to each host, and no instance has it yet"
+	reason, warn := "its pool is local to each host, and no instance has it yet", l.draft.Warn
 	if pool.Shared || h == nil && v.want.CopyOf() != "" {
 		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s%s", v.want.Size, pool.Dir(), l.adviseRatio(pool))
+		warn = l.draft.WarnUnreached
 	}
-	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+	warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
 		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, reason)})
 }
 

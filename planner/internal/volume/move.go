@@ -180,7 +180,7 @@ func (l *Ledger) moveUnattached(v *entry) {
 	case l.changesPool(v):
 		l.move(v, "", from, reason)
 	default:
-		l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+		l.draft.WarnUnreached(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
 			Summary: fmt.Sprintf("%s stays on %s: no other host has %d MiB left for it in pool %s%s",
 				v.want.Address, from.Name(), v.have.MiB(), pool.Dir(), l.adviseRatio(pool))})
 	}

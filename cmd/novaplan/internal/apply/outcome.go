@@ -33,6 +33,10 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	for _, line := range labels.Failures(parked(left)) {
 		c.Notef("%s %s", paint.Warn("Unfinished:"), line)
 	}
+	if o.Result.Done+len(failed)+len(left) == 0 && plan.Blocked() {
+		c.Notef("\nThe spec is in force, but not reached: its errors remain, and nothing was done on a host.")
+		return
+	}
 	if o.Result.Done+len(failed)+len(left) == 0 {
 		c.Notef("\nThe record is up to date; nothing had to be done on a host.%s", render.LeftOut(plan, paint))
 		return

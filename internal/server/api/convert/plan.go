@@ -25,6 +25,7 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 
 		ExternalAnswers: fromAnswers(p.Answers.Given),
 		LeftOut:         fromLeftOut(p.LeftOut),
+		InForce:         p.InForce,
 		Outdated:        fromOutdated(p.Outdated),
 		Rollouts:        fromRollouts(p.Rollouts),
 		Survival:        fromSurvival(p.Survival),
@@ -132,7 +133,7 @@ func FromUnplaced(u *planner.Unplaced) wire.Unplaced {
 func FromMessage(m *planner.Message) wire.Message {
 	return wire.Message{
 		Code: m.Code, Address: string(m.Address), Summary: m.Summary,
-		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks,
+		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks, Unreached: m.Unreached,
 	}
 }
 
