@@ -126,8 +126,11 @@ func (d offerDecider) decide(
 		return driftcontrol.Decision{}, false, err
 	case same && len(p.proposed.Desired.Proposal.Conflicts) == 0 && !p.provenance.OrNone().Rewritten:
 		out.Same = true
-		return out, false, errors.Join(
-			d.c.commitNote(ctx, noteOfSameSpec(p.before, p.approval())), d.c.dropSuperseded(ctx, o))
+		noted := d.c.commitNote(ctx, noteOfSameSpec(p.before, p.approval()))
+		out.Waiting, out.WaitReasons, err = d.submitRest(ctx, p)
+		return out, false, errors.Join(noted, err)
+	case o.WasInForce:
+		return out, false, nil
 	case p.plan.Blocked() != nil || len(p.plan.Errors) > 0 && p.plan.Empty():
 		out.Refused = p.plan.Errors
 		return out, false, nil
@@ -139,7 +142,7 @@ func (d offerDecider) decide(
 // The result is never nil.
 func (d offerDecider) planOffer(ctx context.Context, o driftcontrol.Offer) (p *plannedOffer, err error) {
 	p = &plannedOffer{Offer: o, before: d.c.rec.State()}
-	p.opts = planner.Options{Leave: drift.Unrepaired(p.before.Settings), Unasked: true}
+	p.opts = drift.RepairOptions(p.before.Settings)
 	begun := time.Now()
 	p.plan, _, p.proposed, err = d.c.computePlan(ctx, p.Spec, p.opts)
 	if err == nil {
@@ -268,12 +271,14 @@ func describeOutdated(st state.State, o driftcontrol.Offer) string {
 		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
+const matchesAgain = "the folder matches the spec in force again"
+
 // dropSuperseded drops the pending plan of a folder that matches the spec in force again.
 func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) error {
 	st := c.rec.State()
 	for id, p := range st.Plans.All() {
 		if p.From == o.Folder && p.Manifest.Stack == o.Spec.Stack {
-			if err := c.Drop(ctx, id, "the folder matches the spec in force again", o.By); err != nil {
+			if err := c.Drop(ctx, id, matchesAgain, o.By); err != nil {
 				return err
 			}
 		}

@@ -282,7 +282,7 @@ func TestSpecQueueKeepsTheLast(t *testing.T) {
 	})
 }
 
-// A refused offer is judged again only after a new revision or finished work.
+// A refused offer is judged again after a new revision or finished work, and otherwise only once a minute.
 func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -311,7 +311,7 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 			},
 		})
 		time.Sleep(10 * time.Minute)
-		if refused.Load() != 1 || done.Load() != 0 {
+		if n := refused.Load(); n < 9 || n > 11 || done.Load() != 0 {
 			t.Fatalf("refused %d times, done %d times", refused.Load(), done.Load())
 		}
 		l.setMode(2, spec.ModeDrain)

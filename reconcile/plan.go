@@ -67,18 +67,36 @@ func (c *Controller) computePlan(
 	return plan, seen, proposed, nil
 }
 
+// FindGaps returns what is neither reached nor under way of the specs in force, judging by an observation.
+func (c *Controller) FindGaps(ctx context.Context, st state.State, seen *planner.Observed) ([]drift.Gap, error) {
+	if st.Desired == nil || st.Revision == 0 || st.Site.Holds() {
+		return nil, nil
+	}
+	opts := drift.RepairOptions(st.Settings)
+	opts.Leave = append(opts.Leave, planner.ReasonBackup)
+	plan := c.planWithVerdicts(ctx, st, seen, opts)
+	return drift.Gaps(st, plan, drift.TriesOf(st)), ctx.Err()
+}
+
 // planAndRemember computes a plan, and keeps the external scheduler's answers for its approval.
 func (c *Controller) planAndRemember(
 	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
 ) *planner.Plan {
+	plan := c.planWithVerdicts(ctx, st, seen, opts)
+	c.answers.Keep(extscheduler.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
+	return plan
+}
+
+// planWithVerdicts computes a plan, for which it asks the external scheduler and inspects the guests that would move.
+func (c *Controller) planWithVerdicts(
+	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
+) *planner.Plan {
 	defer c.hosts.hold()()
-	plan := verdict.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
+	return verdict.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
 		plan := extscheduler.Plan(ctx, st, seen, seen.At, opts)
 		opts.Answers = plan.Answers
 		return plan
 	})
-	c.answers.Keep(extscheduler.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
-	return plan
 }
 
 // startObserving is Observe in the background. The result waits for it, and passes a panic on to the

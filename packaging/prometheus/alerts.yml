@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "{{ $value }} of kind {{ $labels.kind }} need attention"
           description: novaplan status -all names each, with the command that leads out.
+      - alert: NovaplanSpecNotReached
+        expr: max by (job) (novaplan_attention{severity="warning",kind="unreached"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} parts of the spec in force are neither reached nor under way"
+          description: A host that is meant to be drained may still have guests. novaplan status -all gives the reasons.
       - alert: NovaplanGuestsUnprotected
         expr: |
           max by (job, kind) (

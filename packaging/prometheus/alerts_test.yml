@@ -445,7 +445,17 @@ tests:
         values: 0x9 3x30
       - series: novaplan_attention{job="novaplan",kind="drift",severity="warning"}
         values: 1x40
+      - series: novaplan_attention{job="novaplan",kind="unreached",severity="warning"}
+        values: 0x9 2x30
     alert_rule_test:
+      - {alertname: NovaplanSpecNotReached, eval_time: 14m, exp_alerts: []}
+      - alertname: NovaplanSpecNotReached
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: novaplan, severity: warning}
+            exp_annotations:
+              summary: 2 parts of the spec in force are neither reached nor under way
+              description: A host that is meant to be drained may still have guests. novaplan status -all gives the reasons.
       - {alertname: NovaplanGuestsUnprotected, eval_time: 24m, exp_alerts: []}
       - alertname: NovaplanGuestsUnprotected
         eval_time: 25m

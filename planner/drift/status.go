@@ -17,6 +17,9 @@ type Status struct {
 	// Waits explains why possible repairs are postponed, one clause per reason.
 	Waits   []string
 	Reports []Report // in order of kind and address
+	// Gaps are those of the last plan. HasPlan is false until there was one.
+	Gaps    []Gap
+	HasPlan bool
 }
 
 // Report is a difference that has lasted long enough to be shown.

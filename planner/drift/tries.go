@@ -22,6 +22,8 @@ type Tries struct {
 	N    int       // the number of attempts
 	Last time.Time // when the last one ended
 	Next time.Time // the earliest time for the next one
+	// Error is that of the last one, or "" if it succeeded.
+	Error string
 	// Withdrawn means that a user cancelled the subject's last operation. The subject is left alone until another one
 	// is approved.
 	Withdrawn bool
@@ -173,11 +175,11 @@ func consecutiveTries(ops []*state.Operation) Tries {
 			t.N = 0
 		}
 		t.N++
-		t.Last = op.Ended
+		t.Last, t.Error = op.Ended, op.Error
 		t.Next = op.Ended.Add(backoff(t.N))
 	}
 	if t.N == 0 {
-		t.Last, t.Next = time.Time{}, time.Time{}
+		return Tries{}
 	}
 	return t
 }

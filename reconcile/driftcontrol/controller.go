@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -80,6 +81,7 @@ type driftController struct {
 	housekeepingAt time.Time      // when housekeeping is next due
 	unswept        []spec.Address // hosts that may have stale definitions
 	cutOff         string         // why this controller considers itself cut off from the fleet, or ""
+	gapsAt         time.Time      // when the gaps or cutOff last changed
 }
 
 // These constants pace the main loop.
@@ -102,7 +104,7 @@ func (c *driftController) run(ctx context.Context) error {
 		if err := c.readRecord(ctx); err != nil {
 			return err
 		}
-		c.opts.Offers.checkSubmission(c.env.Record.State(), c.opts.Policy())
+		c.opts.Offers.checkSubmission(c.env.Record.State(), conditions{c.opts.Policy(), c.gapsAt})
 		c.mergeObservations()
 		c.startObservations(ctx)
 		c.startDueRound(ctx)
@@ -151,7 +153,7 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	if c.idleApprovals != st.Approvals && st.OpenOperations() == 0 {
 		c.idleApprovals, c.needsRound = st.Approvals, true // Finished operations may have left work.
 	}
-	isIdle := !hasWorkBesideBackups(st)
+	isIdle := !drift.HasWorkBesideBackups(st)
 	for _, op := range state.Changed(c.operations, st.Operations) {
 		if op.Phase.Final() && (isIdle || st.BackupHost(op) != "") {
 			c.needsRound = true // What comes next must not wait for the slowest backup.
@@ -166,16 +168,6 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	c.followSite(st.Site)
 	c.index, c.readAt, c.revision = st.Index, time.Now(), st.Revision
 	return nil
-}
-
-// hasWorkBesideBackups reports whether operations other than scheduled backups are open. Those go on all night.
-func hasWorkBesideBackups(st state.State) bool {
-	for op := range st.Open() {
-		if !op.MakesBackup() {
-			return true
-		}
-	}
-	return false
 }
 
 // nextWake returns the time until the next scheduled work.

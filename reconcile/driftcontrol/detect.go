@@ -125,7 +125,7 @@ func (c *driftController) publishStatus() {
 	c.last.statusDirty = false
 	now := time.Now()
 	st := c.env.Record.State()
-	s := drift.Status{At: now, CutOff: c.cutOff, Waits: c.last.waits}
+	s := drift.Status{At: now, CutOff: c.cutOff, Waits: c.last.waits, Gaps: c.last.gaps, HasPlan: c.last.hasPlan}
 	for _, e := range c.ledger.open {
 		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
 		if policy == state.DriftIgnore || !c.isConfirmed(e, now) {

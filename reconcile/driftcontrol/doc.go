@@ -25,10 +25,14 @@
 // rest is judged and approved like a user's plan, after another observation of the hosts concerned. The number of
 // earlier tries of a repair is read from the operations in the record.
 //
+// The first plan of a round has no holds, and gives the gaps: what is neither reached nor under way of the spec in
+// force. While there are any, a round runs at least once in [Options.Interval].
+//
 // # Offers
 //
 // A [SpecQueue] holds the newest [Offer] of a watched folder. If deciding about it fails, it is retried with a growing
-// backoff while the other rounds continue.
+// backoff while the other rounds continue. The queue keeps the offer after a decision, and has it judged again when the
+// gaps change. A refused one is also judged once in each interval.
 //
 // # Tests
 //

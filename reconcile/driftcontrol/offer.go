@@ -29,13 +29,15 @@ type Offer struct {
 	Check func(*planner.Plan) []planner.Message
 	// Done, if not nil, is called with each decision about the offer, or with the error that prevented one.
 	Done func(Decision, error)
+	// WasInForce is set by the SpecQueue once the spec has come into force. The offer then never replaces another.
+	WasInForce bool
 }
 
 // Decision is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was
 // approved.
 type Decision struct {
 	Plan        *planner.Plan     // may be nil
-	Same        bool              // the spec is already in force
+	Same        bool              // the spec is already in force; with Waiting, what is left of it needs approval
 	Refused     []planner.Message // the errors for which no part of the spec can be applied
 	Waiting     string            // ID of the pending plan
 	WaitReasons []string          // the reasons why the plan needs approval, one clause each

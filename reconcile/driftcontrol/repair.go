@@ -47,6 +47,8 @@ type repairResult struct {
 	computing      time.Duration // time spent planning
 	next           time.Time     // when postponed work becomes due
 	approved       map[drift.Kind]int
+	gaps           []drift.Gap    // what stays unreached after the round
+	hasPlan        bool           // the round has looked for gaps
 	unfinished     []drift.Report // unapplied parts of the spec that the round leaves open
 	changed        []spec.Address // hosts that changed during the round and must be observed again
 	unwritten      []commit.Note  // notes that could not be written
@@ -70,6 +72,9 @@ func (r *repairRound) run(ctx context.Context) (repairResult, error) {
 		if hosts, epoch := planner.Behind(r.env.Record.State(), seen); len(hosts) > 0 {
 			out.waits = []string{
 				fmt.Sprintf("epoch %d has worked on %d hosts: this record is an old copy", epoch, len(hosts)),
+			}
+			if st := r.env.Record.State(); r.seen != nil && st.Desired != nil {
+				r.findGaps(ctx, st, drift.RepairOptions(r.settings), &out)
 			}
 			return out, nil
 		}
@@ -166,6 +171,16 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 	})
 }
 
+// findGaps computes the plan without any holds, and reads the gaps from it.
+func (r *repairRound) findGaps(
+	ctx context.Context, st state.State, opts planner.Options, out *repairResult,
+) *planner.Plan {
+	opts.Hold = nil
+	plan := r.computePlan(ctx, st, opts)
+	out.gaps, out.hasPlan = drift.Gaps(st, plan, out.tries), true
+	return plan
+}
+
 // planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it
 // doesn't get there.
 func (r *repairRound) planAllowedChanges(
@@ -178,8 +193,11 @@ func (r *repairRound) planAllowedChanges(
 		r.meter.Planned(ForDrift, took, nil)
 	}()
 	held := map[spec.Address]bool{}
+	plan = r.findGaps(ctx, st, *opts, out)
 	for range maxPasses {
-		plan = r.computePlan(ctx, st, *opts)
+		if len(opts.Hold) > 0 {
+			plan = r.computePlan(ctx, st, *opts)
+		}
 		more := r.addressesToHold(st, plan, out)
 		if len(more) == 0 {
 			return plan, true
@@ -201,10 +219,8 @@ func (r *repairRound) planAllowedChanges(
 // plan might withdraw operations that were approved meanwhile, for hosts that this round has not observed.
 func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
 	st := r.env.Record.State()
-	opts := planner.Options{
-		Leave: drift.Unrepaired(r.settings), Unasked: true, Hold: slices.Compact(r.hold),
-		NoBackup: r.failedBackups(st, out),
-	}
+	opts := drift.RepairOptions(r.settings)
+	opts.Hold, opts.NoBackup = slices.Compact(r.hold), r.failedBackups(st, out)
 	out.retryAt(planner.NextBackup(st, r.now))
 	out.retryAt(planner.NextWindow(st, r.now))
 	plan, converged := r.planAllowedChanges(ctx, st, &opts, out)
@@ -298,7 +314,7 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 // addressesToHold returns the addresses of the changes that may not be made automatically now, and adds the reasons to
 // out. st is the state from which the plan was computed.
 func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *repairResult) []spec.Address {
-	open := hasWorkBesideBackups(st)
+	open := drift.HasWorkBesideBackups(st)
 	uncapped := r.policy
 	uncapped.Cap.Off = true
 	ops := map[string]*state.Operation{}
@@ -340,8 +356,9 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 func (r *repairRound) approvePlan(
 	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
 ) error {
-	kinds := map[drift.Kind]int{}
+	kinds, begun := map[drift.Kind]int{}, map[spec.Address]bool{}
 	for i := range plan.Changes {
+		begun[plan.Changes[i].Address] = true
 		if len(plan.Changes[i].Operations) > 0 && plan.Changes[i].Action != planner.ActContinue {
 			kinds[drift.KindOf(plan.Changes[i].Reason.Code)]++
 		}
@@ -375,6 +392,7 @@ func (r *repairRound) approvePlan(
 		return nil
 	}
 	out.approved = kinds
+	out.gaps = slices.DeleteFunc(out.gaps, func(g drift.Gap) bool { return g.Class == drift.Undone && begun[g.Address] })
 	r.env.Log.Info("mending", "request", a.Request, "operations", len(plan.Operations))
 	out.unwritten, err = commit.Notes(ctx, r.env.Record, r.env.Log, describeChanges(plan))
 	return err

@@ -19,6 +19,8 @@ type roundState struct {
 	tries          drift.AllTries
 	startBy        map[spec.Address]time.Time // when guests stop waiting for their dependencies
 	unfinished     []drift.Report
+	gaps           []drift.Gap
+	hasPlan        bool      // a round of this term has looked for gaps
 	next           time.Time // when postponed work becomes due
 	statusDirty    bool      // the status has to be published again
 	rebalanced     time.Time // when the last rebalancing round ended
@@ -62,14 +64,17 @@ func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 	policy, cutOff, version := c.opts.Policy(), c.cutOff, c.recordVersion()
 	c.startRound(ctx, func() roundResult {
 		out, err := c.env.Actions.DecideOffer(ctx, offer, policy, cutOff, c.opts.Meter)
+		as := submission{plan: out.Waiting, revision: out.Revision, conditions: conditions{policy, version.gapsAt}}
 		switch {
 		case err != nil:
 			c.opts.Offers.requeueFailed(offer, time.Now())
 			c.env.Log.Warn("can't process the offered spec", "folder", offer.Folder, "error", err)
 		case len(out.Refused) > 0:
-			c.opts.Offers.requeueRefused(offer, version)
+			c.opts.Offers.requeueRefused(offer, version, time.Now().Add(c.opts.Interval))
+		case out.Same, out.Request != "":
+			c.opts.Offers.requeueInForce(offer, as)
 		case out.Waiting != "":
-			c.opts.Offers.requeueSubmitted(offer, submission{plan: out.Waiting, revision: out.Revision, policy: policy})
+			c.opts.Offers.requeueSubmitted(offer, as)
 		}
 		return roundResult{}
 	})
@@ -77,7 +82,7 @@ func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 
 // recordVersion returns the version against which offers are currently judged.
 func (c *driftController) recordVersion() recordVersion {
-	return recordVersion{c.revision, c.idleApprovals}
+	return recordVersion{c.revision, c.idleApprovals, c.gapsAt}
 }
 
 // startHousekeeping starts a housekeeping round if one is due, and reports whether it did. It is a separate round
@@ -204,7 +209,7 @@ func (c *driftController) updateCutOff() {
 		c.ledger.addNote("", "cut off: no longer so")
 	}
 	if reason != c.cutOff {
-		c.last.statusDirty = true
+		c.last.statusDirty, c.gapsAt = true, time.Now()
 	}
 	c.cutOff = reason
 }
@@ -267,10 +272,27 @@ func (c *driftController) finishRound(done roundResult) {
 		return
 	}
 	c.last.waits, c.last.tries, c.last.unfinished = result.waits, result.tries, result.unfinished
+	c.followGaps(result, now)
 	c.last.next, c.last.startBy = result.next, result.startBy
 	for _, h := range c.hosts {
 		if now.Before(h.steadyAt) && (c.last.next.IsZero() || h.steadyAt.Before(c.last.next)) {
 			c.last.next = h.steadyAt
 		}
 	}
+}
+
+// followGaps takes the gaps of a round. While there are any, it asks for further rounds, because no event announces the
+// end of every cause. New gaps are looked at again soon, in case they rest on an observation from before an operation.
+func (c *driftController) followGaps(result *repairResult, now time.Time) {
+	if !result.hasPlan {
+		return
+	}
+	wait := c.opts.Interval
+	if !drift.SameGaps(c.last.gaps, result.gaps) {
+		c.gapsAt, wait = now, min(wait, 2*c.opts.Confirm)
+	}
+	if len(result.gaps) > 0 {
+		result.retryAt(now.Add(wait))
+	}
+	c.last.gaps, c.last.hasPlan = result.gaps, true
 }

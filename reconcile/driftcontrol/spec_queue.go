@@ -16,23 +16,30 @@ type SpecQueue struct {
 	next      *Offer
 	failures  int       // how often deciding about next has failed
 	notBefore time.Time // earliest time for the next try
-	// refusedAt is set if next was refused. It is judged again when the version changes.
+	// refusedAt is set if next was refused. It is judged again when the version changes, and at notBefore.
 	refusedAt *recordVersion
-	// submitted is set while next is a pending plan.
+	// submitted is set while next is a pending plan, or in force.
 	submitted *submission
 }
 
 // submission identifies the pending plan of an offer.
 type submission struct {
-	plan     string // ID of the plan
+	plan     string // ID of the plan; "" for an offer in force that has none
 	revision uint64 // revision in force when the plan was submitted
-	policy   planner.Policy
+	conditions
+}
+
+// conditions holds what may change the decision about an offer that is pending or in force.
+type conditions struct {
+	policy planner.Policy
+	gapsAt time.Time // when the gaps or the cut-off last changed
 }
 
 // recordVersion identifies the state of the record against which an offer was judged.
 type recordVersion struct {
-	revision      uint64 // revision in force
-	idleApprovals uint64 // state.Approvals when the record last had no open operation
+	revision      uint64    // revision in force
+	idleApprovals uint64    // state.Approvals when the record last had no open operation
+	gapsAt        time.Time // as in conditions
 }
 
 // NewSpecQueue returns an empty queue.
@@ -60,7 +67,9 @@ func (q *SpecQueue) Clear() {
 func (q *SpecQueue) RetryRefused() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.refusedAt = nil
+	if q.refusedAt != nil {
+		q.refusedAt, q.notBefore = nil, time.Time{}
+	}
 }
 
 // due returns when the queued offer should be judged, or the zero time if there is none or it is waiting for a change.
@@ -68,8 +77,9 @@ func (q *SpecQueue) due(now time.Time, version recordVersion) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case q.next == nil, q.submitted != nil, q.refusedAt != nil && *q.refusedAt == version:
+	case q.next == nil, q.submitted != nil:
 		return time.Time{}
+	case q.refusedAt != nil && *q.refusedAt != version:
 	case q.notBefore.After(now):
 		return q.notBefore
 	}
@@ -83,7 +93,7 @@ func (q *SpecQueue) take(now time.Time, version recordVersion) (Offer, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	offer := *q.next
-	q.next, q.refusedAt = nil, nil
+	q.next, q.refusedAt, q.notBefore = nil, nil, time.Time{}
 	return offer, true
 }
 
@@ -105,13 +115,13 @@ func (q *SpecQueue) requeueFailed(offer Offer, now time.Time) {
 	q.failures++
 }
 
-// requeueRefused keeps a refused offer, unless there is a newer one. It is judged again when another revision is in
-// force or the open operations have ended.
-func (q *SpecQueue) requeueRefused(offer Offer, version recordVersion) {
+// requeueRefused keeps a refused offer, unless there is a newer one. It is judged again when the version changes, and
+// at the latest at retryAt, because the cause may lie on a host.
+func (q *SpecQueue) requeueRefused(offer Offer, version recordVersion, retryAt time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.next == nil {
-		q.next, q.refusedAt = &offer, &version
+		q.next, q.refusedAt, q.notBefore = &offer, &version, retryAt
 	}
 }
 
@@ -124,18 +134,24 @@ func (q *SpecQueue) requeueSubmitted(offer Offer, as submission) {
 	}
 }
 
+// requeueInForce keeps an offer whose spec is in force, because what is left of it may come to need approval.
+func (q *SpecQueue) requeueInForce(offer Offer, as submission) {
+	offer.WasInForce, offer.Done = true, nil
+	q.requeueSubmitted(offer, as)
+}
+
 // checkSubmission follows up on the offer's pending plan. If the plan was dropped, the offer is dropped too and its
-// Done is called. The offer is judged again if the policy has changed, or if a new revision has displaced the plan,
+// Done is called. The offer is judged again if the conditions have changed, or if a new revision has displaced the plan,
 // because that revision may come from another source.
-func (q *SpecQueue) checkSubmission(st state.State, policy planner.Policy) {
-	if offer, plan := q.updateSubmission(st, policy); plan != "" && offer.Done != nil {
+func (q *SpecQueue) checkSubmission(st state.State, now conditions) {
+	if offer, plan := q.updateSubmission(st, now); plan != "" && offer.Done != nil {
 		offer.Done(Decision{Revision: st.Head(offer.Spec.TenantName()), Dropped: DescribeDrop(st, plan)}, nil)
 	}
 }
 
 // updateSubmission is the locked part of checkSubmission. It returns the dropped offer and the ID of its plan, or "" if
 // none was dropped.
-func (q *SpecQueue) updateSubmission(st state.State, policy planner.Policy) (offer Offer, plan string) {
+func (q *SpecQueue) updateSubmission(st state.State, now conditions) (offer Offer, plan string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.submitted == nil {
@@ -143,11 +159,11 @@ func (q *SpecQueue) updateSubmission(st state.State, policy planner.Policy) (off
 	}
 	was := *q.submitted
 	_, waits := st.Plans.Get(was.plan)
-	if waits && was.policy == policy {
+	if (waits || q.next.WasInForce) && was.conditions == now {
 		return Offer{}, ""
 	}
 	q.submitted = nil
-	if waits || st.Head(q.next.Spec.TenantName()) != was.revision {
+	if waits || q.next.WasInForce || st.Head(q.next.Spec.TenantName()) != was.revision {
 		return Offer{}, ""
 	}
 	if head, ok := st.RevisionByNumber(was.revision); ok && head.Latest != nil && head.Latest.Commit == q.next.Commit {

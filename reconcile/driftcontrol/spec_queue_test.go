@@ -25,9 +25,12 @@ func TestSpecQueueBacksOffUntilANewOffer(t *testing.T) {
 
 func TestRefusedOfferWaitsForAChange(t *testing.T) {
 	q, now := NewSpecQueue(), time.Unix(1000, 0)
-	q.requeueRefused(Offer{}, recordVersion{revision: 1})
+	q.requeueRefused(Offer{}, recordVersion{revision: 1}, now.Add(time.Minute))
 	if _, ok := q.take(now, recordVersion{revision: 1}); ok {
 		t.Fatal("the offer is due although nothing has changed")
+	}
+	if due := q.due(now, recordVersion{revision: 1}); due.Sub(now) != time.Minute {
+		t.Errorf("without a change, the offer is due at %v", due)
 	}
 	if _, ok := q.take(now, recordVersion{revision: 2}); !ok {
 		t.Error("the offer is not due under a new revision")

@@ -71,5 +71,6 @@ func (c *driftController) followSite(now *state.Site) {
 	if was.Holds() != now.Holds() {
 		c.needsRound, c.notBefore = true, at.Add(c.opts.Confirm)
 		c.last.waits, c.last.unfinished, c.last.startBy, c.last.statusDirty = nil, nil, nil, true
+		c.last.gaps, c.last.hasPlan = nil, false
 	}
 }

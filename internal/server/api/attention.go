@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,7 +17,7 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 	in.IsUnattended = h.Executor == nil
 	if h.DriftStatus != nil {
 		if s, ok := h.DriftStatus(); ok {
-			in.Drift = &s
+			in.Drift, in.Gaps, in.HasPlan = &s, s.Gaps, s.HasPlan
 		}
 	}
 	if h.Folder != nil {
@@ -29,6 +30,20 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 		in.Members, in.Outlook = h.Servers()
 	}
 	return in
+}
+
+// GapFinder is an optional interface of a Planner. FindGaps plans the spec in force against an observation.
+type GapFinder interface {
+	FindGaps(ctx context.Context, st state.State, seen *planner.Observed) ([]drift.Gap, error)
+}
+
+// refreshGaps replaces the drift controller's gaps, if one runs, by those that follow from a new observation.
+func (h *Handler) refreshGaps(ctx context.Context, in *attention.Input) (err error) {
+	if finder, ok := h.Planner.(GapFinder); ok && !callOf(ctx).stale {
+		in.Gaps, err = finder.FindGaps(ctx, in.State, in.Seen)
+		in.HasPlan = true
+	}
+	return err
 }
 
 // Glancer is an optional interface of a Planner. Glance is Observe without the wait for a host that has just fallen

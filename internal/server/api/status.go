@@ -73,6 +73,9 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 	st := h.Planner.State().HostsAs(desired)
 	s, in := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), h.AttentionInput(st, seen)
 	in.IsFresh = true
+	if err := h.refreshGaps(ctx, &in); err != nil {
+		return nil, err
+	}
 	if st.Desired == nil && st.Instances.Len() > 0 { // After a takeover, only the caller has a spec.
 		in.State.Desired = state.NewDesired(convert.WholeWith(st, desired))
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -69,4 +71,18 @@ func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *plan
 	return seen, err
 }
 
-var _, _ api.Glancer = (*apiBackend)(nil), (*reconcile.Controller)(nil)
+// FindGaps implements api.GapFinder.
+func (b *apiBackend) FindGaps(
+	ctx context.Context, st state.State, seen *planner.Observed,
+) (gaps []drift.Gap, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		gaps, err = c.FindGaps(ctx, st, seen)
+		return err
+	})
+	return gaps, err
+}
+
+var (
+	_, _ api.Glancer   = (*apiBackend)(nil), (*reconcile.Controller)(nil)
+	_, _ api.GapFinder = (*apiBackend)(nil), (*reconcile.Controller)(nil)
+)

@@ -75,9 +75,15 @@ func (s *server) folderStatus() *wire.Folder {
 
 // offerCallback returns a function that logs the result of an offer and updates the folder's status.
 func offerCallback(log *slog.Logger, offer folderOffer) func(driftcontrol.Decision, error) {
+	logged := "" // A refused offer is judged again and again.
 	return func(o driftcontrol.Decision, err error) {
 		if !isTransient(err) {
 			offer.SetVerdict(offerProblem(o, err))
+		}
+		was := logged
+		logged = ""
+		if len(o.Refused) > 0 {
+			logged = o.Refused[0].Summary
 		}
 		switch {
 		case err != nil:
@@ -86,6 +92,7 @@ func offerCallback(log *slog.Logger, offer folderOffer) func(driftcontrol.Decisi
 			log.Warn("the spec isn't applied", "why", o.Dropped)
 		case o.Same:
 			log.Info("the spec is in force already", "revision", o.Revision)
+		case len(o.Refused) > 0 && logged == was:
 		case len(o.Refused) > 0:
 			log.Error("nothing of the spec can be done",
 				"why", reload.WithSource(o.Refused[0].Summary, o.Refused[0].Source),

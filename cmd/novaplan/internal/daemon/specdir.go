@@ -130,6 +130,8 @@ func (f *specFolder) run(ctx context.Context) {
 			err = f.checkAndOffer(ctx, s)
 		}
 		switch {
+		case err == nil && f.HasMistakes():
+			retry.Schedule()
 		case err == nil, ctx.Err() != nil:
 		case reload.IsPermanent(err):
 			f.Tracker.Refuse(reload.DescribeError(err))

@@ -31,6 +31,7 @@ type Reader struct {
 	truncated map[fileVersion]bool // versions seen truncated since the last good spec
 	Misnamed  []lang.UnreadFile    // files that were meant for the spec but are not read
 	held      bool                 // Last looks half-saved and waits for another save
+	mistaken  *watch.Folder        // the content whose mistakes were shown last
 	warnings  string               // the warnings that were shown last
 	reads     map[string]watch.Sum // other files that the spec reads, by absolute path
 
@@ -94,6 +95,10 @@ func (r *Reader) CanRetry() bool {
 	return r.Last != nil && r.Tracker.Status().Problem != "" && !r.held
 }
 
+// HasMistakes reports whether the latest content was evaluated and has mistakes. Those can end without a save, as when
+// the fleet shares a block that a tenant refers to, so the caller reads it again from time to time.
+func (r *Reader) HasMistakes() bool { return r.Last != nil && r.mistaken == r.Last }
+
 // Read evaluates the content that was last passed to Update. The spec is nil if it has mistakes or has changed since.
 func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 	if err := r.extract(ctx); err != nil {
@@ -108,10 +113,15 @@ func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 	}
 	r.Watcher.Include(result.Reads)
 	r.reads, r.Misnamed = result.Reads, result.Misnamed
+	if s == nil && r.HasMistakes() && describeResult(result) == r.Tracker.Status().Problem {
+		return nil, nil
+	}
+	r.mistaken = nil
 	if result.Text != "" && (s == nil || result.Text != r.warnings) {
 		r.Report(result)
 	}
 	if s == nil {
+		r.mistaken = r.Last
 		r.Tracker.Refuse(describeResult(result))
 		r.Logf("The spec has mistakes. %s", r.Tracker.UnchangedNote())
 		return nil, nil

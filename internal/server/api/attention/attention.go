@@ -24,6 +24,9 @@ type Input struct {
 	IsFresh bool
 	Drift   *drift.Status // nil if no drift controller runs here
 	Folder  *wire.Folder
+	// Gaps are those of a plan for the spec in force. HasPlan is false if there is no such plan yet.
+	Gaps    []drift.Gap
+	HasPlan bool
 	// MatchesFolder reports whether the last valid spec of Folder is in force. It is nil if that is unknown.
 	MatchesFolder func() bool
 	// Stalls holds a clause for each operation that gets no further, by its ID.
@@ -51,6 +54,8 @@ type Item struct {
 	Tenant   string // the stack that it concerns, or "" for the hosts' stack
 	Audience Audience
 	Delay    time.Duration // how long it must last before it is notified
+
+	hasReason bool // Problem ends with the planner's reason
 }
 
 // IsAboutStack reports whether an item is about a guest or a plan, and not about what all stacks depend on.
@@ -73,6 +78,8 @@ type List struct {
 	Items     []*Item // the gravest first
 	undecided map[Key]bool
 	isHeld    bool // the site is shut down, so nothing else was judged
+
+	isUnplanned bool // no plan has looked for gaps
 }
 
 // anyDetail stands for all items of a kind and subject.
@@ -81,14 +88,16 @@ const anyDetail = "*"
 // IsUndecided reports whether an item that isn't listed may still hold. A new leader that hasn't reached a host yet
 // must not announce its return.
 func (l List) IsUndecided(k Key) bool {
-	return l.isHeld || l.undecided[k] || l.undecided[Key{k.Kind, k.Subject, anyDetail}]
+	return l.isHeld || l.isUnplanned && k.Kind == Unreached ||
+		l.undecided[k] || l.undecided[Key{k.Kind, k.Subject, anyDetail}]
 }
 
 type finder struct {
 	Input
 	List
 	byKey  map[Key]*Item
-	active map[string][]activeDomain // by UUID
+	active map[string][]activeDomain  // by UUID
+	worked map[spec.Address]time.Time // see findLastWork
 }
 
 // Find returns what needs attention under the spec in force.
@@ -99,7 +108,7 @@ func Find(in Input) List {
 		f.addHold()
 		return f.List
 	}
-	f.active = f.findActiveDomains()
+	f.active, f.worked = f.findActiveDomains(), f.findLastWork()
 	f.addSiteStart()
 	f.addServers()
 	f.addController()
@@ -116,6 +125,7 @@ func Find(in Input) List {
 		f.addHeldCopies()
 		f.addBackups()
 		f.addFailover()
+		f.addGaps()
 	}
 	severities, order := Severities(), Kinds()
 	slices.SortStableFunc(f.Items, func(a, b *Item) int {

@@ -20,7 +20,7 @@ func shouldRun(want *spec.Instance) bool {
 }
 
 func (f *finder) addGuests() {
-	st, worked, unsettled := f.State, f.findLastWork(), map[spec.Address]bool{}
+	st, worked, unsettled := f.State, f.worked, map[spec.Address]bool{}
 	losses := planner.FindDiskLosses(st, f.Seen)
 	for key, in := range st.Instances.All() {
 		a, o := spec.Address(key), f.Seen.Hosts[in.Host]
@@ -96,10 +96,7 @@ func (f *finder) findLastWork() map[spec.Address]time.Time {
 func (f *finder) addDifferences(unsettled map[spec.Address]bool) {
 	st, confirmed := f.State, map[drift.Key]bool{}
 	for i := 0; f.Drift != nil && i < len(f.Drift.Reports); i++ {
-		r := &f.Drift.Reports[i]
-		if confirmed[r.Key()] = true; r.Kind == drift.Unfinished && f.byKey[keyOf(GuestDown, r.Address, "")] == nil {
-			f.addDifference(r.Finding)
-		}
+		confirmed[f.Drift.Reports[i].Key()] = true
 	}
 	ended, addresses := sync.OnceValue(st.EndedLives), sync.OnceValue(func() map[string]spec.Address {
 		all := map[string]spec.Address{}

@@ -39,6 +39,7 @@ const (
 	Repository      Kind = "repository"
 	Overridden      Kind = "overridden"
 	SpecRefused     Kind = "spec_refused"
+	Unreached       Kind = "unreached"
 	Drift           Kind = "drift"
 	PlanWaiting     Kind = "plan_waiting"
 )
@@ -74,6 +75,7 @@ var kinds = []traits{
 	{Frozen, critical, shortDelay, "no longer frozen"},
 	{NotReady, critical, 0, "it is ready, or no longer has to be"},
 	{RolloutHalted, warning, 0, "the rollout is no longer halted"},
+	{Unreached, warning, shortDelay, "it is as the spec says, or the spec has changed"},
 	{Stalled, warning, shortDelay, "the operation goes on, or has ended"},
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
 	{PoolFilling, warning, shortDelay, "the pool has room again"},

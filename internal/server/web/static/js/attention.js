@@ -39,7 +39,7 @@ const titles = {
   fence_device: 'A fence device of % fails', backup_failing: 'Backups of % fail', backup_overdue: '% lacks a backup',
   failover: 'No failover: %', n_plus_one: 'No room to lose a host', member_unhealthy: 'Unhealthy: %',
   certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
-  not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
+  unreached: '% isn’t as the spec says', not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
   site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % is held',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
 };
