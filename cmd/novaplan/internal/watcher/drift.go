@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // enableDriftControl turns on drift repair in a newly opened controller, and reports if that has to wait.
@@ -82,6 +85,40 @@ func (w *watcher) reportDrift(s drift.Status) {
 		return reason == s.CutOff || slices.Contains(w.reported.waits, reason)
 	}))
 	w.reported = driftSummary{open: open, cutOff: s.CutOff, waits: s.Waits}
+}
+
+// rememberShown notes the gaps that a printed plan has told of.
+func (w *watcher) rememberShown(p *wire.Plan) {
+	for _, m := range p.Errors {
+		w.gaps[spec.Address(m.Address)] = true
+	}
+	for i := range p.Unplaced {
+		w.gaps[spec.Address(p.Unplaced[i].Address)] = true
+	}
+	for _, a := range p.LeftAsTheyAre() {
+		w.gaps[spec.Address(a)] = true
+	}
+}
+
+// reportGaps prints the parts of the spec in force that have become unreachable without a save. An apply reports its
+// own failures.
+func (w *watcher) reportGaps(gaps []drift.Gap) {
+	if w.active != nil {
+		return
+	}
+	known := w.gaps
+	w.gaps = map[spec.Address]bool{}
+	var found []string
+	for _, g := range gaps {
+		if g.Class == drift.Undone && !g.Tries.Withdrawn {
+			continue
+		}
+		if !known[g.Address] && !w.gaps[g.Address] {
+			found = append(found, strings.TrimPrefix(fmt.Sprintf("%s: %s", g.Address, g.Problem), ": "))
+		}
+		w.gaps[g.Address] = true
+	}
+	w.noteFolded("Not as the spec says: %s", found)
 }
 
 // noteFolded prints one line for each cause among texts.

@@ -1,10 +1,12 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
@@ -17,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/watch"
 )
@@ -55,6 +58,8 @@ func (w *watcher) handleSpec(ctx context.Context, s *spec.Spec, err error) {
 	case s != nil:
 		w.folder.Accept(s)
 		w.replan(ctx, newSpec)
+	case w.folder.HasMistakes():
+		w.retry.Schedule()
 	}
 }
 
@@ -183,6 +188,7 @@ func (w *watcher) hasCurrentLevel(ctx context.Context) bool {
 // handlePlan shows a plan, and then applies it, applies its safe part, asks for approval or refuses it.
 func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	w.planCount++
+	w.refusalPoll = nil
 	objections := p.Standing.Objections(p.Effect())
 	if w.active != nil && len(p.Plan.Operations)+len(p.Plan.Cancel)+len(objections) == 0 && sameSpec(p, w.active.p) {
 		return // This spec is being applied already.
@@ -206,10 +212,14 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	apply.NoteOverride(w.base, w.c, p)
 	verdict := judge(p.Plan, w.opts.policy())
 	switch {
-	case len(p.Plan.Refused()) > 0, p.Plan.Blocked() && p.Plan.Empty():
+	case p.Plan.InForce:
+		w.withdrawPending(context.WithoutCancel(w.base), "the folder matches the spec in force again")
+		w.c.Notef("The spec is in force, but not reached. The work goes on once it is possible.")
+	case isRefused(p.Plan):
 		// A spec that is blocked entirely is not recorded, so the last good one stays in force.
 		w.withdrawPending(context.WithoutCancel(w.base), "what was saved since can't be done")
-		w.folder.Tracker.Refuse(reload.DescribeRefusal(p.Plan))
+		w.folder.Tracker.VerdictFunc()(reload.DescribeRefusal(p.Plan))
+		w.refusalPoll = time.After(cmp.Or(w.opts.ObserveInterval, driftcontrol.DefaultInterval))
 		w.c.Notef("Nothing was done.")
 	case cause == recheck && w.retry.HasFailed():
 		w.c.Notef("Tried again in %v, or at the next save.", w.retry.Schedule())
@@ -223,6 +233,27 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	}
 }
 
+// isRefused reports whether no part of a plan's spec can come into force.
+func isRefused(p *wire.Plan) bool {
+	return !p.InForce && (len(p.Refused()) > 0 || p.Blocked() && p.Empty())
+}
+
+// checkRefusal plans a refused spec again, because the cause may have ended without a save. It is silent until then.
+func (w *watcher) checkRefusal(ctx context.Context) {
+	if w.refusalPoll == nil || w.folder.Tracker.IsInvalid() {
+		return
+	}
+	w.refusalPoll = time.After(cmp.Or(w.opts.ObserveInterval, driftcontrol.DefaultInterval))
+	if w.session == nil || w.missingRecordError() != nil {
+		return
+	}
+	if p, err := w.computePlan(ctx); err == nil && !isRefused(p.Plan) {
+		w.folder.Tracker.ClearVerdict()
+		w.c.Notef("The spec is no longer refused.")
+		w.handlePlan(p, newSpec)
+	}
+}
+
 func sameSpec(a, b *planning.Proposal) bool {
 	return slices.EqualFunc(a.Request.Spec.Chunks, b.Request.Spec.Chunks, func(x, y wire.Chunk) bool {
 		return x.Digest == y.Digest
@@ -230,6 +261,7 @@ func sameSpec(a, b *planning.Proposal) bool {
 }
 
 func (w *watcher) showPlan(p *planning.Proposal) {
+	w.rememberShown(p.Plan)
 	if err := p.Show(w.c, &planning.Options{}); err != nil {
 		w.c.PrintError(err)
 	}

@@ -74,11 +74,13 @@ type watcher struct {
 	question    int                // the number of the question about it
 	planCount   int                // plans so far
 	pendingPoll *time.Ticker       // triggers checkPending
+	refusalPoll <-chan time.Time   // triggers checkRefusal; nil unless the last plan was refused
 
-	incomplete bool            // an interruption left work undone
-	lines      *progress.Lines // prints the progress of operations
-	drift      driftUpdates    // findings of the drift controller
-	reported   driftSummary    // the drift that was printed last
+	incomplete bool                  // an interruption left work undone
+	lines      *progress.Lines       // prints the progress of operations
+	drift      driftUpdates          // findings of the drift controller
+	gaps       map[spec.Address]bool // the gaps that the user has heard of
+	reported   driftSummary          // the drift that was printed last
 	answers    *cli.Answers
 	retry      *loop.Backoff
 }
@@ -94,7 +96,7 @@ func newWatcher(c *cli.Context, dir string, opts *Options) *watcher {
 	own.Err = &timestampWriter{w: c.Err}
 	w := &watcher{
 		c: &own, dir: dir, specDir: dir, opts: opts, retry: loop.NewBackoff(), answers: cli.NewAnswers(own.In),
-		drift:       make(driftUpdates, 1),
+		drift: make(driftUpdates, 1), gaps: map[spec.Address]bool{},
 		pendingPoll: time.NewTicker(pendingPollInterval), recordPoll: time.NewTicker(recordPollInterval),
 	}
 	w.lines = progress.NewLines(own.Err, c.Palette(c.Err))
@@ -172,6 +174,11 @@ func (w *watcher) loop(
 			w.checkPending(ctx)
 		case s := <-w.drift:
 			w.reportDrift(s)
+			w.reportGaps(s.Gaps)
+		case <-w.refusalPoll:
+			if pressed == 0 {
+				w.checkRefusal(ctx)
+			}
 		case err := <-w.controllerFailed():
 			if pressed > 0 {
 				w.incomplete = true
