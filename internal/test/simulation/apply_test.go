@@ -36,6 +36,7 @@ func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []s
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	s.followLegacyGuests()
+	s.save()
 	parts := s.workload.parts()
 	ids, done = s.applyParts(ctx, parts[:1], opts)
 	more, tenantsDone := s.applyParts(ctx, parts[1:], opts)

@@ -80,6 +80,7 @@ func (s *simulation) check() {
 		s.checkHardware(truth, st)
 		s.checkSpread(truth, st)
 		s.checkQuiet(truth, st)
+		s.checkSilence(truth, st)
 	}
 	s.checkContent(sure)
 }

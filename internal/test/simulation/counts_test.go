@@ -34,6 +34,8 @@ type counts struct {
 	Switches   int // disks that an approved operation gave other data
 	Ambushes   int
 	Outsiders  int // deeds of outsiders
+	Saves      int // edits that were left to the watcher
+	Unreached  int // looks at a mismatch that only the plan's gaps showed
 }
 
 func (c *counts) add(o counts) {
@@ -46,7 +48,7 @@ func (c *counts) add(o counts) {
 		{&c.Operations, &o.Operations}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
 		{&c.Ahead, &o.Ahead}, {&c.Repairs, &o.Repairs},
 		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
-		{&c.Outsiders, &o.Outsiders},
+		{&c.Outsiders, &o.Outsiders}, {&c.Saves, &o.Saves}, {&c.Unreached, &o.Unreached},
 	} {
 		*f.to += *f.from
 	}
@@ -82,7 +84,7 @@ func (c *counts) shortfall() string {
 		got  int
 	}{
 		{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.PoweredOff},
-		{"automatic repairs", c.Repairs},
+		{"automatic repairs", c.Repairs}, {"looks at an unreached guest", c.Unreached},
 	} {
 		if least := int(c.Hours / rareEventHours); f.got < least {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
@@ -98,11 +100,12 @@ func (c *counts) String() string {
 		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
 		"%s operations ended, %d automatic repairs, %d looks at quiet guests, "+
 		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
-		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders",
+		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders; "+
+		"%d edits left to the watcher, %d looks at unreached guests",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
 		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Repairs, c.Quiet, c.Restores,
-		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders)
+		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders, c.Saves, c.Unreached)
 }
 
 // tally adds the counts kept by the hosts and gates.

@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
@@ -28,6 +29,7 @@ type member struct {
 	address string
 	dir     string
 	gate    *gate // carries all its calls to hosts
+	offers  *driftcontrol.SpecQueue
 
 	node *cluster.Node
 	port *clustertest.Port
@@ -69,6 +71,9 @@ func (m *member) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.node, m.stop, m.done = node, cancel, make(chan struct{})
 	m.lastNode.Store(node)
+	if saved := m.sim.saved; saved != nil { // It reads the folder anew.
+		m.offers.Put(*saved)
+	}
 	follower.Store(reconcile.New(node, m.gate, reconcile.Options{}))
 	if m.sim.serves {
 		m.serve()
@@ -93,7 +98,9 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 			defer c.Close()
 			m.setController(c, term)
 			defer m.setController(nil, 0)
-			return c.Lead(ctx, reconcile.LeadOptions{Loops: []func(context.Context) error{w.watch}})
+			return c.Lead(ctx, reconcile.LeadOptions{
+				Drift: driftcontrol.Options{Offers: m.offers}, Loops: []func(context.Context) error{w.watch},
+			})
 		})
 	}
 }
@@ -167,7 +174,7 @@ func (s *simulation) addMembers(n int) {
 		id := string(rune('a' + i))
 		s.members = append(s.members, &member{
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
-			gate: newGate(s, id), approving: make(chan struct{}, 1),
+			gate: newGate(s, id), offers: driftcontrol.NewSpecQueue(), approving: make(chan struct{}, 1),
 		})
 	}
 }

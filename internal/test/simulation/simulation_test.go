@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/simulation/replay"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,6 +58,10 @@ type simulation struct {
 	newestSeen   state.State          // the newest record seen on any member
 	term         uint64               // the highest term that has had a leader
 	midway       bool                 // the leader was taken away in the middle of an operation
+
+	isWatched bool                // the members watch a folder with the host stack's spec
+	saved     *driftcontrol.Offer // what that folder holds; may be nil
+	silence   silence
 
 	unrecorded sync.Map // the paths of volumes that the record may rightly lack
 
@@ -129,6 +134,7 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		if seed%5 == 3 {
 			s.workload.addHardware()
 		}
+		s.isWatched = seed%6 < 3
 		s.begin()
 		for s.elapsed() < d && !s.failed() {
 			s.step()
@@ -136,7 +142,11 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		s.tally(d.Hours())
 		if !s.failed() {
 			s.heal()
+			s.leaveAlone()
+		}
+		if !s.failed() {
 			s.converge()
+			s.stopWatching()
 		}
 		if !s.failed() {
 			s.checkHostLoss()
@@ -200,7 +210,7 @@ func (s *simulation) step() {
 	switch n := s.random.IntN(100); {
 	case n < s.editPercent:
 		s.log("wanted: %s", s.editWorkload())
-		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+		s.publish(s.randomDuration(time.Second, 40*time.Second))
 	case n < 45:
 		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
 	case n < 48:

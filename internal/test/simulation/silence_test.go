@@ -1,0 +1,191 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// lookDeadline is how long one leader may be silent about a guest that isn't as the spec in force says.
+const lookDeadline = 5 * time.Minute
+
+// silence holds since when the present leader has been silent about each such guest.
+type silence struct {
+	leader *reconcile.Controller
+	since  map[spec.Address]time.Time
+}
+
+// checkSilence checks I10 for each guest by itself, with the list that notifications and the page go by.
+func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
+	m := s.leader()
+	if m == nil {
+		return
+	}
+	c, _ := m.controller()
+	if c == nil {
+		return
+	}
+	was := s.silence
+	s.silence = silence{c, map[spec.Address]time.Time{}}
+	status, _ := c.DriftStatus()
+	unshown := s.findUnshown(truth, attention.Input{
+		State: st, Now: time.Now(), Seen: c.LastObservation(), Drift: &status, Gaps: status.Gaps, HasPlan: status.HasPlan,
+	})
+	for _, a := range slices.Sorted(maps.Keys(unshown)) {
+		since, ok := was.since[a]
+		if !ok || was.leader != c {
+			since = time.Now()
+		}
+		s.silence.since[a] = since
+		if time.Since(since) >= lookDeadline {
+			s.failf("I10: %s %s, and for %s nothing has needed attention or been under way", a, unshown[a], lookDeadline)
+		}
+	}
+}
+
+// checkStatus checks I10 with the list of novaplan status, which looks first and so gets no time.
+func (s *simulation) checkStatus() {
+	_, c := s.pickController()
+	if c == nil {
+		return
+	}
+	before := s.findMismatches(s.liveTruth(), c.State())
+	in := attention.Input{IsFresh: true, HasPlan: true}
+	seen, err := c.Observe(context.Background(), nil)
+	if err == nil {
+		in.State, in.Now, in.Seen = c.State(), time.Now(), seen
+		in.Gaps, err = c.FindGaps(context.Background(), in.State, seen)
+	}
+	if err != nil || in.State.OpenOperations() > 0 {
+		return
+	}
+	unshown := s.findUnshown(s.liveTruth(), in)
+	for _, a := range slices.Sorted(maps.Keys(unshown)) {
+		if before[a] == unshown[a] {
+			s.failf("I10: %s %s, and status doesn't say so", a, unshown[a])
+		}
+	}
+}
+
+// showingKinds tell that their subject isn't as the spec says. Others, such as a late backup, would hide a silence.
+var showingKinds = []attention.Kind{
+	attention.Unreached, attention.Drift, attention.GuestDown, attention.Frozen, attention.DiskLost,
+	attention.NotReady, attention.RolloutHalted, attention.HostSilent, attention.Fencing, attention.Evacuation,
+	attention.StorageMissing, attention.CutOff,
+}
+
+// findUnshown returns the mismatches that nothing works on, and that no item about the guest or its host shows.
+func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.Address]string {
+	st := in.State
+	if st.Desired == nil || st.Roll != nil {
+		return nil
+	}
+	kinds := map[spec.Address][]attention.Kind{}
+	for _, item := range attention.Find(in).Items {
+		if slices.Contains(showingKinds, item.Kind) {
+			kinds[spec.Address(item.Subject)] = append(kinds[spec.Address(item.Subject)], item.Kind)
+		}
+	}
+	mismatches := s.findMismatches(truth, st)
+	maps.DeleteFunc(mismatches, func(a spec.Address, _ string) bool {
+		shown := slices.Concat(kinds[a], kinds["fleet"])
+		if have, ok := st.Instances.Get(string(a)); ok {
+			shown = append(shown, kinds[have.Host]...)
+		}
+		if slices.Equal(slices.Compact(shown), []attention.Kind{attention.Unreached}) {
+			s.counts.Unreached++
+		}
+		object, isOwnedByAPI := st.Objects.Get(string(a))
+		return len(shown) > 0 || st.Busy(a) != nil || isOwnedByAPI && object.Change != nil
+	})
+	return mismatches
+}
+
+// findMismatches compares the true state of the hosts with the spec in force, without the planner's help.
+func (s *simulation) findMismatches(truth sim.Truth, st state.State) map[spec.Address]string {
+	all := map[spec.Address]string{}
+	if st.Desired == nil {
+		return all
+	}
+	for i := range st.Desired.Spec.Instances {
+		want := &st.Desired.Spec.Instances[i]
+		if how := describeMismatch(truth, st, want); how != "" {
+			all[want.Address] = how
+		}
+	}
+	for _, in := range st.Instances.All() {
+		if _, defined := findDomain(truth, in.UUID); defined && st.Desired.Index.Instances[in.Address] == nil {
+			all[in.Address] = "has left the spec"
+		}
+	}
+	return all
+}
+
+var powerOfState = map[spec.Power]hypervisor.Power{
+	"": hypervisor.PowerRunning, spec.Running: hypervisor.PowerRunning, spec.Rescued: hypervisor.PowerRunning,
+	spec.Stopped: hypervisor.PowerOff, spec.Paused: hypervisor.PowerPaused, spec.Suspended: hypervisor.PowerSaved,
+}
+
+// describeMismatch says how a guest differs from its block, or returns "".
+func describeMismatch(truth sim.Truth, st state.State, want *spec.Instance) string {
+	have, isPlaced := st.Instances.Get(string(want.Address))
+	if !isPlaced {
+		if want.State == spec.Shelved {
+			return ""
+		}
+		return "is on no host"
+	}
+	at := slices.IndexFunc(truth.Domains, func(d sim.DomainTruth) bool {
+		return d.UUID == have.UUID && d.Host == have.Host.Short()
+	})
+	if at < 0 {
+		return "has no domain on " + have.Host.Short()
+	}
+	d, flavor := truth.Domains[at], st.Desired.Index.Flavors[want.Flavor]
+	switch {
+	case d.Power != powerOfState[want.State]:
+		return fmt.Sprintf("is %s and should be %s", d.Power, want.State)
+	case st.HostMode(have.Host) == spec.ModeDrain:
+		return "is on the draining " + d.Host
+	case flavor != nil && have.Found == nil && d.Definition.MemoryMiB != int64(flavor.RAM):
+		return fmt.Sprintf("has %d MiB and should have %d", d.Definition.MemoryMiB, flavor.RAM)
+	}
+	for _, attach := range want.Attach {
+		v, isMade := st.Volumes.Get(string(attach.Volume))
+		if !isMade || !slices.ContainsFunc(d.Definition.Disks, func(x hypervisor.Disk) bool { return x.Path == v.Path }) {
+			return "lacks " + string(attach.Volume)
+		}
+	}
+	return ""
+}
+
+// leaveAlone lets the controller look at what the faults have left. Then it asks for a drain that can't be done, and
+// cancels one that can. Nobody follows any advice meanwhile.
+func (s *simulation) leaveAlone() {
+	wait := func() {
+		for range lookDeadline/time.Minute + 2 {
+			time.Sleep(time.Minute)
+			s.check()
+		}
+		s.checkStatus()
+	}
+	s.awaitLeader()
+	wait()
+	w := s.workload
+	for i := range w.modes {
+		w.modes[i] = spec.ModeDrain
+	}
+	w.modes[s.random.IntN(hostCount)] = spec.ModeActive
+	s.log("wanted: all hosts but one are drained")
+	s.cancelAfter(func() { s.publish(2 * time.Second) })()
+	wait()
+}
