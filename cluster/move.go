@@ -22,10 +22,10 @@ func (f folder) movedPath() string { return f.path("moved") }
 // MovedTo reports whether the record in dir was moved to servers, and their endpoint. ReadOnly still returns the record
 // as of the move.
 func MovedTo(dir string) (endpoint string, ok bool) {
-	data, err := os.ReadFile(folder(dir).movedPath())
-	if err != nil {
+	if _, err := os.Stat(folder(dir).movedPath()); err != nil {
 		return "", false
 	}
+	data, _ := os.ReadFile(folder(dir).movedPath()) // An unreadable marker counts as a damaged one.
 	var m movedMarker
 	if err := json.Unmarshal(data, &m); err != nil {
 		m.Endpoint = "an unknown address" // even a damaged marker means that the folder must not be used

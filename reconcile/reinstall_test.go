@@ -238,3 +238,20 @@ func TestAdviceRevertsAResizeWhoseCopiesHaveSurvived(t *testing.T) {
 		l.checkGuestSees(in.Address, want)
 	})
 }
+
+func TestAPreviousMachineThatDoesNotListItsGuestsIsNotReplaced(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.spec.Hosts[0].URI = "sim://new"
+		for _, method := range []string{"GetDomain", "ListDomains"} {
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method})
+		}
+		err := l.c.Takeover(t.Context(), new(l.copySpec()), nil, "test")
+		if !strings.Contains(fmt.Sprint(err), "doesn't say whether it still runs guests") {
+			t.Fatal(err)
+		}
+		l.world.SetCondition("kvm1", sim.Down)
+		l.takeover()
+	})
+}

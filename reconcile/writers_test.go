@@ -273,6 +273,24 @@ func TestAVolumeWithoutALockGetsNoSecondWriter(t *testing.T) {
 	}
 }
 
+func TestAWriterThatCannotBeReadStillCounts(t *testing.T) {
+	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+		other := stranger(1)
+		other.Disks = []hypervisor.Disk{{Path: l.only().AttachedVolumes()[0].Path, Format: "raw"}}
+		l.setPower(spec.Stopped)
+		l.apply()
+		h := l.world.OpenDirect("kvm2")
+		l.must(h.DefineDomain(l.t.Context(), other))
+		l.must(h.StartDomain(l.t.Context(), other.UUID))
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "GetDomain"})
+		l.setPower(spec.Running)
+		l.tryToApply(time.Minute)
+		l.checkFailedWith(state.StartUp, "can't be read now")
+		l.must(h.DestroyDomain(l.t.Context(), other.UUID))
+		l.apply()
+	})
+}
+
 func TestAManagerThatHasLeftBlocksItsGroupUntilItIsOff(t *testing.T) {
 	for _, isGone := range []bool{true, false} {
 		inPoolLab(t, "san", nil, func(l *poolLab) {

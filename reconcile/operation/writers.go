@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -112,13 +113,18 @@ func (r *Runner) checkSoleWriter(ctx context.Context, host spec.Address, files .
 				!slices.ContainsFunc(other.Disks, isOurs) && !slices.ContainsFunc(other.LiveDisks, isOurs) {
 				continue
 			}
+			var d hypervisor.Domain
 			h, err := r.host(ctx, address)
-			if err != nil {
-				continue
+			if err == nil {
+				d, err = h.GetDomain(ctx, other.UUID)
 			}
-			d, err := h.GetDomain(ctx, other.UUID)
-			if isUnanswered(err) && other.Power.Active() && other.UUID != r.inst.UUID {
+			switch {
+			case err == nil, errors.Is(err, hypervisor.ErrNotFound), !other.Power.Active(), other.UUID == r.inst.UUID:
+			case isUnanswered(err):
 				return err
+			default:
+				return fmt.Errorf("%w: domain %s on %s was last seen writing to a disk of this guest, and can't be "+
+					"read now (%v): mend that, and apply again", ErrInvalid, other.Name, r.hostName(address), err)
 			}
 			if at := slices.IndexFunc(d.Disks, isOurs); at >= 0 && d.Power.Active() {
 				return fmt.Errorf("%w: domain %s on %s has %s open, and nothing there keeps two writers apart: "+

@@ -25,7 +25,12 @@ func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *pl
 		if block.URI = was; was == "" {
 			continue
 		}
-		if guest := e.findActiveGuest(ctx, st, &block); guest != "" {
+		switch guest, err := e.findActiveGuest(ctx, st, &block); {
+		case err != nil:
+			return &state.Refusal{Code: state.Invalid, Message: fmt.Sprintf(
+				"the previous machine of %s answers at %s, but doesn't say whether it still runs guests (%v): "+
+					"switch it off, or try again", block.Name, spec.WithoutLogins(was), err)}
+		case guest != "":
 			return &state.Refusal{Code: state.Invalid, Message: fmt.Sprintf(
 				"the previous machine of %s still runs %s: put uri = %q back and drain it, or switch it off",
 				block.Name, guest, spec.WithoutLogins(was))}
@@ -35,28 +40,28 @@ func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *pl
 }
 
 // findActiveGuest returns an instance that is active on the recorded machine of a host, if the block leads there.
-func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Host) spec.Address {
+func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Host) (spec.Address, error) {
 	h, err := e.Hosts.Connect(ctx, block)
 	if err != nil {
-		return ""
+		return "", nil
 	}
 	h = operation.Timed(h, e.Times)
 	recorded, _ := st.Hosts.Get(string(block.Address))
 	if info, err := h.HostInfo(ctx); err != nil || info.UUID != recorded.Inventory.UUID {
-		return "" // For a silent machine, the operator's word counts.
+		return "", nil // For a silent machine, the operator's word counts.
 	}
 	for _, a := range st.Residents(block.Address) {
 		if in, ok := st.Instances.Get(string(a)); ok {
 			if d, err := h.GetDomain(ctx, in.UUID); err == nil && d.Power.Active() {
-				return a
+				return a, nil
 			}
 		}
 	}
-	domains, _ := h.ListDomains(ctx) // It may have been cut off, and still run the guests that were evacuated.
+	domains, err := h.ListDomains(ctx) // It may have been cut off, and still run the guests that were evacuated.
 	for _, d := range domains {
 		if d.Power.Active() && d.Stamp != nil && d.Stamp.Cluster == st.ClusterID {
-			return spec.Address(d.Stamp.Address)
+			return spec.Address(d.Stamp.Address), nil
 		}
 	}
-	return ""
+	return "", err
 }
