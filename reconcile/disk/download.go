@@ -137,7 +137,7 @@ func (s *Store) downloadWithRetries(
 		}
 		failures++
 		if failures >= s.opts.Attempts {
-			return resumed, fmt.Errorf("after %d attempts: %w", failures, err)
+			return resumed, fmt.Errorf("after %d attempts: %w; %s", failures, err, adviseOtherSource)
 		}
 		if err := sleep(ctx, backoff); err != nil {
 			return resumed, err
@@ -145,6 +145,9 @@ func (s *Store) downloadWithRetries(
 		backoff *= 2
 	}
 }
+
+// adviseOtherSource is the way out if an image can't be downloaded.
+const adviseOtherSource = "give the image a source that has the file, which rebuilds no guest if its checksum stays"
 
 // transientError marks an error that a retry may not repeat.
 type transientError struct{ error }
@@ -251,6 +254,8 @@ func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64)
 		}
 	case code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout:
 		return 0, 0, transientError{fmt.Errorf("server says %s", resp.Status)}
+	case code == http.StatusNotFound || code == http.StatusGone:
+		return 0, 0, fmt.Errorf("%w: server says %s; %s", ErrImage, resp.Status, adviseOtherSource)
 	default:
 		return 0, 0, fmt.Errorf("%w: server says %s", ErrImage, resp.Status)
 	}

@@ -45,7 +45,7 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 }
 
 // ensureSameImage returns an image at the destination with the same content as base, the source's backing file. It
-// tries the destination's cache, then the image's location in the spec, then a copy from the source's pool.
+// tries the destination's cache, then the controller's copy of the image, then a copy from the source's pool.
 func (r *Runner) ensureSameImage(ctx context.Context, base hypervisor.Volume) (Image, error) {
 	dest, err := r.storageHost(ctx, r.op.To)
 	if err != nil {
@@ -66,7 +66,8 @@ func (r *Runner) findSameImage(ctx context.Context, dest hypervisor.Host, base h
 		}
 	}
 	if image := r.wantedImage(r.inst.Image); image != nil && r.mayMatchImage(image) {
-		got, err := r.env.Images.EnsureImage(ctx, dest, r.pool(), *image, r.transferProgress("image "+image.Name))
+		got, err := r.env.Images.EnsureImage(withoutDownloads(ctx), dest, r.pool(), *image,
+			r.transferProgress("image "+image.Name))
 		if err == nil && got.Digest == r.inst.ImageDigest && got.Format == base.Format {
 			return got, nil
 		}

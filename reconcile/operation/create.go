@@ -86,8 +86,7 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (g
 		}
 		return r.ensureSnapshotImage(ctx, to, s)
 	}
-	got, err = r.env.Images.EnsureImage(ctx, h, r.cachePool(), r.pinDigest(*image),
-		r.transferProgress("image "+image.Name))
+	got, err = r.bringImage(ctx, h, r.pinDigest(*image))
 	if errors.Is(err, ErrImage) || errors.Is(err, hypervisor.ErrNoSpace) {
 		if earlier, ok := r.findEarlierImage(ctx, h, to, r.pinDigest(*image)); ok {
 			return earlier, nil

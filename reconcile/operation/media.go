@@ -76,8 +76,8 @@ func (r *Runner) loadDrives(ctx context.Context, inst *state.Instance) (drives [
 	return drives, nil
 }
 
-// ensureMedium returns a drive's medium in the pool of a host. It tries that pool's cache, then the image's location in
-// the spec, then the pool that a migrating guest comes from.
+// ensureMedium returns a drive's medium in the pool of a host. It tries that pool's cache, then the controller's copy,
+// then the pool that a migrating guest comes from, and only then a download.
 func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Drive) (Image, error) {
 	h, err := r.storageHostFor(ctx, to, r.cachePool())
 	if err != nil {
@@ -90,13 +90,18 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 		}
 	}
 	defer delete(r.claimChecked, to) // An upload takes long enough for the host to change hands.
-	got, err := r.fetchMedium(ctx, to, d)
-	if errors.Is(err, ErrImage) && r.op.Action == state.Migrate && !r.op.Kind.FromDead() {
-		if there, lookErr := r.findSourceMedium(ctx, d); lookErr == nil {
-			got, err = r.copyBase(ctx, h, hypervisor.Volume{
-				Name: disk.NameOf(there.Path), Format: mediumFormat, Bytes: there.Bytes,
-			}, d.Medium.Image)
+	var there Image
+	fetching := ctx
+	if r.op.Action == state.Migrate && !r.op.Kind.FromDead() {
+		if found, err := r.findSourceMedium(ctx, d); err == nil {
+			there, fetching = found, withoutDownloads(ctx)
 		}
+	}
+	got, err := r.fetchMedium(fetching, to, d)
+	if errors.Is(err, ErrImage) && there.Path != "" {
+		got, err = r.copyBase(ctx, h, hypervisor.Volume{
+			Name: disk.NameOf(there.Path), Format: mediumFormat, Bytes: there.Bytes,
+		}, d.Medium.Image)
 	}
 	if err == nil && got.Uploaded && r.uploaded == nil && r.op.Action == state.Create {
 		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool.ImagePool(), Volume: disk.NameOf(got.Path)}

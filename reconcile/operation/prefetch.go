@@ -52,7 +52,7 @@ type Prefetcher interface {
 	Prepare(ctx context.Context, image spec.Image, progress Progress) (disk.File, error)
 }
 
-// HasImage reports whether the pool that the operation works in is known to have an image.
+// HasImage reports whether the pool that the operation works in is known to have an image, or can get it from a host.
 func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Address) bool {
 	image, at, pool := r.wantedImage(address), cmp.Or(r.op.To, r.op.From), r.op.Pool
 	if image == nil || r.op.Action == state.CreateVolume && r.imageToClone() == nil ||
@@ -78,7 +78,7 @@ func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Add
 		}
 	}
 	_, err = from.Lookup(ctx, h, disk.HostPool(pool.ImagePool()), r.pinDigest(*image))
-	return err == nil
+	return err == nil || r.findNearby(ctx, r.pinDigest(*image)) != nil
 }
 
 // Prefetch gets an image ready for an operation that has not started. It touches no host.
