@@ -43,6 +43,9 @@ func (l layer) reader() *io.SectionReader { return io.NewSectionReader(l.file, l
 // inspect is Inspect for a layer. Of a compressed one it checks only how it is compressed, and returns 0. For an
 // appliance it checks all disks, and returns the boot disk's size.
 func (l layer) inspect() (virtual int64, err error) {
+	if err := refusePlaceholder(l.reader()); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
 	if !l.isAppliance() || l.compression != "" {
 		return inspectPacked(l.reader(), l.format, l.compression)
 	}

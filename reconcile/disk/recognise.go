@@ -3,6 +3,12 @@ package disk
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/novaplan/novaplan/internal/textfile"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // signature is the mark of a known file format. It serves to refuse a file and say why, never to choose its format.
@@ -32,8 +38,6 @@ var signatures = []signature{
 	{0, "BZh", "bz2", `bzip2-compressed data: its compression is "bz2"`},
 	{0, "PK\x03\x04", "", "a zip archive: unpack it"},
 	{0, "VMA\x00", "", "a backup of Proxmox: get its disks with vma extract"},
-	{0, "<!DOCTYPE", "", "a web page"},
-	{0, "<html", "", "a web page"},
 	{257, "ustar", "ova", `a tar archive: unpack it, unless its format is "ova"`},
 }
 
@@ -44,7 +48,39 @@ func recognise(head []byte) signature {
 			return s
 		}
 	}
-	return signature{}
+	if isWebAnswer(head) {
+		return signature{name: "a web page: download the file again, and check its URL and login"}
+	}
+	return signature{name: string(textfile.FindPlaceholder(head))}
+}
+
+// isWebAnswer reports whether a file begins like the page or the error message that a web server sends instead of it.
+func isWebAnswer(head []byte) bool {
+	text := bytes.ToLower(bytes.TrimLeft(head, "\ufeff \t\r\n"))
+	return slices.ContainsFunc([]string{
+		"<!doctype", "<html", "<head>", "<!--", "<?xml", `{"`, "404: ", "404 page not found", "not found",
+	}, func(start string) bool { return bytes.HasPrefix(text, []byte(start)) })
+}
+
+// FindPlaceholder returns a textfile.Placeholder if the file of a local image only stands in for it, and otherwise nil.
+func FindPlaceholder(image spec.Image) error {
+	if _, err := sizeOfFile(image.Location); err != nil { // Opening a pipe would block.
+		return nil
+	}
+	f, err := os.Open(image.Location)
+	if err != nil {
+		return nil // Whoever needs the file reports that.
+	}
+	defer f.Close()
+	return refusePlaceholder(f)
+}
+
+func refusePlaceholder(r io.ReaderAt) error {
+	head, _ := readHead(r) // The next reader reports that.
+	if placeholder := textfile.FindPlaceholder(head); placeholder != "" {
+		return placeholder
+	}
+	return nil
 }
 
 // contradiction is the error for a file whose content doesn't match its declared format.

@@ -52,6 +52,9 @@ func readFrom(
 		return nil, unwrapPathError(err)
 	}
 	src := buf.Bytes()
+	if placeholder := textfile.FindPlaceholder(src); placeholder != "" {
+		return nil, placeholder
+	}
 	if len(src) > limit {
 		return nil, fmt.Errorf("a file is limited to %s, and it is larger", bytesText(limit))
 	}
