@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -15,16 +16,46 @@ const maxProvenanceText = 1000
 
 // provenanceOf returns what the record keeps about the files of an approval, or nil.
 func provenanceOf(st state.State, a planner.Approval) *state.Provenance {
-	if st.Level < state.LevelRealSize || a.Provenance == nil {
+	variables := variablesOf(st, a)
+	if st.Level < state.LevelRealSize || a.Provenance == nil && variables == "" {
 		return nil
 	}
-	p, o := *a.Provenance, a.Options
-	p.Commit, p.Partial = a.Commit, len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 || o.Destroy
+	p := a.Provenance.OrNone()
+	p.Commit, p.Partial, p.Variables = a.Commit, isPartial(a.Options), variables
 	p.Committed = p.Committed.UTC()
 	for _, text := range []*string{&p.Commit, &p.Subject, &p.Author, &p.Ancestors, &p.Source, &p.Branch, &p.Over} {
 		*text = strings.ToValidUTF8((*text)[:min(len(*text), maxProvenanceText)], "")
 	}
 	return &p
+}
+
+// isPartial reports whether an approval takes only some blocks from its files.
+func isPartial(o planner.Options) bool {
+	return len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 || o.Destroy
+}
+
+// maxVariablesText limits the variables of a provenance, in bytes.
+const maxVariablesText = 16 << 10
+
+// variablesOf returns the variables that the spec in force rests on after an approval. A partial one adds to those of
+// the revision before, most of which stays in force.
+func variablesOf(st state.State, a planner.Approval) string {
+	if st.Level < state.LevelDrift {
+		return ""
+	}
+	all := a.Provenance.OrNone().Variables
+	if head, ok := st.RevisionByNumber(st.Head(a.Tenant())); ok && isPartial(a.Options) {
+		all += "\n" + head.Provenance.OrNone().Variables
+	}
+	var kept strings.Builder
+	seen := map[string]bool{"": true}
+	for line := range strings.SplitSeq(strings.ToValidUTF8(all, ""), "\n") {
+		if name, _, _ := strings.Cut(line, "\t"); !seen[name] && kept.Len()+len(line) < maxVariablesText {
+			seen[name] = true
+			kept.WriteString(line + "\n")
+		}
+	}
+	return kept.String()
 }
 
 // tipOf returns the tip that files with a provenance stand for, or nil if they are from no followed branch.
@@ -35,9 +66,20 @@ func tipOf(p *state.Provenance) *state.Tip {
 	return &state.Tip{Source: p.Source, Commit: p.Commit}
 }
 
-// noteOfSameSpec returns the note for files that have the spec in force, or nil if they tell nothing new. Without it, a
-// commit and its revert could leave no trace, and a late job of the first would pass for the newest.
+// noteOfSameSpec returns the note for files that have the spec in force, or nil if they tell nothing new.
 func noteOfSameSpec(st state.State, a planner.Approval) *state.NoteCommit {
+	note, variables := noteOfCommit(st, a), variablesOf(st, a)
+	head, ok := st.RevisionByNumber(st.Head(a.Tenant()))
+	if ok && a.Spec != nil && variables != head.Provenance.OrNone().Variables {
+		note = cmp.Or(note, &state.NoteCommit{Tenant: a.Tenant(), Base: head.Number})
+		note.Variables = &variables
+	}
+	return note
+}
+
+// noteOfCommit is noteOfSameSpec for the commit alone. Without it, a commit and its revert could leave no trace, and a
+// late job of the first would pass for the newest.
+func noteOfCommit(st state.State, a planner.Approval) *state.NoteCommit {
 	p := provenanceOf(st, a)
 	head, ok := st.RevisionByNumber(st.Head(a.Tenant()))
 	if !ok || p == nil || a.Spec == nil || p.Partial || p.Older && !p.Rewritten {
@@ -52,7 +94,7 @@ func noteOfSameSpec(st state.State, a planner.Approval) *state.NoteCommit {
 	}
 	note := &state.NoteCommit{Tenant: a.Tenant(), Base: head.Number, Tip: newTip(head, provenanceOf(st, a))}
 	if p.Commit != was.Commit || p.Source != was.Source || was.Partial || p.Rewritten {
-		note.Latest = p
+		note.Latest, p.Variables = p, ""
 	} else if note.Tip == nil {
 		return nil
 	}

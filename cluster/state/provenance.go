@@ -22,6 +22,9 @@ type Provenance struct {
 	Partial   bool   `json:"partial,omitempty"`   // only some blocks were taken from the files
 	Older     bool   `json:"older,omitempty"`     // a later commit was in force
 	Rewritten bool   `json:"rewritten,omitempty"` // the branch had lost the commit that was last taken from it
+	// Variables has a line for each variable whose value came from outside the files: its name, a tab, and where it was
+	// given. It never has a value. It needs LevelDrift, and is kept only in Revision.Provenance.
+	Variables string `json:"variables,omitempty"`
 }
 
 // OrNone returns the provenance, which is empty if p is nil.
@@ -40,6 +43,8 @@ type NoteCommit struct {
 	Base   uint64      `json:"base"` // the revision in force
 	Latest *Provenance `json:"latest,omitempty"`
 	Tip    *Tip        `json:"tip,omitempty"`
+	// Variables replaces those of the revision's provenance, unless it is nil. It needs LevelDrift.
+	Variables *string `json:"variables,omitempty"`
 }
 
 func (t *transition) noteCommit(c *NoteCommit) *Refusal {
@@ -52,6 +57,13 @@ func (t *transition) noteCommit(c *NoteCommit) *Refusal {
 	}
 	next := *head
 	next.Latest, next.Tip = cmp.Or(c.Latest, head.Latest), cmp.Or(c.Tip, head.Tip)
+	if c.Variables != nil {
+		if refused := t.requireLevel(LevelDrift); refused != nil {
+			return refused
+		}
+		next.Provenance = new(head.Provenance.OrNone())
+		next.Provenance.Variables = *c.Variables
+	}
 	t.Revisions = t.Revisions.With(revisionKey(next.Number), &next)
 	return nil
 }

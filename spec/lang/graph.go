@@ -65,6 +65,31 @@ func (f *Folder) Graph() Graph {
 	return g.Graph
 }
 
+// SettingsNode stands for the blocks that apply to the whole folder, such as scheduler and backup.
+const SettingsNode = "settings"
+
+// SettingsEdges returns the references of the blocks that Graph leaves out, as edges from SettingsNode.
+func (f *Folder) SettingsEdges() []GraphEdge {
+	g := graphBuilder{ev: f.ev, seen: map[GraphEdge]bool{}, shared: map[*block]bool{}}
+	var add func(*content)
+	add = func(c *content) {
+		for i := range c.attrs {
+			g.addRefs(SettingsNode, c.attrs[i].refs)
+		}
+		for i := range c.blocks {
+			if d := c.blocks[i].dynamic; d != nil {
+				g.addRefs(SettingsNode, d.forEach.refs)
+			}
+			add(c.blocks[i].content)
+		}
+	}
+	top := f.ev.top
+	for _, b := range slices.Concat(top.novaplan, top.scheduler, top.migration, top.fencing, top.backup) {
+		add(b.content)
+	}
+	return g.Edges
+}
+
 type graphBuilder struct {
 	Graph
 	ev     *evaluator

@@ -31,6 +31,58 @@ type varFile struct {
 	attrs hcl.Attributes
 }
 
+// Input says where a variable of the folder has its value from.
+type Input struct {
+	Variable string
+	// From is "-var", "-var-file" and its path, the name of an environment variable, or that of an automatic file. It is
+	// "" if the variable has its default.
+	From      string
+	Automatic bool // From is an automatic file
+	Overrides bool // without From, an automatic file would give the value
+}
+
+// Inputs returns the sources of the folder's variables, in the order of their names.
+func (f *Folder) Inputs() (all []Input) {
+	for _, name := range sortedKeys(f.ev.variables) {
+		all = append(all, f.ev.variables[name].input)
+	}
+	return all
+}
+
+// describe returns the source that valueFor uses for a variable.
+func (in *inputs) describe(name, dir string) Input {
+	found := Input{Variable: name}
+	if _, ok := in.env[name]; ok {
+		found.From = EnvPrefix + name
+	}
+	override := func(from string, automatic bool) {
+		found.From, found.Automatic, found.Overrides = from, automatic, found.Overrides || found.Automatic
+	}
+	for _, f := range in.auto {
+		if f.attrs[name] != nil {
+			override(f.name, true)
+		}
+	}
+	for _, f := range in.files {
+		if f.attrs[name] != nil {
+			override("-var-file "+pathFrom(dir, f.name), false)
+		}
+	}
+	if _, ok := in.flags[name]; ok {
+		override("-var", false)
+	}
+	return found
+}
+
+// pathFrom returns a path relative to dir if it lies in there, and otherwise as it is.
+func pathFrom(dir, path string) string {
+	abs, _ := filepath.Abs(path) // Rel fails without it.
+	if inside, err := filepath.Rel(dir, abs); err == nil && filepath.IsLocal(inside) {
+		return filepath.ToSlash(inside)
+	}
+	return path
+}
+
 // findInputs reads the variable files of the folder and those named by the options.
 func (ld *loader) findInputs() *inputs {
 	in := &inputs{env: map[string]string{}, flags: ld.opts.Vars, failed: map[string]bool{}}

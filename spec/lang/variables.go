@@ -32,6 +32,7 @@ type variable struct {
 	given     bool           // the value was given rather than defaulted
 	source    spec.Source    // where the value was given
 	byFlag    bool
+	input     Input
 	subject   hcl.Range // where a wrong value is reported
 }
 
@@ -125,6 +126,7 @@ func (ev *evaluator) declareVariables(blocks []*block) {
 // resolveVariables assigns every variable its value and validates it.
 func (ev *evaluator) resolveVariables(in *inputs) {
 	for _, name := range sortedKeys(ev.variables) {
+		ev.variables[name].input = in.describe(name, ev.dir)
 		ev.resolveVariable(ev.variables[name], in)
 	}
 	in.reportUnknown(ev)

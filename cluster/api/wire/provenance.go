@@ -18,6 +18,8 @@ type Provenance struct {
 	Partial   bool      `json:"partial,omitempty" doc:"only some blocks were taken from the files; set by the server"`
 	Older     bool      `json:"older,omitempty" doc:"a later commit was in force"`
 	Rewritten bool      `json:"rewritten,omitempty" doc:"the branch had lost the commit that was last taken from it"`
+	// Variables needs level 13.
+	Variables string `json:"variables,omitempty" doc:"given from outside; a line for each: its name, a tab, its source"`
 }
 
 // OrNone returns the provenance, which is empty if p is nil.
@@ -43,6 +45,8 @@ type Repository struct {
 
 // The codes of warnings that commands add to a plan.
 const (
-	CodeOlderCommit  = "older-commit"  // the checkout lacks the commit in force
-	CodeShallowClone = "shallow-clone" // it is unknown whether it does
+	CodeOlderCommit   = "older-commit"   // the checkout lacks the commit in force
+	CodeShallowClone  = "shallow-clone"  // it is unknown whether it does
+	CodeUnknownCommit = "unknown-commit" // git can't tell which commit the files have
+	CodeVariablesLack = "variables-lack" // variables that were given for the revision in force are not given now
 )

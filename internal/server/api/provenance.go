@@ -28,6 +28,7 @@ func (h *Handler) setProvenance(a *planner.Approval, from wire.From, claimed *wi
 		was := rev.Provenance.OrNone()
 		a.Commit, p = rev.Commit, state.Provenance{
 			Subject: was.Subject, Author: was.Author, Committed: was.Committed, Ancestors: was.Ancestors,
+			Variables: was.Variables,
 		}
 	}
 	p.Over = h.followedSource(a.Tenant())

@@ -34,7 +34,9 @@ type Upload struct {
 type Evaluated struct {
 	Spec        *spec.Spec // sealed, with its images identified; nil if Diagnostics has an error
 	Diagnostics []wire.Diagnostic
-	// Check adds errors to a plan that removes the content of misnamed files. It is nil if there are no such files.
+	Variables   string // as in wire.Provenance
+	// Check adds errors to a plan that removes the content of misnamed files, and warns of variables that it lacks. It
+	// is nil if there are neither.
 	Check func(*wire.Plan)
 	// Refine downloads the images that a plan couldn't compare. It returns the spec to plan instead, or nil if nothing
 	// was learned. It may be nil.
@@ -166,6 +168,8 @@ func (h *Handler) resolveApplySpec(ctx context.Context, req *wire.ApplyRequest) 
 	if err != nil {
 		return nil, err
 	}
+	req.Provenance = new(req.Provenance.OrNone())
+	req.Provenance.Variables = e.Variables
 	if e.Check == nil || req.Options.Destroy {
 		return e.Spec, nil
 	}
