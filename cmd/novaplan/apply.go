@@ -30,7 +30,8 @@ those too; if a server or novaplan watch runs them, they continue without you. T
 or undoes whatever was interrupted.
 
 With -auto-approve, apply stops rather than undo what somebody else has just applied. It also destroys
-nothing if your git checkout lacks the commit that was applied last, unless you add -allow-older.`,
+nothing if your git checkout lacks the commit that was applied last, or git can't tell, unless you add
+-allow-older. Nor does a forgotten variable harm a guest, unless you add -allow-defaults.`,
 		Example: `  novaplan apply
   novaplan apply -auto-approve -json > events.ndjson
   novaplan apply fleet.plan`,
@@ -44,6 +45,8 @@ nothing if your git checkout lacks the commit that was applied last, unless you 
 	cmd.Flags().BoolVar(&flags.Destroy, "destroy", false, "terminate everything in the spec, as novaplan destroy does")
 	cmd.Flags().BoolVar(&flags.AllowOlder, "allow-older", false,
 		"let -auto-approve destroy guests and disks even if the checkout lacks the commit applied last")
+	cmd.Flags().BoolVar(&flags.AllowDefaults, "allow-defaults", false,
+		"let -auto-approve harm guests even if variables of the last apply are not given")
 	return cmd
 }
 

@@ -37,7 +37,11 @@ func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask), moreKind
 	}
 	addLoaderFlags(cmd, &flags.Loader)
 	addRecordedFlags(cmd, &flags)
+	addAsAppliedFlag(cmd, &flags)
+	return cmd
+}
+
+func addAsAppliedFlag(cmd *cobra.Command, flags *apply.Options) {
 	cmd.Flags().BoolVar(&flags.AsApplied, "as-applied", false,
 		"use the spec that was applied last, and ignore the files in this folder")
-	return cmd
 }

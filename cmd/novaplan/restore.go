@@ -54,6 +54,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 	}
 	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
 	r.request.Action = string(planner.AskRestore)
+	addAsAppliedFlag(cmd, &r.flags)
 	ask := &r.request
 	cmd.Flags().StringVar(&ask.Name, "backup", "",
 		"restore the backup with this `ID`, instead of the newest undamaged one")

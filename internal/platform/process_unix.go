@@ -37,13 +37,13 @@ func Killed(state *os.ProcessState) bool {
 	return ok && status.Signaled() && status.Signal() == unix.SIGKILL
 }
 
-// limitTimeAndFiles bounds the processor time of this process, and lets it write to pipes only.
+// limitTimeAndFiles bounds the processor time of this process, and lets it leave no core dump.
 func limitTimeAndFiles(cpu time.Duration) error {
-	return errors.Join(
-		lowerLimit(unix.RLIMIT_CORE, 0),
-		lowerLimit(unix.RLIMIT_FSIZE, 0),
-		lowerLimit(unix.RLIMIT_CPU, uint64(cpu/time.Second)))
+	return errors.Join(lowerLimit(unix.RLIMIT_CORE, 0), lowerLimit(unix.RLIMIT_CPU, uint64(cpu/time.Second)))
 }
+
+// ForbidWrites keeps this process and its children from writing to files, where the system can do that.
+func ForbidWrites() error { return lowerLimit(unix.RLIMIT_FSIZE, 0) }
 
 // lowerLimit lowers a limit permanently. A hard limit that is already lower stays, since only root may raise it.
 func lowerLimit(resource int, to uint64) error {

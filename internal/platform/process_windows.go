@@ -80,6 +80,9 @@ func Confine(memory uint64, cpu time.Duration) error {
 	return endWithParent()
 }
 
+// ForbidWrites does nothing, because Windows has no such limit.
+func ForbidWrites() error { return nil }
+
 func endWithParent() error {
 	parent, err := windows.OpenProcess(windows.SYNCHRONIZE, false, uint32(os.Getppid()))
 	if err != nil {

@@ -25,19 +25,21 @@ const maxListBytes = 4 << 20
 // listTimeout limits the download of a list of checksums.
 const listTimeout = 15 * time.Second
 
+// ErrNoAnswer means that the server of a list of checksums has been waited for in vain.
+var ErrNoAnswer = errors.New("the server doesn't answer")
+
 // PublishedChecksum looks up an image in the list of checksums at the URL list, and returns "sha256:<hex>" or
-// "sha512:<hex>". If the server is unavailable, it returns the result of the last successful lookup.
+// "sha512:<hex>". If the server is unavailable, it returns the result of the last successful lookup with the error.
 func (s *Store) PublishedChecksum(ctx context.Context, list, location string) (string, error) {
 	shown := spec.WithoutLogins(list)
 	cachePath := filepath.Join(s.dir, "published-"+hashedName(shown+"\n"+location)+".json")
 	text, err := s.fetchChecksumList(ctx, list)
 	if err != nil {
 		var last string
-		if raw, readErr := os.ReadFile(cachePath); readErr == nil && json.Unmarshal(raw, &last) == nil &&
-			isTransient(err) {
-			return last, nil
+		if raw, readErr := os.ReadFile(cachePath); readErr == nil && isTransient(err) {
+			_ = json.Unmarshal(raw, &last) // A damaged entry is as good as none.
 		}
-		return "", fmt.Errorf("%s: %w", shown, err)
+		return last, fmt.Errorf("%s: %w", shown, err)
 	}
 	sum, err := findChecksum(text, fileNameOf(location))
 	if err != nil {
@@ -68,7 +70,7 @@ func (s *Store) mayRemember(path string) bool {
 }
 
 func (s *Store) fetchChecksumList(ctx context.Context, address string) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, listTimeout, errors.New("the server doesn't answer"))
+	ctx, cancel := context.WithTimeoutCause(ctx, listTimeout, ErrNoAnswer)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

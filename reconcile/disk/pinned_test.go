@@ -148,14 +148,14 @@ func TestPublishedListIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	srv.status = 503
-	if again, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err != nil || again != first {
+	if again, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err == nil || again != first {
 		t.Errorf("%q, %v", again, err)
 	}
 	if other, err := s.PublishedChecksum(t.Context(), srv.URL, "/j.qcow2"); err == nil {
 		t.Errorf("of an image that was never looked up: %q", other)
 	}
 	srv.status = 404
-	if gone, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err == nil {
+	if gone, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err == nil || gone != "" {
 		t.Errorf("of a list that isn't there any more: %q", gone)
 	}
 }

@@ -16,6 +16,7 @@ type Options struct {
 	planning.Options
 	AutoApprove    bool
 	AllowOlder     bool // files that lack the commit in force may destroy without a question
+	AllowDefaults  bool // files that lack variables of the revision in force may do harm without a question
 	Parallelism    int
 	ParallelismSet bool // Parallelism was given explicitly
 	Message        string

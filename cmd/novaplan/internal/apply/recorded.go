@@ -46,7 +46,7 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 	a := &applier{c: c, p: p, opts: opts, command: command}
 	if err := a.run(ctx); err != nil {
 		if len(opts.Asks) > 0 {
-			hintUnapplied(ctx, c, p)
+			hintUnapplied(ctx, c, p, opts)
 		}
 		return err
 	}

@@ -9,19 +9,32 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 )
 
-// checkStanding refuses to destroy anything without a question if the files lack a commit that is in force.
+// checkStanding refuses to destroy anything without a question if the files lack a commit that is in force, or may lack
+// it. It refuses any harm that may come from variables that they lack.
 func (a *applier) checkStanding() error {
-	isAsked := !a.opts.AutoApprove && !a.p.Saved
-	if a.p.Standing.Behind == "" || isAsked || a.opts.AllowOlder || a.p.Effect() != specdir.Destroys {
+	s, ages := a.p.Standing, !a.opts.AllowOlder && a.p.Effect() == specdir.Destroys
+	refuse := func(reason string, advice ...string) error {
+		return &wire.Error{Code: wire.CodeConflict, Message: reason, Detail: advice}
+	}
+	switch {
+	case !a.opts.AutoApprove && !a.p.Saved:
+		return nil
+	case s.Behind != "" && ages:
+		return refuse(s.Behind,
+			"Nothing was changed, because this plan would end guests or give up disks. Apply the newest commit instead.",
+			"To go back on purpose, commit a git revert, or run this apply again with -allow-older.")
+	case s.Unsure != "" && ages:
+		return refuse(s.Unsure, "Nothing was changed, because this plan would end guests or give up disks.",
+			"If you know that these are the right files, run this apply again with -allow-older.")
+	case s.Defaulted == "" || a.opts.AllowDefaults || a.opts.powerOnly: // checkPowerOnly has looked at that plan.
 		return nil
 	}
-	return &wire.Error{
-		Code: wire.CodeConflict, Message: a.p.Standing.Behind,
-		Detail: []string{
-			"Nothing was changed, because this plan would end guests or give up disks. Apply the newest commit instead.",
-			"To go back on purpose, commit a git revert, or run this apply again with -allow-older.",
-		},
+	advice := "To do without them on purpose, leave out -auto-approve and confirm the plan."
+	if a.command == "apply" {
+		advice = "To do without them on purpose, run this apply again with -allow-defaults."
 	}
+	return refuse(s.Defaulted,
+		"Nothing was changed, because that alone may end, resize or interrupt guests. Give the values again.", advice)
 }
 
 // NoteOverride warns if a plan puts files in force that are not from the source which its stack follows.

@@ -1,7 +1,9 @@
 package apply
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -55,9 +57,9 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 		p.Location.IsOtherStack(ctx) {
 		return nil
 	}
-	current := loadCurrentFiles(ctx, c, p, opts)
-	if current == nil {
-		return nil
+	current, err := loadCurrentFiles(ctx, c, p, opts)
+	if err != nil {
+		return cmp.Or(ctx.Err(), goOnWithoutFiles(c, opts, err))
 	}
 	current.Request.Options = p.Request.Options
 	current.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
@@ -91,20 +93,37 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 	return nil
 }
 
-// loadCurrentFiles returns a proposal for the files in the folder, or nil if they are unusable. Mistakes in them must
-// not prevent an urgent reboot.
-func loadCurrentFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) *planning.Proposal {
-	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // This process has a record open.
-	if err != nil || files == nil {
-		c.Notef("The files here have mistakes (`novaplan validate` shows them): " +
-			"this goes by the spec that was applied last.")
-		return nil
-	}
-	current, err := p.WithSpec(ctx, c, files)
+// loadCurrentFiles returns a proposal for the files in the folder, or the reason why they are unusable.
+func loadCurrentFiles(
+	ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options,
+) (*planning.Proposal, error) {
+	result, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // This process has a record open.
 	if err != nil {
-		return nil // The folder may belong to another fleet.
+		return nil, err
 	}
-	return current
+	if files == nil {
+		return nil, errors.New(result.FirstError())
+	}
+	return p.WithSpec(ctx, c, files)
+}
+
+// goOnWithoutFiles decides about an event when it is unknown whether the files forbid it. Mistakes in them must not
+// prevent an urgent reboot, but no disk is replaced without a question.
+func goOnWithoutFiles(c *cli.Context, opts *Options, cause error) error {
+	if opts.AutoApprove && slices.ContainsFunc(opts.Asks, func(ask wire.Ask) bool {
+		return ask.Action == string(planner.AskRestore) || ask.Action == string(planner.AskRevert)
+	}) {
+		return &wire.Error{
+			Code:    api.CodeRefused,
+			Message: "the files here can't be read, so it is unknown whether they protect these disks: " + cause.Error(),
+			Detail: []string{
+				"Nothing was changed. Mend that, or add -as-applied to go by the spec that was applied last.",
+			},
+		}
+	}
+	c.Notef("The files here have mistakes, so this goes by the spec that was applied last, whatever they forbid:\n  %v",
+		cause)
+	return nil
 }
 
 // pinDestinations returns the asks with each migration fixed to the host that the plan chose.
@@ -148,19 +167,14 @@ func findObjection(plan *wire.Plan, address string) string {
 
 // hintUnapplied prints a hint if a blocked one-off event would be allowed once the files are applied. It prints nothing
 // if the files are missing or unusable.
-func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
+func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) {
 	if p.Plan == nil || !p.Plan.Blocked() || p.Location.IsOtherStack(ctx) {
 		return
 	}
 	if again, err := p.Session.Plan(ctx, p.Request); err != nil || !again.Blocked() {
 		return // The obstacle is gone by now.
 	}
-	// This process has a record open.
-	_, files, err := (&planning.Source{Simulate: p.Location.Simulate}).EvaluateInChild(ctx, c, p.Location.Dir)
-	if err != nil || files == nil {
-		return
-	}
-	current, err := p.WithSpec(ctx, c, files)
+	current, err := loadCurrentFiles(ctx, c, p, opts)
 	if err != nil {
 		return
 	}

@@ -35,6 +35,7 @@ func (s *server) watchSpec(ctx context.Context) {
 func (s *server) connectFolder(folder *specFolder, by, message string) {
 	folder.seal, folder.activeKeyID = s.sealer.sealSpec, s.sealer.activeKeyID
 	folder.catalog = s.catalog
+	folder.imagesInForce = func(tenant string) []spec.Image { return s.node.State().Part(tenant).Images }
 	folder.offer = func(o folderOffer) {
 		s.specQueue.Put(driftcontrol.Offer{
 			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Check: o.Check,

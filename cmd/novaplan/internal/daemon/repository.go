@@ -62,13 +62,21 @@ func (s *server) followRepository(ctx context.Context) {
 func (f *specFolder) reviewer(
 	c specdir.Checkout,
 ) func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
-	tenant := f.offered.Load().TenantName()
+	tenant, inputs := f.offered.Load().TenantName(), f.Inputs
+	c.Variables = inputs.Given()
 	return func(_ context.Context, st state.State, plan *planner.Plan) (*state.Provenance, []string) {
 		var kept []wire.Revision
 		for _, rev := range st.Revisions.All() {
 			kept = append(kept, convert.FromRevision(rev))
 		}
-		standing, effect := c.Review(specdir.Lineage(kept, st.Head(tenant))), specdir.NoEffect
+		lineage := specdir.Lineage(kept, st.Head(tenant))
+		standing, effect, outline := c.Review(lineage), specdir.NoEffect, specdir.Outline(plan)
+		if len(lineage) > 0 {
+			standing.Defaulted = inputs.WarnOfLacks(outline, inputs.Lacking(lineage[0].Provenance))
+		}
+		for _, m := range outline.Warnings {
+			f.log.Warn("variables are missing", "why", m.Summary)
+		}
 		for i := range plan.Changes {
 			effect = max(effect, specdir.EffectOf(plan.Changes[i].Action))
 		}
@@ -77,6 +85,9 @@ func (f *specFolder) reviewer(
 		}
 		if standing.Behind != "" && standing.Rewritten == "" {
 			f.log.Warn("the files lack the commit in force", "why", standing.Behind)
+		}
+		if standing.Unsure != "" && c.IsUnreadable() {
+			f.log.Warn("the commit of the files can't be read", "why", standing.Unsure)
 		}
 		return new(state.Provenance(c.Provenance)), standing.Objections(effect)
 	}

@@ -40,6 +40,8 @@ type specFolder struct {
 	offer func(folderOffer)
 	// catalog supplies the blocks that other stacks share. It may be nil.
 	catalog specdir.CatalogFunc
+	// imagesInForce returns the images of a stack's spec in force. It may be nil.
+	imagesInForce func(tenant string) []spec.Image
 	// activeKeyID returns the ID of the key that seal uses, or "" if unknown. It may be nil if the key never changes.
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
@@ -170,7 +172,12 @@ func (f *specFolder) prepare(ctx context.Context, s *spec.Spec) (*spec.Spec, err
 	if err := checkFleet(f.conf, s); err != nil {
 		return nil, err
 	}
-	if err := newImageIdentifier(f.conf, nil, f.log).Identify(ctx, s, f.conf.Mode); err != nil {
+	id := newImageIdentifier(f.conf, nil, f.log)
+	id.Warn = func(image spec.Address, err error) { f.log.Warn(err.Error(), "image", image) }
+	if f.imagesInForce != nil {
+		id.InForce = func(context.Context) ([]spec.Image, error) { return f.imagesInForce(s.TenantName()), nil }
+	}
+	if err := id.Identify(ctx, s, f.conf.Mode); err != nil {
 		return nil, err
 	}
 	return f.seal(s)

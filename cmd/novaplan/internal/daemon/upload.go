@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,13 +31,21 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 	if err := cmp.Or(u.CheckStack(plain), checkFleet(s.conf, plain)); err != nil {
 		return nil, err
 	}
-	approved := s.node.State().Part(plain.TenantName()).Images
-	if mistakes := s.identifyUploaded(ctx, plain, approved, u); len(mistakes) > 0 {
-		out.Diagnostics = append(out.Diagnostics, mistakes...)
+	st := s.node.State()
+	found := s.identifyUploaded(ctx, plain, st.Part(plain.TenantName()).Images, u)
+	out.Diagnostics, out.Variables = append(out.Diagnostics, found...), result.Inputs.Given()
+	if slices.ContainsFunc(found, func(d wire.Diagnostic) bool { return d.Severity == wire.SeverityError }) {
 		return out, ctx.Err()
 	}
-	if len(result.Misnamed) > 0 {
-		out.Check = func(p *wire.Plan) { specdir.RefuseMisnamed(p, result.Misnamed) }
+	var lacks []specdir.Lack
+	if head, ok := st.RevisionByNumber(st.Head(plain.TenantName())); ok {
+		lacks = result.Inputs.Lacking((*wire.Provenance)(head.Provenance))
+	}
+	if len(result.Misnamed)+len(lacks) > 0 {
+		out.Check = func(p *wire.Plan) {
+			result.Inputs.WarnOfLacks(p, lacks) // The client approves this very plan, by its digest.
+			specdir.RefuseMisnamed(p, result.Misnamed)
+		}
 	}
 	if u.MayFetch && s.conf.Mode == state.Real {
 		out.Refine = func(ctx context.Context, p *wire.Plan) (*spec.Spec, error) {
@@ -50,8 +59,8 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 	return out, err
 }
 
-// identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes.
-// approved are the images that are in force for its stack.
+// identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes and
+// warnings. approved are the images that are in force for its stack.
 func (s *server) identifyUploaded(
 	ctx context.Context, plain *spec.Spec, approved []spec.Image, u api.Upload,
 ) (mistakes []wire.Diagnostic) {
@@ -71,7 +80,15 @@ func (s *server) identifyUploaded(
 	if len(mistakes) > 0 {
 		return mistakes
 	}
-	failed := newImageIdentifier(s.conf, s.images, s.log).IdentifyEach(ctx, plain, s.conf.Mode)
+	id := newImageIdentifier(s.conf, s.images, s.log)
+	id.InForce = func(context.Context) ([]spec.Image, error) { return approved, nil }
+	id.Warn = func(image spec.Address, err error) {
+		mistakes = append(mistakes, wire.Diagnostic{
+			Severity: wire.SeverityWarning, Summary: "Image not checked",
+			Detail: fmt.Sprintf("%s: %s.", image, spec.WithoutLogins(err.Error())),
+		})
+	}
+	failed := id.IdentifyEach(ctx, plain, s.conf.Mode)
 	for i := range plain.Images {
 		if err := failed[plain.Images[i].Address]; err != nil {
 			mistakes = append(mistakes,

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/hcl/v2"
 
@@ -28,9 +29,10 @@ func CheckPlan(
 	ctx context.Context, c *cli.Context, folder *lang.Folder, plan *wire.Plan, mode state.Mode, servers Uploads,
 ) error {
 	if mode == state.Sim {
-		return c.PrintDiagnostics(folder, checkRebuildSources(folder, plan).Extend(checkOrigins(folder, plan)))
+		diags := checkRebuildSources(folder, plan).Extend(checkPlaceholders(folder, plan))
+		return c.PrintDiagnostics(folder, diags.Extend(checkOrigins(folder, plan)))
 	}
-	uploads := uploadedImages(folder.Spec, plan)
+	uploads := Needed(folder.Spec, plan)
 	var diags hcl.Diagnostics
 	for i := range folder.Spec.Images {
 		image := &folder.Spec.Images[i]
@@ -48,6 +50,25 @@ func CheckPlan(
 	return c.PrintDiagnostics(folder, diags)
 }
 
+// checkPlaceholders refuses placeholders that a plan for simulated hosts would upload. Any other file will do there.
+func checkPlaceholders(folder *lang.Folder, plan *wire.Plan) (diags hcl.Diagnostics) {
+	uploads := Needed(folder.Spec, plan)
+	for i := range folder.Spec.Images {
+		if image := &folder.Spec.Images[i]; uploads[image.Address] {
+			diags = diags.Extend(imageDiagnostic(folder, image, findPlaceholder(image)))
+		}
+	}
+	return diags
+}
+
+// findPlaceholder fails if an image is a local file that only stands in for the real one, as a Git LFS pointer does.
+func findPlaceholder(image *spec.Image) error {
+	if !IsLocal(image) {
+		return nil
+	}
+	return disk.FindPlaceholder(*image)
+}
+
 // lackingError says who needs an image that the servers lack as well, and what to do.
 func lackingError(s *spec.Spec, plan *wire.Plan, image spec.Address) error {
 	guests, needer := spec.NewIndex(s).Instances, "this plan"
@@ -61,12 +82,43 @@ func lackingError(s *spec.Spec, plan *wire.Plan, image spec.Address) error {
 		"in a folder that has it, which uploads it", needer, advise.Command("apply"))
 }
 
-// uploadedImages returns the images that a plan copies to a pool or into a volume.
-func uploadedImages(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
-	sent := map[spec.Address]bool{}
+// findCarried returns the images that a plan needs only for guests that change hosts. Those get them from a host.
+func findCarried(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
+	index, carried := spec.NewIndex(s), map[spec.Address]bool{}
 	for i := range plan.Changes {
-		if ch := &plan.Changes[i]; ch.Action == "upload" || ch.Action == "create-volume" {
-			sent[spec.Address(ch.Address)] = true
+		ch := &plan.Changes[i]
+		in := index.Instances[spec.Address(ch.Address)]
+		if in == nil || len(ch.Operations) == 0 {
+			continue
+		}
+		for _, ref := range in.References() {
+			a := *ref
+			image := index.Images[a]
+			if was, known := carried[a]; image == nil || known && !was {
+				continue
+			}
+			switch planner.ChangeAction(ch.Action) {
+			case planner.ActMigrateLive, planner.ActMigrateCold:
+				carried[a] = true
+			case planner.ActEvacuate, planner.ActRebuildElsewhere:
+				carried[a] = !image.IsConverted() && !image.IsCompressed()
+			case planner.ActTerminate, planner.ActStop, planner.ActBackup, planner.ActContinue:
+			default:
+				carried[a] = false
+			}
+		}
+	}
+	return carried
+}
+
+// Needed returns the images whose files a plan needs, to copy them to a pool or into a volume.
+func Needed(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
+	sent := map[spec.Address]bool{}
+	carried := sync.OnceValue(func() map[spec.Address]bool { return findCarried(s, plan) })
+	for i := range plan.Changes {
+		ch := &plan.Changes[i]
+		if a := spec.Address(ch.Address); ch.Action == "upload" && !carried()[a] || ch.Action == "create-volume" {
+			sent[a] = true
 		}
 	}
 	for _, v := range s.Volumes {
@@ -79,7 +131,7 @@ func uploadedImages(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
 // fails. It is for a controller that runs in this process.
 func CheckConverter(c *cli.Context, folder *lang.Folder, plan *wire.Plan) error {
 	var diags hcl.Diagnostics
-	uploads := uploadedImages(folder.Spec, plan)
+	uploads := Needed(folder.Spec, plan)
 	for i := range folder.Spec.Images {
 		if image := &folder.Spec.Images[i]; image.IsConverted() && uploads[image.Address] {
 			_, err := disk.FindConverter()

@@ -29,14 +29,19 @@ type Identifier struct {
 	Store *disk.Store // remembers digests; may be nil
 	// newProgress returns a progress callback for one file, and a function that ends the display. It may be nil.
 	newProgress func(what string) (disk.Progress, func())
-	warn        func(about spec.Address, err error) // reports a failed download; may be nil
+	// Warn reports a problem that the plan may do without. It may be nil.
+	Warn func(about spec.Address, err error)
+	// InForce returns the images of the spec in force, whose checksums serve if a list fails. It may be nil.
+	InForce func(context.Context) ([]spec.Image, error)
+	// KeepChecksums prefers those checksums to the lists.
+	KeepChecksums bool
 }
 
 // NewIdentifier returns an identifier that uses the user's image cache, and prints progress and warnings.
 func NewIdentifier(c *cli.Context) *Identifier {
 	result := &Identifier{
 		newProgress: func(label string) (disk.Progress, func()) { return showProgress(c, label) },
-		warn:        func(image spec.Address, err error) { c.Warnf("%s: %v", image, err) },
+		Warn:        func(image spec.Address, err error) { c.Warnf("%s: %v", image, err) },
 	}
 	if dir, err := CacheDir(); err == nil {
 		result.Store, _ = disk.NewStore(dir, disk.StoreOptions{}) // Apply reports a broken store.
@@ -45,16 +50,21 @@ func NewIdentifier(c *cli.Context) *Identifier {
 }
 
 // IdentifyEach fills in the digests that need no image download, and resolves checksums from published lists. An
-// unknown digest stays empty. The only errors are unusable lists, returned by image address.
+// unknown digest stays empty. The only errors are unusable lists of images that have no checksum in force, returned by
+// image address.
 func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
-	errs := map[spec.Address]error{}
+	errs, lists := map[spec.Address]error{}, id.newListReader(ctx)
 	for i := range s.Images {
 		image := &s.Images[i]
 		if spec.IsURL(image.Checksum) {
-			if err := id.resolveChecksum(ctx, image, mode); err != nil {
+			if err := lists.resolve(ctx, image, mode); err != nil {
 				errs[image.Address] = err
 				continue
 			}
+		}
+		if err := findPlaceholder(image); err != nil { // It counts as missing, so that the record's digest serves.
+			id.warn(image.Address, fmt.Errorf("%s: %w", image.Location, err))
+			continue
 		}
 		if id.Store == nil || image.Content() != "" {
 			continue
@@ -82,19 +92,10 @@ func (id *Identifier) Identify(ctx context.Context, s *spec.Spec, mode state.Mod
 	return ctx.Err()
 }
 
-// resolveChecksum replaces the URL of a checksum list with the image's entry in it. Simulated images get no checksum.
-func (id *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mode state.Mode) error {
-	list := image.Checksum
-	image.Written, image.Checksum = image.Wording(), ""
-	if mode == state.Sim {
-		return nil
+func (id *Identifier) warn(about spec.Address, err error) {
+	if id.Warn != nil {
+		id.Warn(about, err)
 	}
-	if id.Store == nil {
-		return errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
-	}
-	sum, err := id.Store.For(*image).PublishedChecksum(ctx, list, image.Location)
-	image.Checksum = sum
-	return err
 }
 
 func (id *Identifier) startProgress(label string) (disk.Progress, func()) {
@@ -139,9 +140,10 @@ func showProgress(c *cli.Context, label string) (disk.Progress, func()) {
 		}
 }
 
-// IdentifyFolder identifies the images of s, and prints a diagnostic for each unusable checksum list.
-func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s *spec.Spec, mode state.Mode) error {
-	errs := NewIdentifier(c).IdentifyEach(ctx, s, mode)
+// IdentifyFolder identifies the images of a folder, and prints a diagnostic for each unusable checksum list.
+func (id *Identifier) IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, mode state.Mode) error {
+	s := folder.Spec
+	errs := id.IdentifyEach(ctx, s, mode)
 	var diags hcl.Diagnostics
 	for i := range s.Images {
 		if err := errs[s.Images[i].Address]; err != nil {
@@ -166,12 +168,11 @@ func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed [
 		progress, done := id.startProgress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
 		file, err := id.Store.Fetch(ctx, unsealed[i], progress)
 		done()
-		switch {
-		case err == nil:
-			image.Digest, result = file.Digest, true
-		case id.warn != nil:
+		if err != nil {
 			id.warn(image.Address, err)
+			continue
 		}
+		image.Digest, result = file.Digest, true
 	}
 	return result
 }

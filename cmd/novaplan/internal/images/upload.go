@@ -60,7 +60,7 @@ func (f *localFile) shownPath() string {
 func FindUploads(
 	ctx context.Context, server *client.Client, s *spec.Spec, opts wire.Options, plan *wire.Plan,
 ) (Uploads, error) {
-	u, needed := Uploads{server: server}, uploadedImages(s, plan)
+	u, needed := Uploads{server: server}, Needed(s, plan)
 	whole := !opts.Destroy && len(opts.Target)+len(opts.Exclude)+len(opts.Asks) == 0
 	var asked []wire.ImageFile
 	for _, image := range s.Images {
@@ -69,7 +69,9 @@ func FindUploads(
 		}
 		f := localFile{image: image, needed: needed[image.Address]}
 		if parcel, err := disk.OpenParcel(image); err == nil {
-			f.size = parcel.Size()
+			if findPlaceholder(&image) == nil { // A placeholder counts as missing.
+				f.size = parcel.Size()
+			}
 			parcel.Close()
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			continue // CheckPlan reports it if it matters.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -42,19 +43,46 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	}
 	p := &Proposal{
 		Folder: folder, Spec: folder.Spec, Location: connect.LocateSpec(c, dir, folder.Spec, opts.Simulate, command),
+		Inputs: specdir.InputsOf(folder),
 	}
+	id := NewIdentifier(c, p.Location, nil)
 	switch command {
 	case "status", "explain", "doctor", "console", "output":
 		return p, nil // These commands need no image digests.
 	case "export": // The server compares the spec with its own, which knows the content of its images.
 		return p, nil
 	case "takeover": // An unreachable checksum list must not prevent recovering a record.
-		if err := images.NewIdentifier(c).Identify(ctx, p.Spec, p.Location.Mode()); err != nil {
+		if err := id.Identify(ctx, p.Spec, p.Location.Mode()); err != nil {
 			c.Warnf("%v", err)
 		}
 		return p, ctx.Err()
 	}
-	return p, images.IdentifyFolder(ctx, c, folder, p.Spec, p.Location.Mode())
+	return p, id.IdentifyFolder(ctx, c, folder, p.Location.Mode())
+}
+
+// NewIdentifier returns an identifier that falls back on the checksums in force. If s is nil, it opens a session of its
+// own when it needs them.
+func NewIdentifier(c *cli.Context, at connect.Location, s *connect.Session) *images.Identifier {
+	id := images.NewIdentifier(c)
+	id.InForce = func(ctx context.Context) (all []spec.Image, err error) {
+		session := s
+		if s == nil {
+			if session, err = connect.OpenReader(ctx, at); err != nil {
+				return nil, err
+			}
+			defer session.Close()
+		}
+		found, err := session.ListImages(ctx, client.ListQuery{})
+		if err != nil {
+			return nil, err
+		}
+		for _, i := range found.Images {
+			all = append(all,
+				spec.Image{Address: spec.Address(i.Address), Location: i.Source, Checksum: i.Checksum, Digest: i.Digest})
+		}
+		return all, nil
+	}
+	return id
 }
 
 // OpenWithRequest is like Open, and also puts the sealed spec, if there is one, into the request.

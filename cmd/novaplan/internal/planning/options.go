@@ -16,6 +16,7 @@ import (
 type Source struct {
 	specdir.Loader
 	Simulate bool
+	Foreign  bool // others push the files, so that they may read nothing outside their folder
 }
 
 // Options select the scope of a plan and how it is shown.
@@ -68,7 +69,7 @@ func (s *Source) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 
 func (s *Source) withCatalog(c *cli.Context, dir string) *specdir.Loader {
 	l := s.Loader
-	l.Catalog, l.KeepCatalog = connect.ServerCatalog(c, dir), true
+	l.Catalog, l.KeepCatalog, l.Unconfined = connect.ServerCatalog(c, dir), true, !s.Foreign
 	if s.Simulate {
 		l.Catalog = connect.SimulationCatalog(dir)
 	}

@@ -35,6 +35,8 @@ type Proposal struct {
 	KeyLost  bool       // the key that sealed the record's secrets is missing
 	commit   string     // the spec's git commit when the plan was saved
 
+	Inputs specdir.Inputs // of the files; empty for a saved plan
+
 	// ReviewCheckout sets these. A watcher sets Checkout itself.
 	Checkout *specdir.Checkout
 	Standing specdir.Standing
@@ -232,7 +234,11 @@ func (p *Proposal) GitCommit() string {
 	if p.commit != "" { // Since the plan was saved, the folder may have moved or changed.
 		return p.commit
 	}
-	var reads []string
+	return specdir.Commit(p.Location.Dir, p.readPaths()...)
+}
+
+// readPaths returns the absolute paths of the files that the spec reads besides its own.
+func (p *Proposal) readPaths() (reads []string) {
 	if p.Folder != nil && !p.Saved { // A saved plan keeps only the outputs of its folder.
 		for path := range p.Folder.Reads() {
 			if abs, err := filepath.Abs(path); err == nil {
@@ -240,7 +246,7 @@ func (p *Proposal) GitCommit() string {
 			}
 		}
 	}
-	return specdir.Commit(p.Location.Dir, reads...)
+	return reads
 }
 
 // WithSpec returns a proposal for another spec in the same session, with the request encoded and no plan yet.
@@ -249,7 +255,9 @@ func (p *Proposal) WithSpec(ctx context.Context, c *cli.Context, s *spec.Spec) (
 	if other.Location.Simulate {
 		other.Location.SimulateHosts(s)
 	}
-	if err := images.NewIdentifier(c).Identify(ctx, s, other.Location.Mode()); err != nil {
+	id := NewIdentifier(c, p.Location, p.Session)
+	id.KeepChecksums = true // A one-off event doesn't wait for a web server.
+	if err := id.Identify(ctx, s, other.Location.Mode()); err != nil {
 		return nil, err
 	}
 	return other, other.PrepareRequest(ctx, secrets.ForPreview)

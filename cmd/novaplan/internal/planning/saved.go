@@ -50,6 +50,9 @@ type planFile struct {
 	UserData []formerUserData `json:"former_user_data,omitempty"` // for show to compare by line
 
 	Provenance *wire.Provenance `json:"provenance,omitempty"` // more about Commit
+	// Unsure and Defaulted are as in specdir.Standing.
+	Unsure    string `json:"unsure,omitempty"`
+	Defaulted string `json:"defaulted,omitempty"`
 }
 
 // Save writes a plan file that only its owner can read: even with sealed secrets it reveals much about the fleet.
@@ -64,6 +67,7 @@ func (p *Proposal) Save(path string) error {
 		Fleet: p.Session.Peer.Fleet, Machine: machine, Commit: p.GitCommit(),
 		Request: p.Request, Plan: p.Plan, Outputs: p.Folder.SaveOutputs(), Logins: p.Logins,
 		UserData: p.listFormerUserData(), Provenance: p.provenance(),
+		Unsure: p.Standing.Unsure, Defaulted: p.Standing.Defaulted,
 	})
 	if err != nil {
 		return err
@@ -155,7 +159,7 @@ func OpenSaved(
 	}
 	p := &Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Location: at, Saved: true, commit: f.Commit}
 	p.Logins, p.Checkout = f.Logins, &specdir.Checkout{Dir: at.Dir, Provenance: f.Provenance.OrNone()}
-	p.Checkout.Commit = f.Commit
+	p.Checkout.Commit, p.Standing = f.Commit, specdir.Standing{Unsure: f.Unsure, Defaulted: f.Defaulted}
 	if p.Folder, err = lang.RestoreOutputs(ctx, at.Dir, s, f.Outputs); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -105,11 +105,13 @@ func (p *Proposal) checkImagesExist(path string) error {
 	if p.Location.Simulate || p.Location.Server != nil {
 		return nil
 	}
+	needed := images.Needed(p.Spec, p.Plan)
 	for i := range p.Plan.Changes {
 		ch := &p.Plan.Changes[i]
 		for k := range p.Spec.Images {
 			image := &p.Spec.Images[k]
-			if ch.Action != "upload" || ch.Address != string(image.Address) || !images.IsLocal(image) {
+			if ch.Action != "upload" || ch.Address != string(image.Address) || !images.IsLocal(image) ||
+				!needed[image.Address] {
 				continue
 			}
 			if _, err := os.Stat(image.Location); err != nil {

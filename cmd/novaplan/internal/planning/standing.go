@@ -10,47 +10,54 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// ReviewCheckout compares the commit of the files with the revision that the plan starts from. It sets Standing, and
-// warns in the plan. A destroy and a one-off event are asked for by name, whatever the commit.
+// ReviewCheckout compares the commit and the variables of the files with the revision that the plan starts from. It
+// sets Standing, and warns in the plan. A destroy and a one-off event are asked for by name, whatever the commit.
 func (p *Proposal) ReviewCheckout(ctx context.Context) error {
 	o := p.Request.Options
-	if p.Folder == nil && p.Checkout == nil || o.Destroy || len(o.Asks) > 0 {
-		return nil
-	}
-	if p.Checkout == nil {
-		p.Checkout = new(specdir.NewCheckout(p.Location.Dir, p.GitCommit()))
-	}
-	if p.Checkout.Commit == "" {
+	if o.Destroy || p.Folder == nil && p.Checkout == nil && len(p.Inputs.Variables) == 0 {
 		return nil
 	}
 	lineage, err := p.Lineage(ctx)
 	if err != nil {
 		return err
 	}
-	p.Standing = p.Checkout.Review(lineage)
+	saved := p.Standing
+	if len(o.Asks) == 0 {
+		if p.Checkout == nil {
+			p.Checkout = new(specdir.FindCheckout(p.Location.Dir, p.readPaths()...))
+		}
+		p.Standing = p.Checkout.Review(lineage)
+	}
+	if p.Saved { // The plan was saved where git may have known more, and where the files were.
+		p.Standing.Unsure, p.Standing.Defaulted = saved.Unsure, saved.Defaulted
+	} else if len(lineage) > 0 {
+		p.Standing.Defaulted = p.Inputs.WarnOfLacks(p.Plan, p.Inputs.Lacking(lineage[0].Provenance))
+	}
+	p.warnOfCommit()
+	return nil
+}
+
+// warnOfCommit warns in the plan if the files lack the commit in force, or may lack it.
+func (p *Proposal) warnOfCommit() {
 	warning := wire.Message{
 		Code: wire.CodeOlderCommit, Summary: p.Standing.Behind,
 		Detail: []string{"These files may take back later changes. Get those first, with git pull."},
 	}
 	switch at := slices.IndexFunc(p.Plan.Warnings, func(m wire.Message) bool { return m.Code == warning.Code }); {
-	case at >= 0: // The plan was saved where git may have known more.
+	case at >= 0: // The plan was saved with it.
 		p.Standing.Behind = p.Plan.Warnings[at].Summary
-		return nil
+		return
 	case p.Standing.Rewritten != "":
-		return nil
+		return
 	case p.Standing.Behind != "":
-	case p.Standing.Unsure != "" && p.Effect() == specdir.Destroys && !p.Saved:
-		warning = wire.Message{
-			Code: wire.CodeShallowClone, Summary: p.Standing.Unsure,
-			Detail: []string{"If it doesn't, these files take back later changes. Run git fetch --unshallow to know."},
-		}
+	case p.Standing.Unsure == "" || p.Saved:
+		return
+	case p.Effect() == specdir.Destroys, p.Effect() == specdir.Changes && p.Checkout.IsUnreadable():
+		warning = p.Checkout.Doubt(p.Standing)
 	default:
-		return nil
+		return
 	}
-	if !slices.ContainsFunc(p.Plan.Warnings, func(m wire.Message) bool { return m.Code == warning.Code }) {
-		p.Plan.Warnings = slices.Insert(p.Plan.Warnings, 0, warning)
-	}
-	return nil
+	p.Plan.Warnings = slices.Insert(p.Plan.Warnings, 0, warning)
 }
 
 // Lineage returns the revision that the plan starts from, followed by the earlier ones of its stack.
@@ -78,9 +85,18 @@ func (p *Proposal) Effect() (e specdir.Effect) {
 
 // provenance returns what is known about the files, or nil if nothing is or the server is too old for it.
 func (p *Proposal) provenance() *wire.Provenance {
-	if p.Checkout == nil || p.Checkout.Commit == "" ||
-		p.Session != nil && p.Session.Local == nil && p.Session.Peer.Level < state.LevelRealSize {
+	knows := func(level uint32) bool {
+		return p.Session == nil || p.Session.Local != nil || p.Session.Peer.Level >= level
+	}
+	if p.Checkout == nil || !knows(state.LevelRealSize) {
 		return nil
 	}
-	return new(p.Checkout.Provenance)
+	known := p.Checkout.Provenance
+	if !p.Saved && knows(state.LevelDrift) {
+		known.Variables = p.Inputs.Given()
+	}
+	if known.Commit == "" && known.Variables == "" {
+		return nil
+	}
+	return &known
 }

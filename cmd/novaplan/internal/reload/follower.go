@@ -152,7 +152,7 @@ func (r *Reader) Checkout() specdir.Checkout {
 	if r.Follower != nil {
 		return r.accepted
 	}
-	return specdir.NewCheckout(r.Last.Dir, specdir.Commit(r.Last.Dir, r.ReadPaths()...))
+	return specdir.FindCheckout(r.Last.Dir, r.ReadPaths()...)
 }
 
 // Status returns the status of the watched folder dir, or of the followed branch. It is safe for concurrent use.

@@ -30,6 +30,8 @@ type Reader struct {
 	Last      *watch.Folder        // the folder's latest stable content, if any
 	truncated map[fileVersion]bool // versions seen truncated since the last good spec
 	Misnamed  []lang.UnreadFile    // files that were meant for the spec but are not read
+	Inputs    specdir.Inputs       // of the last good spec
+	inputs    specdir.Inputs       // as last read
 	held      bool                 // Last looks half-saved and waits for another save
 	mistaken  *watch.Folder        // the content whose mistakes were shown last
 	warnings  string               // the warnings that were shown last
@@ -112,7 +114,7 @@ func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 		return nil, nil // The folder was saved meanwhile, and another Update follows.
 	}
 	r.Watcher.Include(result.Reads)
-	r.reads, r.Misnamed = result.Reads, result.Misnamed
+	r.reads, r.Misnamed, r.inputs = result.Reads, result.Misnamed, result.Inputs
 	if s == nil && r.HasMistakes() && describeResult(result) == r.Tracker.Status().Problem {
 		return nil, nil
 	}
@@ -159,7 +161,7 @@ func readModuleFiles(dir string, reads map[string]watch.Sum) map[string][]byte {
 // Accept makes s the last good spec.
 func (r *Reader) Accept(s *spec.Spec) {
 	r.Tracker.accept(s, r.Last.Files)
-	r.truncated, r.goodModules, r.accepted = nil, r.modules, r.fetched
+	r.truncated, r.goodModules, r.accepted, r.Inputs = nil, r.modules, r.fetched, r.inputs
 }
 
 // isCurrent reports whether the evaluated files match Last.

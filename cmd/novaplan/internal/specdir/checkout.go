@@ -1,6 +1,7 @@
 package specdir
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -10,13 +11,14 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/spec/watch"
 )
 
 // Checkout is the provenance of a spec's files, with the place where git can be asked about their history.
 type Checkout struct {
 	wire.Provenance
 	Dir string
+
+	trouble string // why git can't read the commit or its history, or ""
 }
 
 // The limits of a provenance.
@@ -33,7 +35,7 @@ func NewCheckout(dir, commit string) Checkout {
 	if hash == "" {
 		return c
 	}
-	object, _ := c.git("cat-file", "commit", hash)
+	object, unread := c.git("cat-file", "commit", hash)
 	header, message, _ := strings.Cut(object, "\n\n")
 	subject, _, _ := strings.Cut(strings.TrimSpace(message), "\n")
 	c.Subject = shorten(strings.TrimSpace(subject))
@@ -53,7 +55,10 @@ func NewCheckout(dir, commit string) Checkout {
 			}
 		}
 	}
-	listed, _ := c.git("rev-list", "--skip=1", "--max-count="+strconv.Itoa(maxAncestors), hash, "--")
+	listed, err := c.git("rev-list", "--skip=1", "--max-count="+strconv.Itoa(maxAncestors), hash, "--")
+	if err = cmp.Or(unread, err); err != nil {
+		c.trouble = err.Error()
+	}
 	var short []string
 	for _, ancestor := range append(ancestors, strings.Fields(listed)...) {
 		if s := abbreviate(ancestor); len(short) < maxAncestors && !slices.Contains(short, s) {
@@ -84,7 +89,7 @@ func hashOf(commit string) string {
 func (c *Checkout) git(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), gitTimeout)
 	defer cancel()
-	return watch.Git(ctx, c.Dir, nil, append([]string{"--no-replace-objects", "-c", "protocol.allow=never"}, args...)...)
+	return askGit(ctx, c.Dir, append([]string{"--no-replace-objects", "-c", "protocol.allow=never"}, args...)...)
 }
 
 // relation is the place of a checkout's commit relative to another.

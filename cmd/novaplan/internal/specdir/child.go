@@ -15,6 +15,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -43,10 +44,11 @@ type request struct {
 	Catalog       *wire.Spec `json:"catalog,omitempty"`
 	MayAskCatalog bool       `json:"may_ask_catalog,omitempty"`
 
-	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child may
-	// then read outside the folder, including Home, and returns no spec.
-	Trial bool   `json:"trial,omitempty"`
-	Home  string `json:"-"`
+	// Unconfined lets the child read what the parent could; see Loader.Unconfined.
+	Unconfined bool `json:"unconfined,omitempty"`
+	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child then
+	// returns no spec.
+	Trial bool `json:"trial,omitempty"`
 	// Upload means that nobody watches the folder. The result then has no text and no digests, which would be taken
 	// even of the files outside that the spec was refused.
 	Upload bool `json:"upload,omitempty"`
@@ -80,6 +82,11 @@ func RunChildWith(
 	if err := req.Limits.impose(); err != nil {
 		return fmt.Errorf("evaluate: limits: %w", err)
 	}
+	if !req.Unconfined || req.Draft { // Otherwise a module from git may have to be copied to the cache.
+		if err := platform.ForbidWrites(); err != nil {
+			return fmt.Errorf("evaluate: limits: %w", err)
+		}
+	}
 	result, err := req.evaluate(ctx)
 	if err != nil {
 		return err
@@ -88,7 +95,7 @@ func RunChildWith(
 }
 
 func (r *request) evaluate(ctx context.Context) (*Result, error) {
-	opts := lang.Options{Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial}
+	opts := lang.Options{Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Unconfined}
 	opts.AllowUnset, opts.Offline, opts.Overlay = r.AllowUnset, r.Draft, r.Overlay
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -128,6 +135,7 @@ func (r *request) evaluateWith(ctx context.Context, opts lang.Options) (*Result,
 	if diags.HasErrors() || r.Trial {
 		return result, nil
 	}
+	result.Inputs = InputsOf(folder)
 	s := folder.Spec
 	var err error
 	if r.Change != nil {
@@ -162,7 +170,7 @@ func (r *request) describeFolder(result *Result, folder *lang.Folder, diags hcl.
 		}
 	}
 	for _, path := range r.VarFiles {
-		if abs, err := filepath.Abs(path); err == nil {
+		if abs, err := filepath.Abs(path); err == nil && !isDescriptorPath(abs) {
 			result.Reads[abs] = watch.SumAt(abs)
 		}
 	}

@@ -3,7 +3,6 @@ package specdir
 import (
 	"bytes"
 	"context"
-	"os"
 	"unicode/utf16"
 
 	"github.com/hashicorp/hcl/v2"
@@ -24,8 +23,7 @@ func (l *Loader) CheckDraft(ctx context.Context, c *cli.Context, dir string) ([]
 	if err != nil {
 		return nil, err
 	}
-	req.Draft, req.Trial, req.AllowUnset, req.Overlay = true, true, true, l.Overlay
-	req.Home, _ = os.UserHomeDir() // Without one, ~ stays as it is.
+	req.Draft, req.Trial, req.Unconfined, req.AllowUnset, req.Overlay = true, true, true, true, l.Overlay
 	if err := req.setCatalog(ReadKeptCatalog(dir).Spec); err != nil {
 		return nil, err
 	}

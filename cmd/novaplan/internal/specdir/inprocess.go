@@ -3,7 +3,6 @@ package specdir
 import (
 	"context"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -51,11 +50,10 @@ func tryInChild(
 	ctx context.Context, c *cli.Context, dir string, opts lang.Options, limits Limits, lookup *catalogLookup,
 ) *Result {
 	req, err := newRequest(c, dir, opts, limits)
-	if err != nil || slices.ContainsFunc(req.VarFiles, isDescriptorPath) {
+	if err != nil {
 		return nil
 	}
-	req.Trial = true
-	req.Home, _ = os.UserHomeDir() // Without one, ~ stays as it is in both processes.
+	req.Trial, req.Unconfined = true, true
 	if result, err := req.runWithCatalog(ctx, lookup); err == nil && result.Diagnostics.ErrorCount > 0 {
 		return result
 	}

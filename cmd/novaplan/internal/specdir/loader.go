@@ -29,6 +29,9 @@ type Loader struct {
 	KeepCatalog bool
 	// AllowUnset accepts variables without a value; see lang.Options.
 	AllowUnset bool
+	// Unconfined lets EvaluateInChild read outside the folder and run git for modules, as Load does. It is for the
+	// user's own folder, and never for files that others can push or upload.
+	Unconfined bool
 	// Background is other work that this process does during an evaluation, or nil.
 	Background *Background
 }

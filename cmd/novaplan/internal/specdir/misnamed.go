@@ -85,16 +85,28 @@ func misnamedDetail(file lang.UnreadFile) []string {
 	return []string{right, fmt.Sprintf("If the removal is intended, remove the file, or call it %s.off.", file.Shown())}
 }
 
+// Outline converts the parts of a plan that the checks in this package read.
+func Outline(p *planner.Plan) *wire.Plan {
+	out := &wire.Plan{}
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		out.Changes = append(out.Changes, wire.Change{
+			Address: string(ch.Address), Action: string(ch.Action), From: string(ch.From), To: string(ch.To),
+			Reason: wire.Reason{Code: ch.Reason.Code}, Interrupts: ch.Interrupts, Weakens: ch.Weakens,
+		})
+	}
+	for _, m := range p.Errors {
+		out.Errors = append(out.Errors, wire.Message{Address: string(m.Address)})
+	}
+	return out
+}
+
 // MisnamedCheck returns the check of RefuseMisnamed for the planner's own plan type.
 func MisnamedCheck(files []lang.UnreadFile) func(*planner.Plan) []planner.Message {
 	return func(p *planner.Plan) (found []planner.Message) {
-		var seen wire.Plan
-		for i := range p.Changes {
-			seen.Changes = append(seen.Changes,
-				wire.Change{Address: string(p.Changes[i].Address), Action: string(p.Changes[i].Action)})
-		}
-		RefuseMisnamed(&seen, files)
-		for _, m := range seen.Errors {
+		seen := Outline(p)
+		RefuseMisnamed(seen, files)
+		for _, m := range seen.Errors[len(p.Errors):] {
 			found = append(found, planner.Message{
 				Code: m.Code, Address: spec.Address(m.Address), Blocks: m.Blocks, Source: spec.Source(m.Source),
 				Summary: m.Summary, Detail: m.Detail,

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,7 +32,7 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 	if err != nil {
 		return nil, nil, err
 	}
-	req.Change = l.Change
+	req.Change, req.Unconfined = l.Change, l.Unconfined
 	lookup := &catalogLookup{fetch: l.Catalog}
 	result, err := req.runWithCatalog(ctx, lookup)
 	if err != nil || result.Spec == nil {
@@ -68,6 +70,11 @@ func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*
 			return nil, err
 		}
 		req.VarFiles = append(req.VarFiles, path)
+		if isDescriptorPath(path) {
+			if err := req.carry(path); err != nil {
+				return nil, fmt.Errorf("-var-file: %w", err)
+			}
+		}
 	}
 	for _, e := range opts.Env {
 		if strings.HasPrefix(e, lang.EnvPrefix) {
@@ -75,6 +82,18 @@ func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*
 		}
 	}
 	return req, nil
+}
+
+// carry puts the content of a file that the child can't open into the request.
+func (r *request) carry(path string) (err error) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxRequest {
+		return fmt.Errorf("%s is no regular file of at most %d MiB", path, maxRequest>>20)
+	}
+	if r.Overlay == nil {
+		r.Overlay = map[string][]byte{}
+	}
+	r.Overlay[path], err = os.ReadFile(path)
+	return err
 }
 
 // runWithCatalog runs the child, and once more with the catalog if the folder turns out to need it.
@@ -144,13 +163,19 @@ func (r *request) runChild(ctx context.Context) (*Result, error) {
 	return result, nil
 }
 
+// userEnvironment matches the variables that lead to the user's home and cache folders, and to git and its settings.
+var userEnvironment = regexp.MustCompile(
+	`^(?i:HOME|USERPROFILE|LocalAppData|XDG_\w+|PATH|PATHEXT|GIT_CONFIG\w*|SUDO_UID)=`)
+
 // command returns the child process: this binary with an almost empty environment. It ends with its parent.
 func (r *request) command(ctx context.Context) *exec.Cmd {
 	child := platform.Self(ctx, "evaluate", "-dir", r.Dir)
 	child.Args[0] = "novaplan"
 	child.Env = []string{"GOTRACEBACK=none", "PATH=/nonexistent"}
-	if r.Home != "" {
-		child.Env = append(child.Env, "HOME="+r.Home)
+	if r.Unconfined { // A later entry wins.
+		child.Env = append(child.Env, slices.DeleteFunc(os.Environ(), func(e string) bool {
+			return !userEnvironment.MatchString(e)
+		})...)
 	}
 	child.Dir = "/"
 	return child

@@ -3,6 +3,7 @@ package specdir
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -30,6 +31,8 @@ type Result struct {
 	Reads map[string]watch.Sum `json:"reads,omitempty"`
 	// Misnamed lists files that were evidently meant for the spec but are not read.
 	Misnamed []lang.UnreadFile `json:"beside,omitempty"`
+	// Inputs is set for a folder without mistakes.
+	Inputs Inputs `json:"inputs,omitzero"`
 	// Outcome describes the edit for Loader.Change. If a valid folder can't be edited, Obstacle gives the reason.
 	Outcome  *whatif.Outcome `json:"outcome,omitempty"`
 	Obstacle string          `json:"obstacle,omitempty"`
@@ -41,6 +44,16 @@ type Result struct {
 
 // Print writes the diagnostics as text.
 func (r *Result) Print(w io.Writer) { fmt.Fprint(w, escape.Trust(r.Text)) }
+
+// FirstError returns the first mistake in one line, or "".
+func (r *Result) FirstError() string {
+	for _, d := range r.WireDiagnostics() {
+		if d.Severity == wire.SeverityError {
+			return strings.Join(strings.Fields(d.String()), " ")
+		}
+	}
+	return ""
+}
 
 func limitExceeded(detail string) *Result {
 	d := lang.DiagnosticJSON{Severity: "error", Summary: "Limit exceeded", Detail: detail}

@@ -48,8 +48,7 @@ func (l *Loader) tryWithoutCatalog(ctx context.Context, c *cli.Context, dir stri
 	if err != nil {
 		return &Result{}
 	}
-	req.Trial = true
-	req.Home, _ = os.UserHomeDir()
+	req.Trial, req.Unconfined = true, true
 	if err := req.setCatalog(emptyCatalog()); err != nil {
 		return &Result{}
 	}

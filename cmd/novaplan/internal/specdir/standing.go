@@ -14,6 +14,7 @@ import (
 type Standing struct {
 	Behind     string // it lacks a commit that is in force
 	Unsure     string // it is unknown whether it does
+	Defaulted  string // it lacks variables of the revision in force, and the plan may do harm because of that
 	Rewritten  string // its followed branch has lost the commit that was last taken from it
 	Overridden string // its followed branch has no new commit since a revision was applied from elsewhere
 }
@@ -27,6 +28,10 @@ func (s Standing) Objections(e Effect) []string {
 		return []string{s.Overridden}
 	case s.Behind != "" && e == Destroys:
 		return []string{s.Behind}
+	case s.Unsure != "" && e == Destroys:
+		return []string{s.Unsure}
+	case s.Defaulted != "":
+		return []string{s.Defaulted}
 	}
 	return nil
 }
@@ -66,7 +71,15 @@ func Lineage(kept []wire.Revision, number uint64) (lineage []wire.Revision) {
 // Review compares the checkout with a lineage that begins with the revision in force, and sets Older and Rewritten.
 func (c *Checkout) Review(lineage []wire.Revision) (s Standing) {
 	c.Older, c.Rewritten = false, false
-	if hashOf(c.Commit) == "" || len(lineage) == 0 {
+	switch {
+	case len(lineage) == 0:
+		return s
+	case hashOf(c.Commit) == "" && c.trouble != "":
+		return Standing{Unsure: "it is unknown whether these files are older than those in force, because " + c.trouble}
+	case hashOf(c.Commit) == "" && hashOf(lineage[0].Commit) != "":
+		return Standing{Unsure: fmt.Sprintf("these files have no git commit, so it is unknown whether they contain %s, "+
+			"which is in force as revision %d", NameCommit(provenanceOf(lineage[0])), lineage[0].Number)}
+	case hashOf(c.Commit) == "":
 		return s
 	}
 	for i, rev := range lineage {
@@ -117,10 +130,30 @@ func (c *Checkout) compare(lineage []wire.Revision, s *Standing) {
 		s.Behind, c.Older = ours+" seems older: it was applied before "+inForce, true
 	case !c.Committed.IsZero() && c.Committed.Before(theirs.Committed):
 		s.Behind, c.Older = ours+" seems older: it is dated before "+inForce, true
+	case c.trouble != "":
+		s.Unsure = "it is unknown whether " + ours + " contains " + inForce + ", because " + c.trouble
 	default:
 		s.Unsure = "this clone has too little history to tell whether " + ours + " contains " + inForce
 	}
 }
+
+// Doubt returns the warning for Standing.Unsure.
+func (c *Checkout) Doubt(s Standing) wire.Message {
+	m := wire.Message{Code: wire.CodeUnknownCommit, Summary: s.Unsure}
+	switch {
+	case c.trouble != "":
+		m.Detail = []string{"They may take back later changes. Mend that, so that git log works here for this user."}
+	case c.Commit == "":
+		m.Detail = []string{"If they don't, they take back later changes. Use a git checkout to know."}
+	default:
+		m.Code = wire.CodeShallowClone
+		m.Detail = []string{"If it doesn't, these files take back later changes. Run git fetch --unshallow to know."}
+	}
+	return m
+}
+
+// IsUnreadable reports whether git fails on the checkout.
+func (c *Checkout) IsUnreadable() bool { return c.trouble != "" }
 
 // wasApplied reports whether one of the revisions had the checkout's commit, or a descendant of it.
 func (c *Checkout) wasApplied(revisions []wire.Revision) bool {

@@ -1,6 +1,7 @@
 package specdir
 
 import (
+	"context"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -87,5 +88,50 @@ func TestStanding(t *testing.T) {
 			ours.Supersedes(lineage) != c.supersedes {
 			t.Errorf("%s after %s: %+v, supersedes: %v", c.ours, c.applied, s, ours.Supersedes(lineage))
 		}
+	}
+}
+
+// Whatever keeps git from telling is named, and holds a plan that destroys.
+func TestUnreadableCheckout(t *testing.T) {
+	tooltest.Need(t, "git", "sh")
+	for damage, want := range map[string]string{
+		"true": "",
+		"git worktree add -q ../w; cd ..; rm -rf r; mv w r": "git says",
+		"echo garbage > .git/HEAD":                          "git says",
+		"echo garbage > .git/$(git symbolic-ref HEAD)":      "git says",
+		"rm -rf .git/objects/??":                            "git says",
+	} {
+		dir := filepath.Join(t.TempDir(), "r")
+		run := func(script string) {
+			cmd := exec.Command("sh", "-ec", `export GIT_CONFIG_GLOBAL=/dev/null; mkdir -p "$0"; cd "$0"
+				commit() { git -c user.name=Ann -c user.email=ann@example.org commit -q --allow-empty -m $1; }
+				`+script, dir)
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", script, err, out)
+			}
+		}
+		if run("git init -q"); FindCheckout(dir).trouble != "" {
+			t.Errorf("a new repository counts as unreadable: %s", FindCheckout(dir).trouble)
+		}
+		run("commit a")
+		lineage := []wire.Revision{{Number: 1, Commit: Commit(dir)}}
+		run("commit b; " + damage)
+		c := FindCheckout(dir)
+		if got := strings.Join(c.Review(lineage).Objections(Destroys), ""); !strings.Contains(got, want) ||
+			want == "" && got != "" {
+			t.Errorf("after %s: %q", damage, got)
+		}
+		if got := c.Review(lineage).Objections(Changes); got != nil {
+			t.Errorf("after %s, a harmless plan is held: %q", damage, got)
+		}
+	}
+}
+
+func TestSilentGitIsNamed(t *testing.T) {
+	tooltest.Need(t, "git")
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	if _, err := askGit(ctx, t.TempDir(), "version"); err == nil || !strings.Contains(err.Error(), "hasn't answered") {
+		t.Error(err)
 	}
 }

@@ -66,7 +66,7 @@ func (w *watcher) handleSpec(ctx context.Context, s *spec.Spec, err error) {
 // ensureSession identifies the images of s, and opens a session for its record unless a suitable one is open.
 func (w *watcher) ensureSession(ctx context.Context, s *spec.Spec) error {
 	loc := connect.LocateSpec(w.c, w.dir, s, w.opts.Simulate, "watch")
-	if err := images.NewIdentifier(w.c).Identify(ctx, s, loc.Mode()); err != nil {
+	if err := planning.NewIdentifier(w.c, loc, w.session).Identify(ctx, s, loc.Mode()); err != nil {
 		return err
 	}
 	loc.FolderStatus = func() *wire.Folder { return w.folder.Status(w.dir) }
@@ -144,7 +144,7 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	if w.opts.Repository != nil && w.session.Local == nil && !w.hasCurrentLevel(ctx) {
 		return p, errors.New(reload.TooOldToFollow)
 	}
-	p.Checkout = new(w.folder.Checkout())
+	p.Checkout, p.Inputs = new(w.folder.Checkout()), w.folder.Inputs
 	err := p.PrepareRequest(ctx, secrets.ForApply)
 	if err == nil {
 		p.Plan, err = p.ComputePlan(ctx)

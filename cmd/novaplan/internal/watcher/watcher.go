@@ -100,6 +100,7 @@ func newWatcher(c *cli.Context, dir string, opts *Options) *watcher {
 		pendingPoll: time.NewTicker(pendingPollInterval), recordPoll: time.NewTicker(recordPollInterval),
 	}
 	w.lines = progress.NewLines(own.Err, c.Palette(c.Err))
+	opts.Foreign = opts.Repository != nil
 	w.folder = &reload.Reader{
 		Watcher: watch.New(dir, watch.Options{
 			Match: specdir.IsSpecFile, Quiet: opts.Debounce, Notice: func(text string) { own.Notef("%s", text) },
