@@ -26,6 +26,9 @@ type Name struct {
 	qualified string // as written, with its prefix
 }
 
+// Qualified returns the name as it is written, with its prefix.
+func (n Name) Qualified() string { return n.qualified }
+
 // Attribute is an attribute or the declaration of a namespace.
 type Attribute struct {
 	Name

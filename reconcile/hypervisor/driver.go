@@ -107,6 +107,7 @@ type Domains interface {
 	// DefineDomain creates or replaces the persistent definition with def's UUID, with autostart off. A running domain
 	// keeps running and uses the new definition from its next start; only its NIC filters change at once. If the new
 	// definition is refused, the old one remains. It returns ErrExists if another domain has the name.
+	// Edits made by hand are kept, unless Definition.DropEdits says otherwise.
 	DefineDomain(ctx context.Context, def Definition) error
 	// SetFilters installs the packet filters of a domain's NICs on the host; nics are those of its definition. The
 	// filters apply at once to a running guest. A migration's destination must have them before the guest arrives.

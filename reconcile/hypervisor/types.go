@@ -133,6 +133,8 @@ type Domain struct {
 	PCI PCIAddresses `json:"pci,omitempty"`
 	// MostVolumes is how many volumes an active domain has room for, with those that it has. It is nil if unknown.
 	MostVolumes *int `json:"most_volumes,omitempty"`
+	// Edits are what others have changed in a guest that novaplan built.
+	Edits []HandEdit `json:"edits,omitempty"`
 }
 
 // HotplugLimits holds the totals to which a running domain can grow. A value at or below the current amount allows no
@@ -222,6 +224,10 @@ type Definition struct {
 	NewHardware bool `json:",omitempty"`
 	// PCI has the addresses that devices keep; see Domain.PCIToKeep.
 	PCI PCIAddresses `json:",omitempty"`
+	// A domain keeps its edits in a new definition, unless DropEdits is set; see HandEdit.IsKept. Edits, if there are
+	// any, take the place of its own. They are those that it has on another host.
+	DropEdits bool       `json:",omitempty"`
+	Edits     []HandEdit `json:",omitempty"`
 }
 
 // DisplayProtocol is a protocol by which a domain's screen is served.

@@ -57,6 +57,9 @@ func (h *host) RepointDisks(ctx context.Context, id string, files []hypervisor.D
 		if err != nil || edited == text {
 			return err
 		}
+		if edited, err = domainxml.FollowChange(text, edited, false); err != nil {
+			return err
+		}
 		return h.defineXML(ctx, edited)
 	})
 }

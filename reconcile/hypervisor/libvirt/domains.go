@@ -64,8 +64,13 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 		}
 	}
 	err = h.defineFilters(ctx, def.UUID, def.NICs)
-	if err == nil {
+	if err == nil && def.Stamp.Adopted {
 		err = h.defineXML(ctx, text)
+	} else if err == nil {
+		err = h.defineBuilt(ctx, dom, def, text, exists)
+	}
+	if errors.Is(err, hypervisor.ErrEditsRefused) {
+		return fmt.Errorf("host %s: %s: %w", h.name, action, err)
 	}
 	if err != nil {
 		if !exists && errors.As(err, new(golibvirt.Error)) {
@@ -201,6 +206,8 @@ func (h *host) SetStamp(ctx context.Context, id string, stamp hypervisor.Stamp) 
 		if err := h.changeDomain(ctx, "unstamp", id, unstampSave); err != nil {
 			return err
 		}
+		dom, _ := domainRef(id)                                        // changeDomain has checked it.
+		_ = h.setBaseline(ctx, dom, nil, golibvirt.DomainAffectConfig) // It means nothing without a stamp.
 	}
 	err = h.setMetadata(ctx, id, element, golibvirt.DomainAffectLive|golibvirt.DomainAffectConfig)
 	if errors.Is(err, hypervisor.ErrState) { // the domain isn't running

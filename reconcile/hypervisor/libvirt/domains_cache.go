@@ -31,6 +31,12 @@ type domainCache struct {
 	overdue atomic.Int32
 }
 
+// A host with few domains has them read again sooner than the caller asks, at the same cost as one with many.
+const (
+	agePerDomain = 10 * time.Second
+	shortestAge  = time.Minute
+)
+
 type cachedDomain struct {
 	ref         golibvirt.Domain
 	domain      *hypervisor.Domain
@@ -104,7 +110,8 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.entries, func(id golibvirt.UUID, _ cachedDomain) bool { return !exists[id] })
 	maps.DeleteFunc(c.changedAt, func(id golibvirt.UUID, _ uint64) bool { return !exists[id] })
-	l, c.sizes = cachedListing{c, c.clock, hypervisor.MaxAge(ctx), map[golibvirt.UUID]string{}}, map[string]int64{}
+	maxAge := min(hypervisor.MaxAge(ctx), max(shortestAge, time.Duration(len(listed))*agePerDomain))
+	l, c.sizes = cachedListing{c, c.clock, maxAge, map[golibvirt.UUID]string{}}, map[string]int64{}
 	for _, r := range slices.Concat(running, stopped) {
 		maps.Copy(c.sizes, diskSizes(r))
 		if hasEvents && !lacksQEMUFigures(r) {

@@ -36,11 +36,7 @@ func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	found := make([]*hypervisor.Domain, len(stats))
 	err = runConcurrently(len(stats), callSlots, func(i int) error {
 		domain, err := listing.describe(stats[i], flags, func() (*hypervisor.Domain, error) {
-			domain, err := h.describeDomain(ctx, stats[i].Dom, stateFromStats(stats[i]), flags)
-			if err == nil && domain != nil && domain.Persistent && domain.Power.Active() {
-				err = h.describeNext(ctx, stats[i].Dom, domain)
-			}
-			return domain, err
+			return h.describeDomain(ctx, stats[i].Dom, stateFromStats(stats[i]), flags)
 		})
 		if isNotFound(err) {
 			return nil // gone since it was listed
@@ -83,11 +79,6 @@ func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, err
 	}
 	if domain == nil {
 		return hypervisor.Domain{}, h.failAs(action, hypervisor.ErrNotFound, "it is a probe")
-	}
-	if domain.Persistent && domain.Power.Active() {
-		if err := h.describeNext(ctx, dom, domain); err != nil {
-			return hypervisor.Domain{}, h.failRead(action, err)
-		}
 	}
 	return *domain, nil
 }
@@ -144,11 +135,11 @@ func stateFromStats(stats golibvirt.DomainStatsRecord) domainState {
 	}
 }
 
-// describeDomain reads the XML of a domain, and its job when it runs. It returns nil for a probe.
+// describeDomain reads the XML of a domain, and its job and next definition when it runs. It returns nil for a probe.
 func (h *host) describeDomain(
 	ctx context.Context, dom golibvirt.Domain, state domainState, flags domainFlags,
 ) (*hypervisor.Domain, error) {
-	text, err := h.readXML(ctx, dom, 0)
+	text, err := h.readListedXML(ctx, dom, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -159,11 +150,33 @@ func (h *host) describeDomain(
 	if decoded.Probe {
 		return nil, nil
 	}
-	domain := &hypervisor.Domain{
+	domain, dump := domainOf(decoded), domainxml.ParseDump(text)
+	domain.Persistent, domain.Autostart = flags.persistent[dom.UUID], flags.autostart[dom.UUID]
+	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
+	// A guest may stop after its state was read. Its definition's addresses must not pass for those that it had.
+	if decoded.Live || !state.isActive() {
+		domain.PCI, domain.MostVolumes = dump.PCI()
+	}
+	if !state.isActive() {
+		domain.MostVolumes = nil
+		domain.Digest = digestIfAdopted(domain, text)
+		domain.Unstarted = domain.Digest != "" &&
+			golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
+		if !decoded.Live { // It may have started after its state was read.
+			domain.Edits = dump.Edits(h.libvirtVersion())
+		}
+		return domain, nil
+	}
+	if err := h.describeJob(ctx, dom, state, domain); err != nil || !domain.Persistent || !domain.Power.Active() {
+		return domain, err
+	}
+	return domain, h.describeNext(ctx, dom, domain, dump)
+}
+
+func domainOf(decoded domainxml.Decoded) *hypervisor.Domain {
+	return &hypervisor.Domain{
 		UUID:       decoded.UUID,
 		Name:       decoded.Name,
-		Persistent: flags.persistent[dom.UUID],
-		Autostart:  flags.autostart[dom.UUID],
 		VCPUs:      decoded.VCPUs,
 		MemoryMiB:  decoded.MemoryMiB,
 		Most:       decoded.Most,
@@ -183,19 +196,6 @@ func (h *host) describeDomain(
 		Drives:       decoded.Drives,
 		PatchedDisks: decoded.PatchedDisks,
 	}
-	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
-	// A guest may stop after its state was read. Its definition's addresses must not pass for those that it had.
-	if decoded.Live || !state.isActive() {
-		domain.PCI, domain.MostVolumes = domainxml.ReadPCI(text)
-	}
-	if !state.isActive() {
-		domain.MostVolumes = nil
-		domain.Digest = digestIfAdopted(domain, text)
-		domain.Unstarted = domain.Digest != "" &&
-			golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
-		return domain, nil
-	}
-	return domain, h.describeJob(ctx, dom, state, domain)
 }
 
 func digestIfAdopted(domain *hypervisor.Domain, definition string) string {
@@ -207,9 +207,11 @@ func digestIfAdopted(domain *hypervisor.Domain, definition string) string {
 
 // describeNext adds the hardware and stamp of a running domain's persistent definition, where the hardware differs from
 // the live definition or that lacks the stamp. A guest that returns from a managed save has the metadata of the day it
-// was saved.
-func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) error {
-	text, err := h.readXML(ctx, dom, golibvirt.DomainXMLInactive)
+// was saved. It also adds the edits of both definitions.
+func (h *host) describeNext(
+	ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain, live domainxml.Dump,
+) error {
+	text, err := h.readListedXML(ctx, dom, golibvirt.DomainXMLInactive)
 	if err != nil {
 		return err
 	}
@@ -222,7 +224,10 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 	}
 	domain.Digest = digestIfAdopted(domain, text)
 	domain.Binding = domain.Binding.WithNext(decoded.Binding)
-	if waiting, _ := domainxml.ReadPCI(text); domain.PCI != nil {
+	dump := domainxml.ParseDump(text)
+	saved := dump.Edits(h.libvirtVersion())
+	domain.Edits = append(saved, live.LiveEdits(dump, saved)...)
+	if waiting, _ := dump.PCI(); domain.PCI != nil {
 		domain.PCI = domain.PCI.Plus(waiting)
 	}
 	next := hypervisor.Hardware{

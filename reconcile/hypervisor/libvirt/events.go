@@ -106,6 +106,7 @@ func watchedEvents() []golibvirt.DomainEventID {
 		golibvirt.DomainEventIDJobCompleted,
 		golibvirt.DomainEventIDMetadataChange,
 		golibvirt.DomainEventIDMigrationIteration,
+		golibvirt.DomainEventIDTunable,
 	}
 }
 
@@ -122,6 +123,8 @@ func translateEvent(event any) (golibvirt.Domain, hypervisor.EventKind) {
 		return e.Dom, hypervisor.EventDomain
 	case *golibvirt.DomainEventCallbackMigrationIterationMsg:
 		return e.Dom, ""
+	case *golibvirt.DomainEventCallbackTunableMsg:
+		return e.Dom, hypervisor.EventDomain
 	case *golibvirt.DomainEventCallbackMetadataChangeMsg:
 		return e.Dom, hypervisor.EventDomain
 	}

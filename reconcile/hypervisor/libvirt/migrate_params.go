@@ -147,8 +147,8 @@ func migrationParams(req hypervisor.MigrateRequest, live, persistent string) ([]
 }
 
 // destinationXML returns a definition as the destination gets it.
-func destinationXML(req hypervisor.MigrateRequest, text string) (string, error) {
-	text, err := domainxml.RenameMedia(text, req.Media)
+func destinationXML(req hypervisor.MigrateRequest, before string) (string, error) {
+	text, err := domainxml.RenameMedia(before, req.Media)
 	if dest, uriErr := dial.ParseURI(req.Dest.URI); err == nil && uriErr == nil {
 		text, err = withReachableDisplays(text, req.Stamp, dest)
 		if err == nil && req.Name != "" {
@@ -158,10 +158,13 @@ func destinationXML(req hypervisor.MigrateRequest, text string) (string, error) 
 	if err == nil && req.Pinning != nil {
 		text, err = domainxml.Repin(text, *req.Pinning)
 	}
+	if err == nil {
+		text, err = domainxml.Retarget(text, req.Stamp, req.NICs, req.Renames)
+	}
 	if err != nil {
 		return "", err
 	}
-	return domainxml.Retarget(text, req.Stamp, req.NICs, req.Renames)
+	return domainxml.FollowChange(before, text, true)
 }
 
 // diskDevices returns the device names, such as vda, of the disks with the given paths.

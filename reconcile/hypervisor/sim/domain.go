@@ -36,6 +36,8 @@ type domain struct {
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
 	Marks     []memoryMark      `json:",omitempty"`
 
+	Edits []hypervisor.HandEdit `json:",omitempty"` // see World.EditDomain
+
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration
 }
@@ -61,7 +63,7 @@ func (d *domain) describe() hypervisor.Domain {
 		TPM: tpmOf(def), CPUChoice: def.CPUChoice,
 		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives), Held: d.Reason == pausedByStart,
 	}
-	out.Binding, out.MostVolumes = bindingOf(def), d.mostVolumes()
+	out.Binding, out.MostVolumes, out.Edits = bindingOf(def), d.mostVolumes(), d.handEdits()
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
 	if d.Persistent && def != &d.Def {
@@ -200,6 +202,8 @@ func (h *host) define(t *txn, def hypervisor.Definition) (err error) {
 		live := d.Def
 		d.Live = &live
 	}
+	d.Edits, d.Autostart = d.editsAfter(&def), d.Autostart && def.Stamp.Adopted
+	def.Edits, def.DropEdits = nil, false
 	d.Def, d.Persistent = def, true
 	h.setFilters(t, def.UUID, def.NICs)
 	t.logDomain(h, def.UUID)

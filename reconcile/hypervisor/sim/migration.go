@@ -333,7 +333,7 @@ func (t *txn) completeMigration(m *migration) {
 	there.Live, there.Persistent = nil, true
 	there.Power, there.Reason = d.Power, d.Reason
 	there.BootedAt, there.Starts, there.Pressed, there.Ports = d.BootedAt, d.Starts, d.Pressed, d.Ports
-	there.Unready = d.Unready
+	there.Unready, there.Edits = d.Unready, d.Edits
 	if there.ShutdownAt = d.ShutdownAt; !d.ShutdownAt.IsZero() {
 		t.w.scheduleShutdown(m.dest, m.uuid, there)
 	}

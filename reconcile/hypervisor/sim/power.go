@@ -42,7 +42,7 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		t.replyDelay = t.w.scaled(t.w.opts.Start)
 		if d.Power != hypervisor.PowerSaved {
 			d.Starts++
-			d.Ports = 0
+			d.Ports, d.Edits = 0, d.savedEdits()
 			t.beginBoot(c.host, d)
 			d.BootedAt = t.now.Add(t.w.memoryTime(d.Def.MemoryMiB) + t.w.scaled(t.w.opts.Boot))
 			t.w.growOverlays(t, c.host, &d.Def)

@@ -30,6 +30,7 @@ lease HOST cut|back                 the host can't renew its lease; can again
 watchdog HOST off|on                its guests would outlive its lease; wouldn't
 ceph POOL hang|resume               a Ceph pool, such as rbd:vms, hangs; answers again
 ceph HOST cut|back                  the host is cut off from Ceph; reaches it again
+edit HOST SORT                      all guests there are edited by hand: cache, title (live), usb, slots, autostart
 reinstall|wipe|replace HOST         it loses its claim and domains; its local files; its UUID
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
@@ -114,7 +115,7 @@ func (w *World) do(verb string, args []string) error {
 			return fmt.Errorf("want %s HOST NETWORK", verb)
 		}
 		w.SetNetworkMissing(args[0], rest, verb == "unplug")
-	case "switch", "lease", "watchdog", "ceph":
+	case "switch", "lease", "watchdog", "ceph", "edit":
 		return w.doToDevice(verb, args[0], rest)
 	default:
 		return fmt.Errorf("unknown verb; the language is:\n%s", Usage)
@@ -125,6 +126,8 @@ func (w *World) do(verb string, args []string) error {
 func (w *World) doToDevice(device, host, word string) error {
 	faults := []SwitchFault{SwitchWorks, SwitchSilent, SwitchDies, SwitchStuck, SwitchLate, SwitchLies}
 	switch {
+	case device == "edit":
+		return w.editAll(host, word)
 	case device == "switch" && slices.Contains(faults, SwitchFault(word)):
 		name, plug, _ := strings.Cut(host, "/")
 		w.SetSwitchFault(name, plug, SwitchFault(word))

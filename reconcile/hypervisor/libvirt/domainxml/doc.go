@@ -8,4 +8,8 @@
 //
 // Existing domains are never round-tripped through structs, which would drop every element that the structs lack. Edits
 // replace only the bytes that must change, which they find in the tree of package xmlpatch.
+//
+// What others have edited is found by comparing a domain with its Baseline; facts.go says what counts for that. Code
+// that changes the XML of an existing domain passes the result through FollowChange, or its change would look like one
+// made by hand.
 package domainxml

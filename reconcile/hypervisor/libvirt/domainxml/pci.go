@@ -77,6 +77,10 @@ func readBoard(text string) (*board, error) {
 	if err != nil {
 		return nil, err
 	}
+	return boardOf(root), nil
+}
+
+func boardOf(root *xmlpatch.Element) *board {
 	b := &board{
 		root: root, kind: "other", buses: map[int]string{}, closed: map[int]bool{}, at: map[string]busAddress{},
 		ports: map[int]*xmlpatch.Element{}, used: map[busAddress]bool{},
@@ -110,7 +114,7 @@ func readBoard(text string) (*board, error) {
 			b.at[key] = address
 		}
 	}
-	return b, nil
+	return b
 }
 
 // deviceKey returns a name for a device that is the same in each definition of its guest, on any host. It returns "" if
@@ -183,10 +187,15 @@ func (b *board) free(sockets []busAddress) []busAddress {
 // those that it has. The latter is nil if it is unknown. A rescued guest reports no addresses, since its disks may have
 // made room for the rescue disk.
 func ReadPCI(text string) (addresses hypervisor.PCIAddresses, mostVolumes *int) {
-	b, err := readBoard(text)
-	if err != nil {
+	return ParseDump(text).PCI()
+}
+
+// PCI is ReadPCI for XML that is parsed already.
+func (d Dump) PCI() (addresses hypervisor.PCIAddresses, mostVolumes *int) {
+	if d.root == nil {
 		return nil, nil
 	}
+	b := boardOf(d.root)
 	if b.kind != "other" {
 		mostVolumes = new(len(b.free(b.diskSockets())))
 		for _, disk := range b.root.Child("devices").All("disk") {
