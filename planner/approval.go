@@ -63,7 +63,7 @@ type Verdict struct {
 //
 // Under AutoSafe, a change needs manual approval if it loses data or a guest notices it: termination, rebuild,
 // restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block. So does
-// one that weakens a protection.
+// one that weakens a protection. A change that loses edits made by hand as a side effect needs it under every policy.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
 // the moves that drain or make room; otherwise no host could be emptied by editing its mode.
@@ -84,6 +84,9 @@ func Judge(p *Plan, policy Policy) Verdict {
 		}
 	default:
 		reasons = append(reasons, describeUnsafe(p)...)
+	}
+	if names := losingEdits(p); len(names) > 0 {
+		reasons = append(reasons, phrase.List(names, 4)+" would lose what was edited by hand")
 	}
 	of := p.Summary.Existing
 	if limit, n := policy.Cap.Of(of), countCapped(p); n > limit && !policy.Cap.Off {
@@ -168,6 +171,17 @@ func weakened(p *Plan) (names []string) {
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; len(ch.Weakens) > 0 {
 			names = append(names, string(ch.Address.Block()))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// losingEdits lists the instances whose edits a plan drops as a side effect.
+func losingEdits(p *Plan) (names []string) {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; ch.DropsEdits() {
+			names = append(names, string(ch.Address))
 		}
 	}
 	slices.Sort(names)

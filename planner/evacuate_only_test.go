@@ -147,6 +147,9 @@ func TestEvacuationPlans(t *testing.T) {
 			before: func(w *testFleet, _ *spec.Spec) { w.obs.Hosts["host.h2"].Domains[0].Power = PowerOff }},
 		"local disks": {guests: one, spec: func(s *spec.Spec) { s.Pools[0].Shared = false },
 			says: "novaplan unfence h1"},
+		"autostart by hand": {guests: one, says: "a second time", before: func(w *testFleet, _ *spec.Spec) {
+			w.alter("instance.a", func(in *state.Instance) { in.Autostart = true })
+		}},
 		"autostart": {guests: one, says: "a second time", before: func(w *testFleet, _ *spec.Spec) {
 			w.alter("instance.a", func(in *state.Instance) { in.Found = &state.Found{Autostart: true} })
 		}},

@@ -42,7 +42,9 @@ func ForeignDomains(st state.State, seen *HostObservation) []string {
 
 // Difference lists how the definition of a domain differs from its recorded instance, one clause each. Facts that the
 // observation lacks are not compared.
-func Difference(d *Domain, have *state.Instance) []string { return fleet.DefinitionDrift(d, have) }
+func Difference(d *Domain, have *state.Instance) []string {
+	return append(fleet.DefinitionDrift(d, have), fleet.EditDrift(d, have)...)
+}
 
 // Misplugged lists the NICs of a domain that are not plugged in where their networks specify, one clause each.
 func Misplugged(d *Domain, in *state.Instance, networks map[spec.Address]*spec.Network, h *spec.Host) []string {

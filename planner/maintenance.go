@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/finish"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/inplace"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/maintain"
 	"github.com/novaplan/novaplan/planner/internal/order"
@@ -116,6 +117,7 @@ func finishPlan(
 	out.Rollouts = order.Rollouts(given, out)
 	order.WarnOfRollouts(given, out)
 	guard.DescribeFirmware(given, out)
+	inplace.AnnounceEdits(given, hosts, out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)
 	out.Errors = append(out.Errors, picker.Failures()...)
 	p := finish.Plan(given, hosts, out)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -15,6 +16,7 @@ func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, [
 	if !o.IsWhatIf() || st.Desired == nil || obs == nil {
 		return st, obs, nil
 	}
+	st, _ = input.Refresh(st, obs) // What a lost host has shown last counts.
 	s, seen := *st.Desired.Spec, *obs
 	s.Hosts, seen.Hosts = slices.Clone(s.Hosts), maps.Clone(seen.Hosts)
 	drained, mistakes := fleet.Select(&s, o.Drain)

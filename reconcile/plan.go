@@ -155,6 +155,9 @@ func ifOfTenant(desired *spec.Spec, tenant string) *spec.Spec {
 func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
 	settings := c.rec.State().Settings
 	opts.Leave = append(slices.Clip(opts.Leave), drift.Ignored(settings)...)
+	if opts.LeaveHalted && drift.PolicyOf(settings, drift.Redefined) != state.DriftMend { // It is a watcher's plan.
+		opts.Leave = append(opts.Leave, planner.ReasonFoundChanged)
+	}
 	if _, running := c.DriftStatus(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
 		opts.Leave = append(opts.Leave, planner.ReasonBackup)
 	}

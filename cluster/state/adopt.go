@@ -168,14 +168,22 @@ type Refresh struct {
 	Disks      []Disk `json:"disks,omitempty"`
 	Machine    string `json:"machine,omitempty"`
 	CPU        string `json:"cpu,omitempty"`
+	// Autostart, if set, makes the command one for a guest that novaplan built, of which it records nothing else. It
+	// needs LevelDrift.
+	Autostart *bool `json:"autostart,omitempty"`
 }
 
 // refreshed returns the instance as c describes it, or nil if c is outdated, brings nothing new, or names a
 // FormerDisk.
 func (st State) refreshed(c *Refresh) *Instance {
 	in, ok := st.Instances.Get(string(c.Instance))
-	if !ok || in.Found == nil || in.UUID != c.UUID || in.Generation != c.Generation || in.Phase != Active ||
-		st.Busy(in.Address) != nil || st.FormerDisk(in, c.Disks) != "" {
+	if !ok || in.UUID != c.UUID || in.Generation != c.Generation || in.Phase != Active || st.Busy(in.Address) != nil {
+		return nil
+	}
+	if c.Autostart != nil {
+		return st.withAutostart(in, *c.Autostart)
+	}
+	if in.Found == nil || st.FormerDisk(in, c.Disks) != "" {
 		return nil
 	}
 	next := st.WithFound(in, new(c.Found), c.Disks)

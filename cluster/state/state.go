@@ -254,6 +254,7 @@ type Instance struct {
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`
 	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.
+	// From LevelDrift on, it is also set while a guest that novaplan built is known to have that.
 	Autostart bool `json:"autostart,omitempty"`
 	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
 	// addresses that the instance never got. Each start rewrites it, until a rewire succeeds. It needs LevelTeams.

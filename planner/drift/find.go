@@ -145,6 +145,10 @@ func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
 	if d.Name != in.Domain {
 		f.add(Renamed, in.Address, "", fmt.Sprintf("its domain is called %s, not %s", d.Name, in.Domain))
 	}
+	if d.Autostart && in.Found == nil {
+		f.add(AutostartOn, in.Address, "",
+			"libvirt's autostart is on, which could start a second copy after an evacuation")
+	}
 	if others := d.OtherDisks(in); len(others) > 0 {
 		f.add(Disk, in.Address, "other", fmt.Sprintf("it is frozen: its domain %s; `novaplan plan` shows how to go on",
 			others[0]))

@@ -38,6 +38,10 @@ const (
 	Host       Kind = "host"       // a host doesn't answer, or as another machine
 )
 
+// AutostartOn is the kind of a guest that novaplan built, and that libvirt would start with its host. It is mended by
+// default although somebody has meant it, because the guest could come to run on two hosts.
+const AutostartOn Kind = "autostart_on"
+
 // treatment describes how a kind of difference is handled.
 type treatment struct {
 	kind Kind
@@ -59,6 +63,7 @@ var kinds = []treatment{
 	{kind: IOError, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundIOError}},
 	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
 	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
+	{kind: AutostartOn, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundAutostart}},
 	{kind: Renamed, defaultPolicy: state.DriftMend},
 	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundMissing}},
 	{kind: Claim, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundUnclaimed}},

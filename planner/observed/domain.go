@@ -38,12 +38,24 @@ type Domain struct {
 
 	CPUSet hardware.CPUSet // where its vCPUs may run, now if it is active; nil: anywhere
 
+	Edits []HandEdit // what others have changed in a guest that novaplan built
+
 	// These fields come from the stamp. They are zero if the domain is not novaplan's.
 	Cluster    string
 	Stack      string
 	Address    spec.Address
 	Generation uint64
 	Assignment *hardware.Assignment // read only if the domain may be ahead of the record
+}
+
+// HandEdit is one difference between a domain and what novaplan last defined.
+type HandEdit struct {
+	Path          string       // of an element or an attribute, in the notation of xml_patch
+	Found, Wanted string       // the value or the XML; "" stands for none
+	Patch         spec.XMLEdit // has the same effect; zero if no patch may
+	Live          bool         // only the running guest has it
+	Undone        bool         // it is live, and an apply has undone it from the next start on
+	Tied          bool         // it may name something of its host
 }
 
 // OtherDisks returns the differences between the domain's disks and those of its instance that must not be repaired.

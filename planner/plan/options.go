@@ -22,7 +22,8 @@ type Options struct {
 	Leave []string
 	// Unasked marks a plan of the drift controller, as opposed to one that a user requested.
 	Unasked bool
-	// LeaveHalted leaves out the rollouts that a guest has halted, as Unasked does. Watchers set it.
+	// LeaveHalted leaves out the rollouts that a guest has halted, as Unasked does. Watchers set it, so
+	// the controller also leaves out edits made by hand, unless the settings mend those.
 	LeaveHalted bool `json:"leave_halted,omitempty"`
 	// Rehashed is state.Approve.Rehashed for the proposed spec. Without it, a new secrets key looks like new user data.
 	Rehashed [][2]state.Fingerprint `json:"-"`

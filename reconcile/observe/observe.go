@@ -298,6 +298,9 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	if d.Binding != nil {
 		p.CPUSet = d.Binding.CPUs
 	}
+	for _, e := range d.Edits {
+		p.Edits = append(p.Edits, planner.HandEdit(e))
+	}
 	for _, drive := range d.Drives {
 		p.Drives = append(p.Drives, drive.Slot)
 	}

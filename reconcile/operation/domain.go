@@ -46,6 +46,9 @@ func (r *Runner) readDomain(
 	if err := r.checkStamp(d, maxGeneration, address); err != nil {
 		return nil, err
 	}
+	if address == r.inst.Host {
+		r.seen = d
+	}
 	if address == r.inst.Host && len(d.PCI) > 0 {
 		if err := r.notePCI(ctx, &d); err != nil {
 			return nil, err

@@ -19,7 +19,7 @@ func forgetSteps() []Step {
 }
 
 func giveAutostartBack(ctx context.Context, r *Runner) error {
-	if !r.inst.Autostart {
+	if !r.inst.Autostart || r.inst.Found == nil {
 		return nil
 	}
 	return r.setAutostart(ctx, r.inst.Host, true)

@@ -70,13 +70,13 @@ func (r *Runner) checkRoomToMigrate(ctx context.Context, to disk.Ref, d state.Di
 	return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerOff)
 }
 
-// autostartStep comes just before an adopted guest is defined on a second host. If its first host booted then, the
+// autostartStep comes just before a guest is defined on a second host. If its first host booted then, the
 // guest could run on both.
 func autostartStep() Step {
 	return Step{
-		Name: "autostart", Does: "For an adopted guest, switch off autostart. A failed move switches it on again.",
+		Name: "autostart", Does: "Switch off autostart, if the guest has that. A failed move switches it on again.",
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
-			if r.inst.Found == nil || r.isCommitted(state.StepMoved) {
+			if r.inst.Found == nil && !r.seen.Autostart || r.isCommitted(state.StepMoved) {
 				return true, nil
 			}
 			d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)

@@ -25,7 +25,9 @@ func (r *Runner) definitionOn(ctx context.Context, inst *state.Instance) (hyperv
 	if err != nil {
 		return def, err
 	}
-	return def, r.checkDefinable(ctx, inst)
+	err = r.checkDefinable(ctx, inst)
+	def.DropEdits, def.Edits = r.dropsEdits(), r.travellingEdits(inst)
+	return def, err
 }
 
 func (r *Runner) definitionWithSetup(ctx context.Context, inst *state.Instance) (hypervisor.Definition, error) {

@@ -15,7 +15,7 @@ func rebootSteps(end ...Step) []Step {
 			Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.",
 			Is: wasStopped, Do: forceOff, Committed: true,
 		},
-		Step{Name: "redefine", Does: "Regenerate the domain's definition.", Is: mustKeepDefinition, Do: defineDomain},
+		Step{Name: "redefine", Does: "Regenerate the domain's definition.", Is: mustKeepDefinition, Do: defineForBoot},
 		bootFirmwareStep(),
 		Step{
 			Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),

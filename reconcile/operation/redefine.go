@@ -13,7 +13,7 @@ func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "define", Does: "Replace the persistent definition. If the host refuses, the old one remains.",
-			Is: hasGeneration, Do: defineDomain},
+			Is: hasGeneration, Do: redefine},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		confineStep(),
 		replugStep(),

@@ -119,7 +119,11 @@ func wrapStepError(name string, err error) error {
 // generation of a redefined instance was raised when the operation started.
 func (r *Runner) result() *state.Instance {
 	switch r.op.Action {
-	case state.Create, state.Redefine, state.RestoreDomain, state.Rebuild, state.Rescue, state.Unrescue, state.Revert:
+	case state.Redefine:
+		inst := *r.inst
+		inst.Autostart = inst.Autostart && inst.Found != nil // The definition has switched it off.
+		return &inst
+	case state.Create, state.RestoreDomain, state.Rebuild, state.Rescue, state.Unrescue, state.Revert:
 		return r.inst
 	case state.Rewire:
 		return r.inst

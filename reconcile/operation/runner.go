@@ -47,6 +47,7 @@ type Runner struct {
 	hosts        map[spec.Address]hypervisor.Host
 	fingerprints map[disk.Ref]string     // see takeFingerprint
 	pci          hypervisor.PCIAddresses // see notePCI
+	seen         hypervisor.Domain       // as last read on the host of inst
 
 	observed *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
 	route    *hypervisor.Route   // the route of a live migration, once it is found

@@ -11,7 +11,7 @@ func startSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "redefine", Does: "Regenerate the domain's definition if the guest is shut off.",
-			Is: mustKeepDefinition, Do: defineDomain},
+			Is: mustKeepDefinition, Do: defineForBoot},
 		bootFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),
 			Do: startGuest},
@@ -20,9 +20,10 @@ func startSteps() []Step {
 }
 
 // mustKeepDefinition reports whether the domain is active, or has saved memory that belongs to its current definition.
+// It is also kept for the edits that a new one would lose.
 func mustKeepDefinition(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.requireDomain(ctx)
-	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved), err
+	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved || r.wouldLoseEdits(d)), err
 }
 
 func verifyRunning(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) }

@@ -127,7 +127,7 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	switch tie := tieOf(inst); {
 	case tie != nil:
 		return state.Reason{Code: plan.WaitsTied, Message: tie.Why}
-	case have.Found != nil && have.Found.Autostart && (given.IsEvacuation() || !inst.Host.IsDeclaredFenced()):
+	case have.HasAutostart() && (given.IsEvacuation() || !inst.Host.IsDeclaredFenced()):
 		return state.Reason{Code: plan.WaitsAutostart,
 			Message: "it has libvirt's autostart, so its host would start it a second time when it returns"}
 	case have.IsVolumeBacked() && !slices.ContainsFunc(have.BackedUpDisks(), isLocal): // All its data is shared.

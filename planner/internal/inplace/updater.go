@@ -65,12 +65,14 @@ func (u *Updater) Update(inst *fleet.Instance) {
 	u.noteResize(inst)
 	rewired := u.rewire(inst)
 	u.updateDefinition(inst)
+	u.undoEdits(inst)
 	if !rewired {
 		u.updateSecurity(inst)
 		u.updateNICs(inst)
 	}
 	u.updateSetup(inst)
 	u.confine(inst)
+	u.switchOffAutostart(inst)
 	u.volumes.DetachUnwanted(inst)
 }
 
@@ -115,7 +117,7 @@ func (u *Updater) updateDefinition(inst *fleet.Instance) {
 		j.Change.Attributes = []plan.AttributeChange{
 			{Name: "address", Old: string(was), New: string(inst.Have.Address)},
 		}
-	case len(diffs) > 0 && !u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged):
+	case len(diffs) > 0 && !u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged) && !u.isLeftToOperator(inst):
 		j := u.draft.Act(inst, state.Redefine, plan.ActUpdate,
 			state.Reason{
 				Code: plan.ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; "),

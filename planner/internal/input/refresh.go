@@ -9,13 +9,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Refresh returns the state with its adopted guests as they were observed, and the commands that record the same.
+// Refresh returns the state with its adopted guests, and the autostart of the others, as they were observed. It also
+// returns the commands that record the same.
 func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh) {
 	var all []state.Refresh
 	for address, h := range obs.Hosts {
 		if h != nil && len(h.Inspected) > 0 {
 			all = append(all, refreshesOn(st, address, h)...)
 		}
+	}
+	if st.Level >= state.LevelDrift {
+		all = append(all, autostartNews(st, obs)...)
 	}
 	slices.SortFunc(all, func(a, b state.Refresh) int { return cmp.Compare(a.Instance, b.Instance) })
 	var news []state.Refresh
@@ -26,6 +30,38 @@ func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh)
 		}
 	}
 	return st, news
+}
+
+// autostartNews returns the commands for the guests that novaplan built whose autostart isn't as recorded. The record
+// must know of it once their host is dead.
+func autostartNews(st state.State, obs *observed.Fleet) (all []state.Refresh) {
+	compare := func(in *state.Instance, d *observed.Domain) {
+		if in.Found == nil && in.UUID == d.UUID && in.Autostart != d.Autostart {
+			all = append(all, state.Refresh{
+				Instance: in.Address, UUID: in.UUID, Generation: in.Generation, Autostart: new(d.Autostart),
+			})
+		}
+	}
+	// One pass over a whole fleet costs less than a lookup for each domain, but not so for a single host.
+	marked := map[spec.Address]bool{}
+	if len(obs.Hosts) > 1 {
+		for _, in := range st.Instances.All() {
+			if in.Autostart {
+				marked[in.Host] = true
+			}
+		}
+	}
+	for address, h := range obs.Hosts {
+		looksAtAll := marked[address] || len(obs.Hosts) == 1
+		for i := 0; h != nil && h.Reachable && i < len(h.Domains); i++ {
+			if d := &h.Domains[i]; d.Autostart || looksAtAll {
+				if in, ok := st.Instances.Get(string(d.Address)); ok && in.Host == address {
+					compare(in, d)
+				}
+			}
+		}
+	}
+	return all
 }
 
 // hidesVolume reports whether an adopted guest's definition has another file in place of a volume. If the record

@@ -96,6 +96,8 @@ func (r *relocator) describeEvacuation(m *move) string {
 			detail += " and UEFI variables"
 		}
 		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
+	} else if inst.Have.HasAutostart() {
+		detail += fmt.Sprintf("; it has autostart on %s: remove that before libvirt starts there", inst.Host.Name())
 	}
 	if inst.Want.PatchesTPM() && r.given.State.TPMVersion(inst.Have) == "" {
 		detail += "; it loses the keys in its TPM"

@@ -151,7 +151,7 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 	}
 	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}
 	details := []string{"the guest stays as it is, and is no longer managed"}
-	if inst.Have.Autostart {
+	if inst.Have.Autostart && inst.Have.Found != nil {
 		details = append(details, "it gets its autostart back")
 	}
 	if inst.Have.Kept != nil {

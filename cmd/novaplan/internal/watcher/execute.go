@@ -141,7 +141,7 @@ func (w *watcher) handleApplyEnd(ctx context.Context, pressed cli.Interrupts) {
 // handleStale handles the current plan after the approved one proved stale.
 func (w *watcher) handleStale(ended *activeApply) {
 	p := *ended.p
-	if p.Plan = ended.out.Stale; retriesHalted(&p) {
+	if p.Plan = ended.out.Stale; needsPerson(&p) {
 		w.replan(w.base, newSpec)
 		return
 	}

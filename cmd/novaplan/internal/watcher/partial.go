@@ -92,7 +92,7 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 		change := planner.Change{
 			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
-		change.Reason.Code, change.Weakens = c.Reason.Code, c.Weakens
+		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
 		plan.Changes = append(plan.Changes, change)
 		if change.Action == planner.ActDiscard {
 			plan.Discard = append(plan.Discard, change.Address)

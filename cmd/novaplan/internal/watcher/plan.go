@@ -155,7 +155,7 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 			p.Plan, err = p.ComputePlan(ctx)
 		}
 	}
-	if err == nil && retriesHalted(p) { // An older server wouldn't know the option, so it is sent only if it matters.
+	if err == nil && needsPerson(p) { // An older server wouldn't know the option, so it is sent only if it matters.
 		p.Request.Options.LeaveHalted = true
 		p.Plan, err = p.ComputePlan(ctx)
 	}
@@ -169,10 +169,13 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	return p, err
 }
 
-// retriesHalted reports whether a plan may go on with a rollout that a guest has halted, which no watcher does.
-func retriesHalted(p *planning.Proposal) bool {
+// needsPerson reports whether a plan may go on with a rollout that a guest has halted, or undo edits made by hand. No
+// watcher does that by itself.
+func needsPerson(p *planning.Proposal) bool {
+	concerns := func(m wire.Message) bool { return m.Code == planner.CodeHalted || m.Code == planner.CodeHandEdit }
+	undoes := func(c wire.Change) bool { return c.Reason.Code == planner.ReasonFoundChanged }
 	return !p.Request.Options.LeaveHalted &&
-		slices.ContainsFunc(p.Plan.Warnings, func(m wire.Message) bool { return m.Code == planner.CodeHalted })
+		(slices.ContainsFunc(p.Plan.Warnings, concerns) || slices.ContainsFunc(p.Plan.Changes, undoes))
 }
 
 // hasCurrentLevel reports whether the server's record keeps provenances. If it didn't before, it asks again.

@@ -1,0 +1,106 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+var (
+	titlePatch = spec.XMLEdit{Add: "/domain", XML: "<title>${a}</title>"}
+	titleEdit  = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch}
+	liveEdit   = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Live: true}
+	tiedEdit   = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Tied: true}
+	sizeEdit   = HandEdit{Path: "/domain/maxMemory/@slots", Found: "32", Wanted: "16"}
+)
+
+func TestHandEditIsShownWithBothWays(t *testing.T) {
+	w, s, in, d := singleInstance(t)
+	d.Edits = []HandEdit{titleEdit, sizeEdit}
+	p := w.plan(s, Options{})
+	want := []AttributeChange{
+		{Name: "title", Old: titlePatch.XML, New: "none"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
+	}
+	if len(p.Operations) != 1 || !UndoesEdits(&p.Operations[0]) || !slices.Equal(p.Changes[0].Attributes, want) {
+		t.Fatalf("got %+v", p.Changes)
+	}
+	for _, advice := range []string{`xml = "<title>$${a}</title>"`, "give it a flavor"} {
+		if !strings.Contains(allThatIsSaid(p), advice) {
+			t.Errorf("%s is missing from %s", advice, allThatIsSaid(p))
+		}
+	}
+	if p := w.plan(s, Options{Leave: []string{ReasonFoundChanged}}); !p.Empty() || len(Difference(d, in)) != 1 {
+		t.Errorf("left alone: %+v, %q", p.Changes, Difference(d, in))
+	}
+
+	d.Edits = []HandEdit{titleEdit}
+	p = w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].XMLPatch = []spec.XMLEdit{titlePatch} }), Options{})
+	if len(p.Operations) != 1 || UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), CodeHandEdit) {
+		t.Errorf("with the patch: %+v", p.Changes)
+	}
+
+	d.Edits = []HandEdit{{Path: "/domain/title", Live: true, Undone: true}}
+	if p := w.plan(s, Options{}); !p.Empty() || !slices.Contains(codes(p.Warnings), CodeNextStart) {
+		t.Errorf("undone: %+v, %+v", p.Changes, p.Warnings)
+	}
+}
+
+func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
+	edits := []HandEdit{titleEdit, liveEdit, tiedEdit, sizeEdit}
+	for name, c := range map[string]struct {
+		ask   Ask
+		edit  func(*spec.Instance)
+		drops string // a letter for each of the edits
+	}{
+		"reboot":  {ask: Ask{Action: AskReboot, Hard: true}, drops: "nynn"},
+		"live":    {ask: Ask{Action: AskMigrate}, drops: "nnnn"},
+		"cold":    {ask: Ask{Action: AskMigrate, Cold: true}, drops: "nyyy"},
+		"rebuild": {ask: Ask{Action: AskRebuild}, drops: "nyny"},
+		"stop":    {edit: func(in *spec.Instance) { in.State = spec.Stopped }, drops: "nynn"},
+		"shelve":  {edit: func(in *spec.Instance) { in.State = spec.Shelved }, drops: "yyyy"},
+		"patch": {drops: "nnny", edit: func(in *spec.Instance) {
+			in.XMLPatch = []spec.XMLEdit{{Remove: "/domain/devices/rng"}}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for i, e := range edits {
+				w, s, _, d := singleInstance(t)
+				d.Edits = []HandEdit{e}
+				o := Options{Leave: []string{ReasonFoundChanged}}
+				if c.edit != nil {
+					s = edit(s, func(s *spec.Spec) { c.edit(&s.Instances[0]) })
+				} else {
+					c.ask.Instance = "instance.a"
+					o.Asks = []Ask{c.ask}
+				}
+				p := w.plan(s, o)
+				drops := slices.ContainsFunc(p.Changes, func(ch Change) bool { return ch.DropsEdits() })
+				if len(p.Operations) == 0 || drops != (c.drops[i] == 'y') ||
+					Judge(p, Policy{Auto: AutoAll}).Auto == drops {
+					t.Errorf("%+v: got %+v, %s", e, p.Changes, allThatIsSaid(p))
+				}
+			}
+		})
+	}
+}
+
+func TestAutostartOfABuiltGuest(t *testing.T) {
+	w, s, _, d := singleInstance(t)
+	d.Autostart = true
+	if p := w.plan(s, Options{}); len(p.Operations) != 1 || !OnlyEndsAutostart(&p.Operations[0]) {
+		t.Errorf("got %+v", p.Changes)
+	}
+	for level, want := range map[uint32]int{state.LevelRealSize: 0, state.LevelDrift: 1} {
+		st := w.st
+		st.Level = level
+		in, _ := st.Instances.Get("instance.a")
+		_, changes := st.Refreshed(
+			&state.Refresh{Instance: in.Address, UUID: in.UUID, Generation: in.Generation, Autostart: new(true)})
+		if got := Refreshes(st, w.obs); len(got) != want || changes != (want > 0) {
+			t.Errorf("at level %d: %+v, %t", level, got, changes)
+		}
+	}
+}

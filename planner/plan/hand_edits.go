@@ -1,0 +1,32 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// ReasonFoundAutostart is drift: libvirt would start a guest that novaplan built whenever its host boots.
+const ReasonFoundAutostart = "found-autostart"
+
+// CodeHandEdit warns of a guest's definition that was edited by hand, and says how to keep the edits.
+const CodeHandEdit = "hand-edit"
+
+// DetailDropsEdits begins the detail of a change that loses edits made by hand as a side effect.
+const DetailDropsEdits = "drops what was edited by hand: "
+
+// DropsEdits reports whether the change loses edits made by hand as a side effect.
+func (ch *Change) DropsEdits() bool {
+	return slices.ContainsFunc(ch.Details, func(d string) bool { return strings.HasPrefix(d, DetailDropsEdits) })
+}
+
+// UndoesEdits reports whether an operation is to drop what was edited by hand in its guest's definition.
+func UndoesEdits(op *state.Operation) bool {
+	return op.Action == state.Redefine && op.Reason.Code == ReasonFoundChanged
+}
+
+// OnlyEndsAutostart reports whether a Redefine has nothing to do but to switch off libvirt's autostart.
+func OnlyEndsAutostart(op *state.Operation) bool {
+	return op.Reason.Code == ReasonFoundAutostart && op.Build == nil && op.Setup == nil
+}
