@@ -24,11 +24,10 @@ func (u *Updater) undoEdits(inst *fleet.Instance) {
 		return
 	}
 	a, edits := inst.Address(), fleet.HandEdits(inst.Domain, inst.Have, inst.Want)
-	if u.given.LeavesAt(a, plan.ReasonFoundChanged) || u.isLeftToOperator(inst) {
-		return
-	}
-	if len(edits) == 0 {
+	if len(edits) == 0 && u.given.Chooses(a) {
 		u.warnUndonePending(inst)
+	}
+	if len(edits) == 0 || u.given.LeavesAt(a, plan.ReasonFoundChanged) || u.isLeftToOperator(inst) {
 		return
 	}
 	reason := state.Reason{Code: plan.ReasonFoundChanged, Message: "its definition was edited by hand"}
@@ -56,7 +55,7 @@ func (u *Updater) isLeftToOperator(inst *fleet.Instance) bool {
 func (u *Updater) warnUndonePending(inst *fleet.Instance) {
 	undone := slices.DeleteFunc(slices.Clone(inst.Domain.Edits), func(e observed.HandEdit) bool { return !e.Undone })
 	if len(undone) > 0 {
-		u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+		u.draft.WarnUnreached(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s runs with what was edited by hand until its next start: %s", inst.Address(),
 				fleet.NameEdits(undone)),
 			Detail: []string{advise.Command("reboot %s", inst.Address()) + " restarts it."}})
