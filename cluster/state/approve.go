@@ -302,7 +302,7 @@ func (t *transition) prepareCreate(op *Operation, c *Approve) *Refusal {
 }
 
 // checkAddressConflicts refuses operations that would give one IP address to two instances. An address may be assigned
-// again if its owner is about to be terminated or forgotten.
+// again if its owner is about to be terminated or forgotten, or gives it up first.
 func (t *transition) checkAddressConflicts(ops []Operation) *Refusal {
 	leaving := map[spec.Address]bool{}
 	for _, op := range t.Operations.All() {

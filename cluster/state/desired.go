@@ -16,6 +16,8 @@ type Desired struct {
 	Base *Desired
 	// Unclear holds, for a proposal, the requested instances whose addresses are ambiguous, each with the reason.
 	Unclear map[spec.Address]string
+	// Unselected is, for a proposal with targets or exclusions, the spec that it would be without them.
+	Unselected *spec.Spec
 	// Proposal says, for a proposal, whose it is and how it compares with the record.
 	Proposal *Proposal
 

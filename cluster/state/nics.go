@@ -100,10 +100,24 @@ func (t *transition) findTakenAddress(op *Operation, skip func(spec.Address) boo
 			if slices.ContainsFunc(had, func(n NIC) bool { return n.Network == nic.Network && n.HasIP(ip) }) {
 				continue
 			}
-			if owner := t.addressOwner(nic.Network, ip, op.Instance, skip); owner != "" {
+			ignores := func(owner spec.Address) bool {
+				return skip(owner) || t.awaitsRelease(op, takenAddress{ip, nic.Network, owner})
+			}
+			if owner := t.addressOwner(nic.Network, ip, op.Instance, ignores); owner != "" {
 				return takenAddress{ip, nic.Network, owner}, true
 			}
 		}
 	}
 	return takenAddress{}, false
+}
+
+// awaitsRelease reports whether op comes after an unfinished rewire that takes an address from its owner. That is never
+// so when op starts, so the address is checked again then.
+func (t *transition) awaitsRelease(op *Operation, a takenAddress) bool {
+	hasIt := func(n NIC) bool { return n.Network == a.network && n.HasIP(a.ip) }
+	return t.Level >= LevelDrift && slices.ContainsFunc(op.After, func(id string) bool {
+		before, ok := t.Operations.Get(id)
+		return ok && before.Action == Rewire && before.Instance == a.owner && !before.Phase.Final() &&
+			!slices.ContainsFunc(before.Build.NICs, hasIt)
+	})
 }

@@ -16,7 +16,7 @@ func (t *transition) start(c *Start) *Refusal {
 		return refuse(Unknown, "there is no operation %s", c.Operation)
 	}
 	if op.Phase == Pending {
-		op = t.withCurrentSource(op)
+		op = t.withCurrentSize(t.withCurrentSource(op))
 	}
 	next := *op
 	next.Epoch = c.Epoch
@@ -64,6 +64,19 @@ func (t *transition) start(c *Start) *Refusal {
 		t.beginVolumeOperation(&next)
 	}
 	return nil
+}
+
+// withCurrentSize returns a pending migration with the vCPUs and memory that its guest has now. The guest may have
+// shrunk since the approval, in order to fit.
+func (t *transition) withCurrentSize(op *Operation) *Operation {
+	if op.Action != Migrate || op.Reverts || t.Level < LevelDrift {
+		return op
+	}
+	if in, ok := t.Instances.Get(string(op.Instance)); ok {
+		op = new(*op)
+		op.Size = op.Size.WithComputeOf(in.Size)
+	}
+	return op
 }
 
 // beginCreate adds the new instance to the record, on its target host and in phase Building.
