@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -57,18 +56,6 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 	return p
 }
 
-// runAndSearch places instances one by one, as Nova does. Only if that leaves one without a host does it plan again,
-// with a search for all at once.
-func runAndSearch(given *input.Given) (*Plan, *schedule.Picker) {
-	p, picker := runPhases(given)
-	if !slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool { return u.Reason.Code == CodeNoValidHost }) {
-		return p, picker
-	}
-	again := *given
-	again.Searches = true
-	return runPhases(&again)
-}
-
 // freezeOtherDisks holds the guests that have other disks than recorded. To report the changes that freezing holds
 // back, it plans once more without freezing.
 func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Locator) []spec.Address {
@@ -86,11 +73,11 @@ func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Loc
 	})
 }
 
-// runPhases is the pipeline that DESIGN.md draws. It also returns the picker, for Explain.
+// runPhases is the pipeline that DESIGN.md draws. It also returns what tells whether another run is needed.
 //
 // given, holds and hosts are read-only. Phases write their decisions to future, the fleet as it will be, and to out,
 // the draft of the plan. The order of the calls is also the order of the plan's messages.
-func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
+func runPhases(given *input.Given) (*Plan, findings) {
 	out, holds := draft.New(given), input.NewHolds(given)
 
 	// Establish the current fleet and the approved operations.
@@ -140,15 +127,26 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	dropUnneededClaims(given, out)
 
 	// Order the jobs and complete the plan.
-	order.Jobs(given, hosts, picker, out)
-	relocate.WarnQEMUUsers(given, hosts, out)
+	withheld := orderJobs(given, hosts, picker, volumes, out)
 	relocate.WarnPaused(out, found)
 	images.ShowUploads(given, hosts, out)
 	reviewStack(given, out)
 	p := finishPlan(given, hosts, picker, future, out)
 	p.Outdated = updater.ListOutdated(found.Kept)
 	check.Run(given, future, out, p)
-	return p, picker
+	return p, findings{picker, found.Resizes, withheld}
+}
+
+// orderJobs puts the jobs in order, and returns the halves of handovers that another run must leave out.
+func orderJobs(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, volumes *volume.Ledger, out *draft.Draft,
+) map[spec.Address]Message {
+	handovers := port.OrderHandovers(given, out)
+	order.Jobs(given, hosts, picker, out)
+	withheld := handovers.Withhold()
+	volumes.Withhold(withheld)
+	relocate.WarnQEMUUsers(given, hosts, out)
+	return withheld
 }
 
 // reviewNetworksAndPools adds the lines and messages about their blocks.

@@ -80,7 +80,7 @@ const (
 	CheckFailed  CheckStatus = "failed"
 )
 
-// GuestAddress is an IP address that a guest has on one of its NICs. Plans never depend on it.
+// GuestAddress is an IP address that a guest has on one of its NICs.
 type GuestAddress struct {
 	MAC  string // lower case
 	IP   netip.Addr

@@ -49,6 +49,7 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 		proposed = stack.Replace(base.Spec, withNamedPool(st, proposed))
 	}
 	var ambiguous map[spec.Address]string
+	var unselected *spec.Spec
 	switch {
 	case o.Destroy && o.Tenant != "" && len(o.Target)+len(o.Exclude) == 0:
 		proposed = stack.Replace(base.Spec, &spec.Spec{Stack: o.Tenant, Tenant: true})
@@ -57,7 +58,7 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 	case len(o.Target) > 0 || len(o.Exclude) > 0:
 		proposed = identity.MarkMoves(st, base.Spec, identity.WithImpliedMoves(st, base.Spec, proposed))
 		expand := identity.ShuffleExpander(st, base.Spec, proposed)
-		proposed = target.Select(base.Spec, proposed, expand(o.Target), expand(o.Exclude))
+		unselected, proposed = proposed, target.Select(base.Spec, proposed, expand(o.Target), expand(o.Exclude))
 	case onlyRebuilds(o.Asks):
 		if ambiguous = identity.AmbiguousRebuilds(st, base.Spec, proposed, o.Asks); len(ambiguous) > 0 {
 			proposed = base.Spec
@@ -70,7 +71,7 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed), o.Tenant)
 	st = st.Propose(stack.Part(proposed, o.Tenant))
 	st.Desired.Base = withUnappliedProtection(identity.RenameBase(base, st.Desired), files, st.Desired.Index)
-	st.Desired.Unclear = ambiguous
+	st.Desired.Unclear, st.Desired.Unselected = ambiguous, unselected
 	return st
 }
 

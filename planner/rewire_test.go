@@ -136,7 +136,7 @@ func TestRewireHoldsBothAddresses(t *testing.T) {
 func TestGuestsFollowTheIPv6Subnet(t *testing.T) {
 	w := newTestFleet(t, withNICs(onN))
 	w.converge(withNICs(onN))
-	for _, c := range [][2]string{{"fd07::/64", "fd07::1"}, {"fd08::/64", "fd08::1"}, {"", ""}} {
+	for _, c := range [][2]string{{"fd07::/64", "fd07::2"}, {"fd08::/64", "fd08::2"}, {"", ""}} {
 		s := withNICs(onN)
 		s.Networks[0].IPv6CIDR = c[0]
 		w.converge(s)

@@ -33,5 +33,6 @@ func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, [
 	was := st.Desired
 	st.Desired = state.NewDesired(&s)
 	st.Desired.Base, st.Desired.Unclear, st.Desired.Proposal = was.Base, was.Unclear, was.Proposal
+	st.Desired.Unselected = was.Unselected
 	return st, &seen, append(mistakes, more...)
 }

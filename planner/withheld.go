@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/specdiff"
@@ -37,6 +38,7 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 	for _, s := range []*spec.Spec{base, proposed} {
 		t.addSpec(s, changed)
 	}
+	t.addHandovers(p)
 	return t.reachableFrom(held)
 }
 
@@ -97,6 +99,22 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 	}
 	for _, m := range s.Moved {
 		t.tie(m.From.Block(), m.To.Block())
+	}
+}
+
+// addHandovers ties the instances that pass an address on. No spec names one that was assigned automatically.
+func (t ties) addHandovers(p *Plan) {
+	rewired := map[string]spec.Address{} // by operation
+	for i := range p.Operations {
+		op := &p.Operations[i]
+		for _, id := range op.After {
+			if giver := rewired[id]; giver != "" && (op.Action == state.Rewire || op.Action == state.Create) {
+				t.tie(giver.Block(), op.Instance.Block())
+			}
+		}
+		if op.Action == state.Rewire {
+			rewired[op.ID] = op.Instance
+		}
 	}
 }
 

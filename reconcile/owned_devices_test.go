@@ -70,9 +70,9 @@ func TestServersFollowTheMembersOfAGroup(t *testing.T) {
 		second := l.launch("flavor.small")
 		l.becomes(second, "ACTIVE")
 		l.world.SetCondition(first.Host.Name, sim.Up)
-		wantPeers("10.0.0.1/32", "10.0.0.2/32")
+		wantPeers("10.0.0.2/31")
 		l.must(l.view().Delete(t.Context(), second))
-		wantPeers("10.0.0.1/32")
+		wantPeers("10.0.0.2/32")
 	})
 }
 
@@ -82,9 +82,9 @@ func TestAPlanLeavesTheAddressOfAPort(t *testing.T) {
 		l.lead()
 		defer l.crash()
 		v := l.view()
-		_, err := v.CreatePorts(t.Context(), []cloud.NewPort{{Network: v.IDOf("network.lan"), IP: "10.0.0.1"}})
+		_, err := v.CreatePorts(t.Context(), []cloud.NewPort{{Network: v.IDOf("network.lan"), IP: "10.0.0.2"}})
 		l.must(err)
-		if ip := l.becomes(l.launch("flavor.small"), "ACTIVE").Have.NICs[0].IP; ip != "10.0.0.2" {
+		if ip := l.becomes(l.launch("flavor.small"), "ACTIVE").Have.NICs[0].IP; ip != "10.0.0.3" {
 			t.Errorf("the server has %s", ip)
 		}
 	})

@@ -27,11 +27,16 @@ type Fleet struct {
 	Images map[spec.Address]Image
 	// Verdicts holds, by UUID, the guests that were inspected because a plan would move them.
 	Verdicts map[string]*Verdict
+	// Sightings holds, by host, the addresses of the guests that were asked because a plan would give some out.
+	Sightings map[spec.Address][]Sighting
 	// ResidentMiB holds, by UUID, the memory that those guests have touched. Only estimates depend on it.
 	ResidentMiB map[string]int64
 	// BackupFolders says, by instance, why its folder on this controller would fail its next backup.
 	BackupFolders map[spec.Address]string
 }
+
+// Sighting is an IP address that a domain is seen to use on the NIC with a MAC address.
+type Sighting struct{ UUID, MAC, IP string }
 
 // Image holds the facts known about an image before it is fetched.
 type Image struct {

@@ -35,8 +35,9 @@ image "debian" {
 }
 
 network "lan" {
-  bridge = "br0"
-  cidr   = "10.20.0.0/24"
+  bridge  = "br0"
+  cidr    = "10.20.0.0/24"
+  gateway = "10.20.0.1"
 }
 
 instance "dns" {

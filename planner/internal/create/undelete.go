@@ -117,5 +117,8 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	j.Op.Kind, j.Op.Reason = state.Undelete, reason
 	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
 	j.Change.Details = append([]string{"from its own disks, terminated " + phrase.Time(trash.At)}, j.Change.Details...)
+	if !port.IsWired(c.given, in, &b) {
+		j.Change.Details = append(j.Change.Details, "the NICs of its block are for the next apply")
+	}
 	return true
 }

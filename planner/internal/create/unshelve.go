@@ -46,7 +46,8 @@ func (c *Creator) unshelve(inst *fleet.Instance) {
 		origin = append(origin, "copied from "+fleet.DescribePool(s.Pool, c.hosts.Get(s.Host)))
 	}
 	j.Change.Details = append(origin, j.Change.Details...)
-	if len(images.Diff(c.given, inst)) > 0 || b.Flavor != in.Flavor {
+	if len(images.Diff(c.given, inst)) > 0 || b.Flavor != in.Flavor || !port.IsWired(c.given, in, &b) ||
+		fleet.FlavorSize(c.given, inst) != b.Nominal() {
 		j.Change.Details = append(j.Change.Details,
 			"as it was: what changed in its block meanwhile is for the next apply")
 	}

@@ -94,6 +94,15 @@ func (d *Draft) StampAgain(inst *fleet.Instance) {
 	j.Op.Kind, j.Change.To, j.Change.Details = state.Again, inst.Have.Host, []string{"no interruption"}
 }
 
+// Postpone tells, in the line of a missing domain that is defined again, of a change that has to wait for that.
+func (d *Draft) Postpone(a spec.Address, change string) {
+	for _, j := range d.tracked[a] {
+		if j.Op.Action == state.RestoreDomain {
+			j.Change.Details = append(j.Change.Details, change+" is for the next apply")
+		}
+	}
+}
+
 // Track lists a job under its subject; see JobsOf.
 func (d *Draft) Track(a spec.Address, j *Job) { d.tracked[a] = append(d.tracked[a], j) }
 

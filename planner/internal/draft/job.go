@@ -22,6 +22,7 @@ type Job struct {
 	Dropped   bool   // it cannot run and is left out of the plan
 	RunsFirst bool   // a backup that must precede the other jobs of its instance
 	AfterStop bool   // it would come first, but is easier once its guest has stopped
+	Early     bool   // a resume, stop or resize that precedes the move of its guest, and is what lets guests move
 	Recording bool   // a start that only tells the record that its guest runs
 }
 
@@ -44,6 +45,9 @@ func (j *Job) Arrive(f *placement.Fleet) {
 
 // Vacates reports whether the job takes an instance off its host without bringing it to another.
 func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Action == state.Shelve }
+
+// Shrinks reports whether the job is a resize whose room the plan gives to others.
+func (j *Job) Shrinks() bool { return j.Early && j.Op.Action == state.Resize }
 
 // MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
 func (j *Job) MayBoot() bool {

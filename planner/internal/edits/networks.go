@@ -176,16 +176,24 @@ func showNetwork(
 		if n.DHCP == spec.DHCPDnsmasq {
 			ch.Details = append(ch.Details, "guests that use DHCP hear of it when they renew their leases")
 		}
-		out.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source,
+		m := plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source,
 			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
 				n.Address, strings.Join(first, ", ")),
 			Detail: []string{
 				fmt.Sprintf("%s: as before, until somebody changes it in the guest.", listGuests(guests)),
-				fmt.Sprintf("%s makes a config drive anew, and the root disk with it.",
-					advise.Command("rebuild %s", guests[0].Address)),
-			}})
+			}}
+		if at := slices.IndexFunc(guests, isBuiltFromImage); at >= 0 {
+			m.Detail = append(m.Detail, fmt.Sprintf("%s makes a config drive anew, and the root disk with it.",
+				advise.Command("rebuild %s", guests[at].Address)))
+		}
+		out.Warn(m)
 	}
 	warnOutsideCIDR(out, n, guests)
+}
+
+// isBuiltFromImage reports whether a guest can be rebuilt.
+func isBuiltFromImage(in *state.Instance) bool {
+	return in.Found == nil && !in.IsBlank() && !in.IsVolumeBacked()
 }
 
 func listGuests(guests []*state.Instance) string {

@@ -69,6 +69,12 @@ func (inst *Instance) IsRunningOrStopped() bool {
 		(d.Power == observed.PowerRunning || d.Power == observed.PowerOff || d.Power == observed.PowerCrashed)
 }
 
+// Assume lets the rest of the plan treat the guest as being in a power state, which an early job gives it.
+func (inst *Instance) Assume(power observed.Power) {
+	inst.Domain = new(*inst.Domain)
+	inst.Domain.Power = power
+}
+
 // StateName returns the actual state in the words of the spec. The domain must exist.
 func (inst *Instance) StateName() string {
 	if inst.Have.Rescued() {

@@ -15,11 +15,30 @@ type Resize struct {
 	Diffs       []plan.AttributeChange
 }
 
-// Occupant returns o with the larger of the old and new size. Resources that a resize gives back are available only to
-// the next plan.
+// Occupant returns o with the larger of the old and new size. Only ApplyShrink frees what a resize gives back.
 func (z *Resize) Occupant(o placement.Occupant) placement.Occupant {
 	o.Size = o.Size.Union(z.Size)
 	return o
+}
+
+// Shrinks reports whether the instance has a resize that gives resources back, and takes none.
+func (inst *Instance) Shrinks() bool {
+	return inst.Resize != nil && inst.Resize.Needs == nil && IsShrink(inst.Have, inst.Resize.Size)
+}
+
+// IsShrink reports whether a size is smaller than that of an instance, which has no hardware assigned.
+func IsShrink(in *state.Instance, size state.Size) bool {
+	return in.Assignment == nil && size != in.Size && in.Size.Union(size) == in.Size
+}
+
+// ApplyShrink gives an instance in f the smaller size of its resize, on the host where it is recorded.
+func ApplyShrink(given *input.Given, f *placement.Fleet, op *state.Operation) {
+	have, _ := given.State.Instances.Get(string(op.Instance))
+	if at, o := f.Find(have.Host), given.Occupant(have); at >= 0 {
+		f.Remove(at, o)
+		o.Size = op.Size
+		f.Put(at, o)
+	}
 }
 
 // FlavorSize returns the size that its flavor gives an existing instance. If the flavor sets no disk size, the root

@@ -222,6 +222,15 @@ func (c *checker) refuseAmbiguity(m *match, d ambiguity) {
 			phrase.List(old, 12), phrase.List(fresh, 12)),
 		Detail: []string{"Write a moved block for each that is to be kept, from its old address to its new one,",
 			"and a removed block with destroy = true for each that is to go."}}
+	if len(old) == 2 && len(fresh) == 1 && old[1] == fresh[0] { // A block that stays has got the body of one that went.
+		msg.Summary = fmt.Sprintf("%s is gone and %s is like it now, and nothing tells which one is which",
+			old[0], fresh[0])
+		msg.Detail = []string{
+			fmt.Sprintf("If %s takes over, write a removed block for %s, with destroy = true.", fresh[0], old[0]),
+			fmt.Sprintf("If %s was renamed, write a moved block from it to %s, and such a removed block for the "+
+				"old %[2]s.", old[0], fresh[0]),
+		}
+	}
 	if len(d.lookalikes) > 0 {
 		kept := c.holdAndName(m.old, d.lookalikes)
 		msg.Summary = fmt.Sprintf("%s is gone, %s is new and %s is like both, and nothing tells which one is which now",

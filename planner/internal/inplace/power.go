@@ -51,7 +51,7 @@ func (u *Updater) ensureRunning(inst *fleet.Instance) {
 			u.warnStaysOff(inst)
 			return
 		}
-		u.draft.Act(inst, state.StartUp, plan.ActResume,
+		u.resumeFirst(inst, state.StartUp,
 			u.resumeReason(inst, plan.ReasonFoundSaved, "its memory was found saved on the host"))
 	case observed.PowerPaused:
 		u.unpause(inst)
@@ -161,7 +161,13 @@ func (u *Updater) unpause(inst *fleet.Instance) {
 	if !u.isStateEdited(inst) && u.given.LeavesAt(inst.Address(), plan.ReasonFoundPaused) {
 		return
 	}
-	u.draft.Act(inst, state.Resume, plan.ActResume, u.resumeReason(inst, plan.ReasonFoundPaused, "it was found paused"))
+	u.resumeFirst(inst, state.Resume, u.resumeReason(inst, plan.ReasonFoundPaused, "it was found paused"))
+}
+
+// resumeFirst resumes a guest before its other jobs, because many of them need it running.
+func (u *Updater) resumeFirst(inst *fleet.Instance, action state.Action, reason state.Reason) {
+	u.draft.Act(inst, action, plan.ActResume, reason).Early = true
+	inst.Assume(observed.PowerRunning)
 }
 
 // handleIOError resumes or reports a guest that paused because it could not write to its disk. QEMU repeats the write,

@@ -96,6 +96,27 @@ func (u *Updater) PlanResize(inst *fleet.Instance, at int) {
 	u.future.Reserve(at, inst.Address(), inst.Resize.Needs)
 	u.future.Remove(at, o)
 	u.future.Put(at, inst.Resize.Occupant(o))
+	u.addResize(inst, at)
+}
+
+// PlanShrink plans the noted resize before any move, and frees the room that it gives back. The rest of the plan sees
+// the instance at its new size.
+func (u *Updater) PlanShrink(inst *fleet.Instance) {
+	for _, j := range u.draft.JobsOf(inst.Address()) {
+		if j.Op.Action == state.Stop { // The resize relies on it.
+			j.Early = true
+			inst.Assume(observed.PowerOff)
+		}
+	}
+	j := u.addResize(inst, inst.Host.Ordinal)
+	j.Early = true
+	fleet.ApplyShrink(u.given, u.future, &j.Op)
+	shrunk := *inst.Have
+	shrunk.Size, shrunk.Spare, shrunk.Flavor = j.Op.Size, j.Op.Spare, j.Op.Flavor
+	inst.Have, inst.Resize = &shrunk, nil
+}
+
+func (u *Updater) addResize(inst *fleet.Instance, at int) *draft.Job {
 	j := u.draft.Act(inst, state.Resize, plan.ActUpdate,
 		state.Reason{
 			Code: plan.ReasonResize, Message: "flavor " + inst.Want.Flavor.Short() + phrase.At(inst.Want.Source),
@@ -124,6 +145,7 @@ func (u *Updater) PlanResize(inst *fleet.Instance, at int) {
 			j.Change.Details = append(j.Change.Details, "its boot volume is not copied, and keeps its data in a revert")
 		}
 	}
+	return j
 }
 
 // memoryBlockMiB is the granularity at which Linux takes up hot-plugged memory.

@@ -28,7 +28,11 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	if port.RefuseUnfiltered(u.given, u.draft, inst.Want, inst.Have) {
 		return true
 	}
-	if inst.Domain == nil || port.IsWired(u.given, inst.Want, inst.Have) {
+	if port.IsWired(u.given, inst.Want, inst.Have) {
+		return false
+	}
+	if inst.Domain == nil {
+		u.draft.Postpone(inst.Address(), "the change of its NICs")
 		return false
 	}
 	from, doubt := port.Pair(inst.Want, inst.Have.NICs)

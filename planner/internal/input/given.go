@@ -28,6 +28,11 @@ type Given struct {
 	IgnoresOtherDisks bool
 	// Searches marks the second run of a plan in which placing one by one has left an instance without a host.
 	Searches bool
+	// ShrinksFirst marks the third run, in which guests that get a smaller size do so before anything is placed.
+	ShrinksFirst bool
+	// Withheld has the subjects of the jobs that an earlier run found to do half a handover of an address or volume,
+	// each with its error. Such an instance is not created, terminated or rewired, and such a volume is not detached.
+	Withheld map[spec.Address]plan.Message
 	// Overruled has the tenants' guests that a drain moves against their blocks, each with the overruled constraint.
 	Overruled map[spec.Address]string
 

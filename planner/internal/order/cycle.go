@@ -81,6 +81,7 @@ func (s *simulation) splitMigration(j *draft.Job, via int) {
 		},
 		From: j.From, To: via, Occupant: j.Occupant, After: j.After, Change: j.Change,
 	}
+	link([]*draft.Job{first}, s.shrinks[via])
 	s.assignHop(first)
 	s.markTight(via)
 	if claim := s.draft.Claims[s.hosts.All[via]]; claim != nil {

@@ -21,12 +21,15 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 	applyDependsOn(given, out, checks)
 	waitForRoom(out)
 	s := &simulation{given: given, hosts: hosts, picker: picker, draft: out, tight: map[int]*tightHost{}}
+	s.waitForShrinks()
 	s.assignHardware()
 	if slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return j.From >= 0 }) {
 		s.findTightHosts()
 	}
 	s.findFullPools()
-	if len(s.tight) > 0 || len(s.full) > 0 || len(s.unassigned) > 0 {
+	// An early job that waits for others may close a cycle, which only the simulation finds.
+	mayCycle := slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return j.Early && len(j.After) > 0 })
+	if len(s.tight) > 0 || len(s.full) > 0 || len(s.unassigned) > 0 || mayCycle {
 		s.run()
 	}
 	resizeAfterMoves(given, hosts, out)
@@ -38,7 +41,8 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 }
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt, redefine, restore or snapshot, rebuild, move,
-// stop, resize, other changes, pause or suspend, backup.
+// stop, resize, other changes, pause or suspend, backup. An early resume comes right after the adoption, and an early
+// stop or resize right before the move.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	for rank := firstRank; rank <= lastRank; rank++ {
@@ -69,8 +73,10 @@ func rankOf(j *draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
 		return lastRank
-	case j.Op.Action == state.Adopt:
+	case j.Op.Action == state.Adopt, j.Early && startsGuest(j):
 		return firstRank
+	case j.Early:
+		return 2
 	case j.AfterStop:
 		return 5
 	case j.Op.Action == state.Rewire:

@@ -9,6 +9,28 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 )
 
+// waitForShrinks makes the arrivals and resizes on a host wait for the guests that shrink there. The simulation can
+// then begin with their smaller sizes.
+func (s *simulation) waitForShrinks() {
+	s.shrinks = map[int][]*draft.Job{}
+	for _, j := range s.draft.Jobs {
+		if j.Shrinks() {
+			in, _ := s.given.State.Instances.Get(string(j.Op.Instance))
+			at := s.hosts.Ordinal(in.Host)
+			s.shrinks[at] = append(s.shrinks[at], j)
+		}
+	}
+	for _, j := range s.draft.Jobs {
+		at := j.To
+		if j.Op.Action == state.Resize {
+			at = s.hosts.Ordinal(j.Change.From)
+		}
+		if !j.Approved && !j.Early && at >= 0 && len(s.shrinks[at]) > 0 {
+			link([]*draft.Job{j}, s.shrinks[at])
+		}
+	}
+}
+
 // resizeAfterMoves makes a resize wait for the moves to and from its host if any guest leaves that host, because their
 // order may rely on the room that the resize takes.
 func resizeAfterMoves(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
@@ -30,7 +52,7 @@ func resizeAfterMoves(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) 
 		}
 	}
 	for _, j := range out.Jobs {
-		if j.Approved || j.Op.Action != state.Resize {
+		if j.Approved || j.Early || j.Op.Action != state.Resize {
 			continue
 		}
 		if at := hosts.Ordinal(j.Change.From); leaves[at] {

@@ -22,6 +22,7 @@ type simulation struct {
 	current *placement.Fleet     // the fleet after the jobs in done
 	tight   map[int]*tightHost   // by ordinal
 	full    map[string]*fullPool // by path
+	shrinks map[int][]*draft.Job // by ordinal
 	done    map[*draft.Job]bool
 	// moved holds the departures so far, by server group. An instance that joins an affinity group waits for them.
 	moved map[spec.Address][]*draft.Job
@@ -75,10 +76,13 @@ func (s *simulation) findTightHosts() {
 }
 
 // initialFleet returns the current fleet with the approved resizes applied, because those may start at any time.
+// The guests that shrink first have their new size.
 func (s *simulation) initialFleet() *placement.Fleet {
 	f := fleet.Current(s.given, s.hosts)
 	for _, j := range s.draft.Jobs {
-		if j.Approved && j.Op.Action == state.Resize && j.Op.Phase == state.Pending {
+		if j.Shrinks() {
+			fleet.ApplyShrink(s.given, f, &j.Op)
+		} else if j.Approved && j.Op.Action == state.Resize && j.Op.Phase == state.Pending {
 			fleet.ApplyResize(s.given, f, &j.Op)
 		}
 	}

@@ -33,7 +33,7 @@ func Resume(
 	}
 	slices.SortFunc(open, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
 	withdrawn := findWithdrawn(given, holds, hosts, open)
-	byID := map[string]*draft.Job{}
+	byID, shrinks := map[string]*draft.Job{}, findShrinks(given, open, withdrawn)
 	for _, op := range open {
 		if withdrawn[op.ID] {
 			out.Cancel = append(out.Cancel, op.ID)
@@ -42,7 +42,7 @@ func Resume(
 			}
 			continue
 		}
-		j := resumeOperation(given, hosts, future, out, op)
+		j := resumeOperation(given, hosts, future, out, op, shrinks[op.Instance])
 		byID[op.ID] = j
 		for _, id := range op.After {
 			if before := byID[id]; before != nil {
@@ -53,11 +53,11 @@ func Resume(
 	return backingUp
 }
 
-// resumeOperation adds the job and the line of one approved operation.
+// resumeOperation adds the job and the line of one approved operation. shrink is its instance's, or nil.
 func resumeOperation(
-	given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft, op *state.Operation,
+	given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft, op, shrink *state.Operation,
 ) *draft.Job {
-	j := &draft.Job{Op: *op, Approved: true, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To)}
+	j := &draft.Job{Op: *op, Approved: true, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To), Early: op == shrink}
 	address := op.Subject()
 	if op.Action == state.CacheImage {
 		address = op.Image
@@ -86,7 +86,7 @@ func resumeOperation(
 		return j
 	}
 	out.Track(address, j)
-	applyOutcome(given, future, out, j, address)
+	applyOutcome(given, future, out, j, shrink)
 	if op.Action == state.Adopt || op.Action == state.Replicate { // No guest arrives.
 		j.To = -1
 	}
@@ -115,7 +115,9 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 }
 
 // applyOutcome changes the future fleet to how it will be once the job is done.
-func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job, address spec.Address) {
+func applyOutcome(
+	given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job, shrink *state.Operation,
+) {
 	in, recorded := given.State.Instances.Get(string(j.Op.Instance))
 	if recorded && j.From >= 0 {
 		for _, d := range j.Op.Recovery.LeavingDisks(in) {
@@ -125,7 +127,7 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 	if j.Op.Action == state.MoveDisks && j.Op.Phase == state.Pending {
 		holdRoomForDisks(given, future, j)
 	}
-	if !setOccupant(given, j) {
+	if !setOccupant(given, j, shrink) {
 		return
 	}
 	pending := j.Op.Phase == state.Pending
@@ -143,7 +145,9 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 			j.HoldSource(given, future)
 		}
 	case state.Resize:
-		if pending {
+		if j.Early {
+			fleet.ApplyShrink(given, future, &j.Op)
+		} else if pending {
 			fleet.ApplyResize(given, future, &j.Op)
 		}
 	case state.Rescue:
@@ -153,7 +157,7 @@ func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft,
 	case state.Terminate:
 		if j.From >= 0 && recorded {
 			future.Terminate(j.From, j.Occupant)
-			out.Terminations[address] = j
+			out.Terminations[j.Op.Instance] = j
 		}
 	case state.Shelve:
 		if j.From >= 0 && recorded {
@@ -178,10 +182,13 @@ func holdRoomForDisks(given *input.Given, future *placement.Fleet, j *draft.Job)
 	}
 }
 
-// setOccupant fills in the resources of the job's instance, and reports whether they are known.
-func setOccupant(given *input.Given, j *draft.Job) bool {
+// setOccupant fills in the resources of the job's instance, after any shrink, and reports whether they are known.
+func setOccupant(given *input.Given, j *draft.Job, shrink *state.Operation) bool {
 	if in, recorded := given.State.Instances.Get(string(j.Op.Instance)); recorded {
 		j.Occupant = given.Occupant(in)
+		if shrink != nil {
+			j.Occupant.Size = shrink.Size
+		}
 		return true
 	}
 	if j.Op.Build != nil {

@@ -16,6 +16,7 @@ import (
 // Withdrawing one may leave no room for another, so it repeats until nothing changes.
 func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, open []*state.Operation) map[string]bool {
 	withdrawn, evacuating := map[string]bool{}, map[spec.Address]bool{}
+	takers := findTakers(open)
 	for _, op := range open {
 		if op.Kind.FromDead() {
 			evacuating[op.Instance] = true
@@ -23,16 +24,21 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 		// An evacuation replaces whatever a lost guest was waiting for, but not what follows an earlier evacuation.
 		superseded := given.Evacuates(op.Instance) && !evacuating[op.Instance] &&
 			given.Index.Instances[op.Instance] != nil
-		withdrawn[op.ID] = isWithdrawable(given, op) && (superseded || isObsolete(given, holds, hosts, op))
+		// The first of two rewires is a detour, which stands and falls with the second.
+		isDetour := slices.ContainsFunc(takers[op.ID], func(next *state.Operation) bool {
+			return next.Instance == op.Instance
+		})
+		withdrawn[op.ID] = isWithdrawable(given, op) && (superseded || !isDetour && isObsolete(given, holds, hosts, op))
 	}
+	isGone := func(op *state.Operation) bool { return withdrawn[op.ID] }
 	for changed := true; changed; {
 		changed = false
 		for _, op := range open {
 			// The record withdraws an operation together with one that it waits for, whichever stack it is of.
 			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
 			if op.Phase == state.Pending && !withdrawn[op.ID] && (slices.ContainsFunc(op.After, waits) ||
-				isWithdrawable(given, op) &&
-					(isGroupMoveBroken(given, op, open, withdrawn) || isUnawaited(op, open, withdrawn))) {
+				isWithdrawable(given, op) && (slices.ContainsFunc(takers[op.ID], isGone) ||
+					isGroupMoveBroken(given, op, open, withdrawn) || isUnawaited(op, open, withdrawn))) {
 				withdrawn[op.ID], changed = true, true
 			}
 		}
@@ -41,6 +47,46 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 		}
 	}
 	return withdrawn
+}
+
+// findTakers returns, by the ID of a rewire, the operations that wait for the addresses that it gives up.
+func findTakers(open []*state.Operation) map[string][]*state.Operation {
+	isRewire, takers := map[string]bool{}, map[string][]*state.Operation{}
+	for _, op := range open {
+		isRewire[op.ID] = op.Action == state.Rewire
+		for _, id := range op.After {
+			if isRewire[id] && (op.Action == state.Rewire || op.Action == state.Create) {
+				takers[id] = append(takers[id], op)
+			}
+		}
+	}
+	return takers
+}
+
+// findShrinks returns, by instance, the resizes that give room to the operations that wait for them.
+func findShrinks(
+	given *input.Given, open []*state.Operation, withdrawn map[string]bool,
+) map[spec.Address]*state.Operation {
+	shrinks, candidates := map[spec.Address]*state.Operation{}, map[string]*state.Operation{}
+	movesFirst := map[spec.Address]bool{}
+	for _, op := range open {
+		if withdrawn[op.ID] || op.Action != state.Migrate && op.Action != state.Create && op.Action != state.Resize {
+			continue
+		}
+		for _, id := range op.After {
+			if before := candidates[id]; before != nil {
+				shrinks[before.Instance] = before
+			}
+		}
+		have, recorded := given.State.Instances.Get(string(op.Instance))
+		if op.Action == state.Migrate {
+			movesFirst[op.Instance] = true
+		} else if recorded && op.Action == state.Resize && !movesFirst[op.Instance] && op.Assignment == nil &&
+			fleet.IsShrink(have, op.Size) {
+			candidates[op.ID] = op
+		}
+	}
+	return shrinks
 }
 
 // isWithdrawable reports whether the plan may withdraw an operation. Moves off draining and fenced hosts are the host
@@ -68,6 +114,7 @@ func isWithdrawable(given *input.Given, op *state.Operation) bool {
 func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operation, withdrawn map[string]bool) bool {
 	var f *placement.Fleet
 	var arrivals []*draft.Job
+	shrinks := findShrinks(given, open, withdrawn)
 	for _, op := range open {
 		if withdrawn[op.ID] {
 			continue
@@ -76,7 +123,10 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 			f = fleet.Current(given, hosts)
 		}
 		j := &draft.Job{Op: *op, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To)}
-		setOccupant(given, j)
+		setOccupant(given, j, shrinks[op.Instance])
+		if op == shrinks[op.Instance] {
+			fleet.ApplyShrink(given, f, op)
+		}
 		if op.Phase == state.Pending && j.To >= 0 { // The second leg of a hop removes it before the first arrives.
 			f.Fix(j.To, op.Instance, op.Holds())
 		}

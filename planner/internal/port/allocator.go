@@ -23,6 +23,8 @@ type Allocator struct {
 	rules   *Rules                   // built with subnets
 	macs    map[string]spec.Address  // instances by MAC address; built on first use
 	vlans   map[int][]string         // the tenants that hold each VLAN; built on first use
+
+	passages map[passage]bool // see isHandedOn; built on first use
 }
 
 // NewAllocator returns an allocator that avoids the addresses used by the record, the spec and the draft's jobs.
@@ -33,7 +35,7 @@ func NewAllocator(given *input.Given, out *draft.Draft) *Allocator {
 // Assign gives each NIC of a new instance its MAC and IP address. It also returns the terminations that must first
 // release one of these addresses. On failure it adds an error and returns false.
 func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft.Job, ok bool) {
-	if RefuseUnfiltered(al.given, al.draft, in, nil) {
+	if RefuseUnfiltered(al.given, al.draft, in, nil) || al.draft.RefuseWithheld(in.Address) {
 		return nil, nil, false
 	}
 	for i, n := range in.NICs {
@@ -71,13 +73,20 @@ func (al *Allocator) assignIPs(
 	nic.SegmentationID = network.SegmentationID
 	a := al.subnetOf(network)
 	assign := func(a *subnet, field, fixed string, at *string) bool {
-		ip, wait, err := al.assignIP(a, field, Use{in.Address, network, n.VLAN, spec.CanonicalIP(fixed)})
+		use := Use{in.Address, network, n.VLAN, spec.CanonicalIP(fixed)}
+		ip, wait, err := al.assignIP(a, field, use)
 		if err != nil {
 			al.reportUnassigned(in, a, err)
-		} else if *at = ip; wait != nil && !slices.Contains(after, wait) {
+			return false
+		}
+		*at = ip
+		if wait != nil && !slices.Contains(after, wait) {
 			after = append(after, wait)
 		}
-		return err == nil
+		if fixed != "" {
+			al.warnUsed(in, use)
+		}
+		return true
 	}
 	if nic.IP == "" && (auto.ip || n.FixedIP != "") && !assign(a, "fixed_ip", n.FixedIP, &nic.IP) ||
 		nic.IPv6 == "" && (auto.ipv6 || n.FixedIPv6 != "") && !assign(a.six, "fixed_ipv6", n.FixedIPv6, &nic.IPv6) {
@@ -191,6 +200,9 @@ func (al *Allocator) takeAgain(a *subnet, u Use) bool {
 	if al.rules.Check(u) != nil {
 		return false
 	}
+	if holders := a.of(u.IP).holders; holders[u.IP] != "" && al.isHandedOn(holders[u.IP], u.Holder, u.IP) {
+		holders[u.IP] = u.Holder
+	}
 	if a.take(u.IP, u.Holder); a.of(u.IP).holders[u.IP] != u.Holder {
 		return false
 	}
@@ -211,7 +223,16 @@ func (al *Allocator) takeNext(a *subnet, u Use) (_ string, err error) {
 	}
 	a.holders[u.IP] = u.Holder
 	al.rules.note(u)
+	al.warnStrangers(a, u)
 	return u.IP, nil
+}
+
+// assignSpare is takeNext for any subnet. It returns "" if that assigns no addresses.
+func (al *Allocator) assignSpare(a *subnet, u Use) (string, error) {
+	if a.pool == nil {
+		return "", a.err
+	}
+	return al.takeNext(a, u)
 }
 
 // deriveMAC returns an unused MAC address for a new NIC, other than those in own. The first candidate can be taken: a
@@ -258,10 +279,8 @@ func (al *Allocator) assignIP(a *subnet, field string, u Use) (string, *draft.Jo
 	case u.IP != "":
 		leaving, err := al.takeFixed(a, field, u)
 		return u.IP, leaving, err
-	case a.pool == nil:
-		return "", nil, nil
 	}
-	ip, err := al.takeNext(a, u)
+	ip, err := al.assignSpare(a, u)
 	return ip, nil, err
 }
 
@@ -275,24 +294,36 @@ func (al *Allocator) takeFixed(a *subnet, field string, u Use) (leaving *draft.J
 	if a.pool == nil && (field != "fixed_ip" || a.six.pool != nil) {
 		return nil, fmt.Errorf("%w: %s %s is in no subnet of its kind", errReserved, field, u.IP)
 	}
+	isLeft := func(holder spec.Address) bool {
+		leaving = al.draft.Terminations[holder]
+		return leaving != nil || al.isHandedOn(holder, u.Holder, u.IP)
+	}
 	if o := al.rules.Check(u); o != nil && !a.isHeld(u) {
-		if leaving = al.draft.Terminations[o.holder]; leaving == nil {
+		if !isLeft(o.holder) {
 			return nil, fmt.Errorf("%s %s is %w%s", field, u.IP, o, o.byWhom(al.given))
 		}
+		al.rules.inherit(u)
 	}
 	switch holder := a.holders[u.IP]; {
 	case a.pool == nil || holder == u.Holder:
-	case al.draft.Terminations[holder] != nil:
-		a.holders[u.IP], leaving = u.Holder, al.draft.Terminations[holder]
+	case isLeft(holder):
+		a.holders[u.IP] = u.Holder
+		al.rules.inherit(u)
 	case holder == "":
 		return nil, fmt.Errorf("%w: %s %s is the gateway's, or not in %s", errTaken, field, u.IP, a.network.CIDR)
 	default:
-		return nil, fmt.Errorf("%w: %s %s belongs to %s", errTaken, field, u.IP, al.given.Describe(holder))
-	}
-	if leaving != nil {
-		al.rules.inherit(u)
+		return nil, fmt.Errorf("%w: %s %s %w", errTaken, field, u.IP, al.belongsTo(holder))
 	}
 	return leaving, nil
+}
+
+// belongsTo returns the obstacle to an address that its holder keeps.
+func (al *Allocator) belongsTo(holder spec.Address) *Obstacle {
+	o := &Obstacle{Is: "belongs to " + al.given.Describe(holder), Advice: "Write another address."}
+	if al.given.Owns(holder) && holder.Kind() == "instance" {
+		o.Advice = fmt.Sprintf("Write another address, or give %s another one in the same apply.", holder)
+	}
+	return o
 }
 
 func (al *Allocator) reportUnassigned(in *spec.Instance, a *subnet, err error) {
@@ -310,6 +341,9 @@ func (al *Allocator) reportUnassigned(in *spec.Instance, a *subnet, err error) {
 		m.Detail = []string{
 			fmt.Sprintf("%d addresses of %s are in use. Make its %s larger, or remove instances.",
 				len(a.holders), a.network.Address, pool),
+		}
+		if first, _, _ := a.network.Assignable(); isLikelyRouter(Use{Network: a.network, IP: first.String()}) {
+			m.Detail = append(m.Detail, "Without that or a gateway, the addresses where routers usually are stay free.")
 		}
 		if a.skipped != "" && al.given.Owns(a.network.Address) {
 			m.Detail = append(m.Detail, "What allowed_addresses names isn't assigned, such as "+a.skipped+".")

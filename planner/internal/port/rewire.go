@@ -12,6 +12,9 @@ import (
 // Rewire returns an existing instance with the NICs and the security of its block. from is the result of Pair. A NIC
 // keeps its name, and every address that the block doesn't contradict. On failure it adds an error and returns nil.
 func (al *Allocator) Rewire(in *spec.Instance, have *state.Instance, from []int) *state.Instance {
+	if al.draft.RefuseWithheld(in.Address) {
+		return nil
+	}
 	var names, macs []string // taken, so unavailable to a new NIC
 	for _, n := range have.NICs {
 		macs = append(macs, n.MAC)
@@ -35,11 +38,12 @@ func (al *Allocator) Rewire(in *spec.Instance, have *state.Instance, from []int)
 		if have.Found != nil {
 			nic.Model, auto = cmp.Or(n.Model, was.Model), automaticForAdopted(in, n, was)
 		}
-		if holder := al.holderOfMAC(nic.MAC); nic.MAC != was.MAC && holder != "" && holder != in.Address {
+		if holder := al.holderOfMAC(nic.MAC); nic.MAC != was.MAC && holder != "" && holder != in.Address &&
+			!al.isHandedOn(holder, in.Address, nic.MAC) {
 			al.reportTakenMAC(in, nic.MAC, holder)
 			return nil
 		}
-		// An address is free for an existing instance only once its holder is gone.
+		// OrderHandovers makes the job wait for the holders of its addresses.
 		if _, ok := al.assignIPs(in, n, &nic, auto); !ok {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -19,6 +20,7 @@ type Rules struct {
 	overlaps map[spec.Address]bool       // the networks whose subnets overlap another of their stack
 	uses     map[stackIP][]Use           // on those networks, the oldest first
 	servers  map[stackIP][]*spec.Network // the networks that name an address as a router or name server
+	storage  map[string]bool             // the addresses of Ceph's monitors
 	virtual  virtualAddresses
 }
 
@@ -58,11 +60,26 @@ func NewRules(st state.State, s *spec.Spec, obs *observed.Fleet) *Rules {
 			r.servers[key] = append(r.servers[key], n)
 		}
 	}
+	r.storage = listMonitors(s)
 	r.loadVirtual(st, s)
 	if len(r.overlaps) > 0 {
 		r.loadUses(st, s)
 	}
 	return r
+}
+
+func listMonitors(s *spec.Spec) map[string]bool {
+	all := map[string]bool{}
+	for i := range s.Pools {
+		for k := 0; s.Pools[i].Ceph != nil && k < len(s.Pools[i].Ceph.Monitors); k++ {
+			monitor := s.Pools[i].Ceph.Monitors[k]
+			if withPort, err := netip.ParseAddrPort(monitor); err == nil {
+				monitor = withPort.Addr().String()
+			}
+			all[canonical(strings.Trim(monitor, "[]"))] = true
+		}
+	}
+	return all
 }
 
 func findOverlaps(networks []spec.Network) map[spec.Address]bool {
@@ -165,7 +182,8 @@ func (r *Rules) Check(u Use) *Obstacle {
 // IsSpare reports whether an address of the allocation pool may go to a NIC that asks for none in particular.
 func (r *Rules) IsSpare(u Use) bool {
 	_, isVirtual := r.Virtual(u)
-	return !isVirtual && !r.isServer(u) && r.wires.checkHosts(u) == nil &&
+	return !isVirtual && !r.isServer(u) && !isLikelyRouter(u) && r.wires.checkHosts(u) == nil &&
+		r.wires.findUser(u) == nil && (!r.storage[u.IP] || u.Network.Address.Tenant() != "" || u.Network.Isolated) &&
 		!slices.ContainsFunc(r.uses[u.key()], func(other Use) bool { return r.collide(u, other) })
 }
 

@@ -10,18 +10,20 @@ import (
 
 // subnet tracks the IP addresses of one network.
 type subnet struct {
-	pool    *state.AddressPool      // nil if the network assigns no addresses
-	holders map[string]spec.Address // the instance that has or will get each IP address
-	users   []*state.Instance       // the instances with an address here that are recorded or being built
-	skipped string                  // one of the virtual addresses or subnets that the pool has passed over
-	err     error
-	network *spec.Network
-	six     *subnet // the subnet of the network's ipv6_cidr; nil in that one
+	pool     *state.AddressPool      // nil if the network assigns no addresses
+	holders  map[string]spec.Address // the instance that has or will get each IP address
+	users    []*state.Instance       // the instances with an address here that are recorded or being built
+	skipped  string                  // one of the virtual addresses or subnets that the pool has passed over
+	surveyed map[int]bool            // the VLANs that warnStrangers has looked at
+	err      error
+	network  *spec.Network
+	six      *subnet // the subnet of the network's ipv6_cidr; nil in that one
 }
 
 func newSubnet(n *spec.Network, expected int) *subnet {
 	a := &subnet{
 		network: n, holders: make(map[string]spec.Address, expected), users: make([]*state.Instance, 0, expected),
+		surveyed: map[int]bool{},
 	}
 	a.pool, a.err = state.NewAddressPool(n)
 	return a

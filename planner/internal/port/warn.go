@@ -37,7 +37,7 @@ func WarnForbidden(given *input.Given, out *draft.Draft) {
 			}
 			if o := rules.Check(u); o == nil {
 				warnAssignedVirtual(given, out, rules, u)
-			} else {
+			} else if !isLeaving(out, rewired[o.holder], o.holder, u.IP) {
 				found[on] = append(found[on],
 					fmt.Sprintf("%s of %s is %s%s.", u.IP, given.Describe(u.Holder), o.Is, o.byWhom(given)))
 				if !slices.Contains(advice[on], o.Advice) {
@@ -57,6 +57,12 @@ func WarnForbidden(given *input.Given, out *draft.Draft) {
 				Summary: fmt.Sprintf("guests on %s keep addresses that new ones would be refused", on)})
 		}
 	}
+}
+
+// isLeaving reports whether the plan takes an IP address from its holder. rewired is the holder after its job, or nil.
+func isLeaving(out *draft.Draft, rewired *state.Instance, holder spec.Address, ip string) bool {
+	return out.Terminations[holder] != nil ||
+		rewired != nil && !slices.ContainsFunc(rewired.NICs, func(n state.NIC) bool { return n.HasIP(ip) })
 }
 
 // byWhom returns a suffix for o.Is that names the holder of the address, or "".

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -16,6 +17,7 @@ type wires struct {
 	seen      *observed.Fleet
 	reachedAt map[string]bool          // the names and addresses in host blocks
 	owners    map[string][]hostLink    // by IP address
+	users     map[string][]user        // by IP address
 	connected map[[2]spec.Address]bool // the results of connect that took a look at all hosts
 }
 
@@ -24,13 +26,20 @@ type hostLink struct {
 	link observed.Link
 }
 
+// user is a NIC of a domain that is seen to use an address.
+type user struct {
+	host   *spec.Host
+	domain *observed.Domain
+	plug   observed.Plug
+}
+
 // uriHost matches a URI up to its host, which is the first group if it is in brackets, and else the second.
 var uriHost = regexp.MustCompile(`^[^/]*//(?:[^/?]*@)?(?:\[([^]]*)]|([^:/?]*))`)
 
 func newWires(hosts []spec.Host, seen *observed.Fleet) *wires {
 	w := &wires{
 		hosts: hosts, seen: seen, reachedAt: map[string]bool{}, owners: map[string][]hostLink{},
-		connected: map[[2]spec.Address]bool{},
+		users: map[string][]user{}, connected: map[[2]spec.Address]bool{},
 	}
 	for i := range hosts {
 		h := &hosts[i]
@@ -40,6 +49,7 @@ func newWires(hosts []spec.Host, seen *observed.Fleet) *wires {
 				w.reachedAt[canonical(m[1]+m[2])] = true
 			}
 		}
+		w.noteSightings(h)
 		for _, link := range w.linksOf(h) {
 			for _, ip := range link.Addresses {
 				w.owners[canonical(ip)] = append(w.owners[canonical(ip)], hostLink{h, link})
@@ -64,6 +74,39 @@ func (w *wires) device(n *spec.Network, h *spec.Host) string {
 		}
 	}
 	return cmp.Or(n.Bridge, n.Macvtap, h.BridgeMappings[n.PhysicalNetwork])
+}
+
+// leadsTo reports whether a plug on a host leads to a network's bridge or device, also by way of a libvirt network.
+func (w *wires) leadsTo(plug observed.Plug, h *spec.Host, n *spec.Network) bool {
+	device := func(p observed.Plug) string {
+		if p.Kind == "libvirt" {
+			return cmp.Or(w.device(&spec.Network{LibvirtNetwork: p.Source}, h), "network "+p.Source)
+		}
+		return p.Source
+	}
+	want, known := fleet.WantedPlug(n, h)
+	return known && device(plug) == device(want)
+}
+
+// noteSightings notes the addresses that the domains of a host are seen to use.
+func (w *wires) noteSightings(h *spec.Host) {
+	for _, s := range w.seen.Sightings[h.Address] {
+		domains := w.seen.Hosts[h.Address].Domains
+		if at := slices.IndexFunc(domains, func(d observed.Domain) bool { return d.UUID == s.UUID }); at >= 0 {
+			plug, _ := fleet.ActualPlug(domains[at].MACs, domains[at].Plugs, s.MAC)
+			w.users[s.IP] = append(w.users[s.IP], user{h, &domains[at], plug})
+		}
+	}
+}
+
+// findUser returns a domain that is seen to use an address on its wire, or nil. A tenant's own VLAN has no strangers.
+func (w *wires) findUser(u Use) *user {
+	for i, other := range w.users[u.IP] {
+		if !isTenantVLAN(u.Network) && w.leadsTo(other.plug, other.host, u.Network) {
+			return &w.users[u.IP][i]
+		}
+	}
+	return nil
 }
 
 // connect reports whether the guests of two networks are on one wire on any host.

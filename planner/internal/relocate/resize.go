@@ -10,6 +10,22 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
+// shrinkFirst plans the resizes that only give room back, if the run is to use that room.
+func (r *relocator) shrinkFirst() {
+	if !r.given.ShrinksFirst {
+		return
+	}
+	var left []*fleet.Instance
+	for _, inst := range r.todo.resizes {
+		if inst.Shrinks() && r.resizeObstacle(inst, inst.Host.Ordinal) == "" {
+			r.updater.PlanShrink(inst)
+		} else {
+			left = append(left, inst)
+		}
+	}
+	r.todo.resizes = left
+}
+
 // resizeStaying resizes the instances whose final host is known, and reports whether it moved one to find room.
 func (r *relocator) resizeStaying() bool {
 	var left []*fleet.Instance

@@ -82,7 +82,8 @@ func removeInstance(
 		return
 	}
 	if refuseProtected(given, out, inst) || !given.Options.Destroy &&
-		(guard.RefuseWithSibling(out, inst.Have.Address, "terminated") || volumes.RefuseTermination(inst)) {
+		(guard.RefuseWithSibling(out, inst.Have.Address, "terminated") || volumes.RefuseTermination(inst)) ||
+		out.RefuseWithheld(inst.Have.Address) {
 		return
 	}
 	reason := state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"}

@@ -94,6 +94,7 @@ func relax(given *input.Given, degrees map[spec.Address]int, reasons map[spec.Ad
 	st, was := given.State, given.State.Desired
 	st.Desired = state.NewDesired(&s)
 	st.Desired.Base, st.Desired.Unclear, st.Desired.Proposal = was.Base, was.Unclear, was.Proposal
+	st.Desired.Unselected = was.Unselected
 	relaxed := input.New(st, given.Observed, given.Now, given.Options)
 	relaxed.Overruled = overruled
 	return relaxed

@@ -172,6 +172,9 @@ func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
 			v.busy = true
 			continue
 		}
+		if l.draft.RefuseWithheld(d.Volume.Address) {
+			continue
+		}
 		l.addJob(v, state.Operation{
 			Action: state.Detach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
 			Reason: state.Reason{Code: plan.ReasonVolume, Message: "no longer attached in the spec"},
@@ -195,7 +198,8 @@ func (l *Ledger) Release(in *state.Instance, j *draft.Job) {
 // that it had, and a paused one cannot release any.
 func (l *Ledger) checkPluggable(inst *fleet.Instance, verb string, address spec.Address) bool {
 	if inst.Domain == nil {
-		return false // The domain is restored first.
+		l.draft.Postpone(inst.Address(), "the change of "+string(address))
+		return false
 	}
 	if guard.RefuseRescued(l.draft, inst, verb+" "+string(address)) {
 		return false
