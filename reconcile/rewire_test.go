@@ -101,6 +101,47 @@ func TestRewireWhileItRuns(t *testing.T) {
 	})
 }
 
+// Whichever definition fails in a swap, the hosts have the addresses of the record, and the next apply ends it.
+func TestAddressesAreSwapped(t *testing.T) {
+	for _, host := range []string{"", "kvm1", "kvm2"} {
+		withTwoNICs(t, func(l *lab) {
+			for i := range 2 {
+				other, _ := l.vm(1 - i)
+				l.spec.Instances[i].NICs = slices.Clone(l.spec.Instances[i].NICs)
+				l.spec.Instances[i].NICs[0].FixedIP = other.NICs[0].IP
+			}
+			if host != "" {
+				end := l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "DefineDomain", Times: 1})
+				l.apply()
+				end()
+				l.checkWired()
+			}
+			l.apply()
+			l.checkPlanEmpty()
+			l.checkWired()
+		})
+	}
+}
+
+func TestNewGuestAvoidsTheAddressesThatOthersUse(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		adopted, foreign := stranger(1), stranger(2)
+		l.wantInstances(1)
+		fresh := l.spec.Instances[0]
+		l.spec.Instances = nil
+		l.wantAdopted(adopted)
+		l.apply()
+		l.must(l.defineByHand(foreign).StartDomain(t.Context(), foreign.UUID))
+		l.world.SetGuestAddresses("kvm1", adopted.UUID, "10.0.0.2")
+		l.world.SetGuestAddresses("kvm1", foreign.UUID, "10.0.0.3")
+		l.spec.Instances = append(l.spec.Instances, fresh)
+		l.apply()
+		if in, _ := l.vm(0); in.NICs[0].IP != "10.0.0.4" {
+			t.Errorf("it has %+v", in.NICs)
+		}
+	})
+}
+
 // The host dies when the config drive has addresses that the record then gives up.
 func TestGuestIsEvacuatedInMidRewire(t *testing.T) {
 	withTwoNICs(t, func(l *lab) {

@@ -28,11 +28,17 @@ const (
 
 // Plan computes a plan, judges the moves in it, and computes it again with the verdicts until none is refused. Only
 // guests that are to move are inspected. A host that doesn't answer refuses nothing, because the operation asks again.
+// A plan that gives out IP addresses is computed again too if guests are seen to use some.
 func Plan(
 	ctx context.Context, connect Connect, st state.State, seen *planner.Observed,
 	compute func(*planner.Observed) *planner.Plan,
 ) *planner.Plan {
 	plan := compute(seen)
+	if sightings := sightAddresses(ctx, connect, st, seen, plan); len(sightings) > 0 {
+		seen = new(*seen)
+		seen.Sightings = sightings
+		plan = compute(seen)
+	}
 	if len(movesOf(plan)) == 0 {
 		return plan
 	}
