@@ -178,7 +178,7 @@ func TestHandoverIsAllOrNothing(t *testing.T) {
 			func(w *testFleet, _ *spec.Spec, _ *Options) { w.obs.Hosts[w.at("instance.b")].Reachable = false },
 			"nobody would have"},
 		"no room for the receiver": {"a=10", "a=12 b=10",
-			func(_ *testFleet, s *spec.Spec, _ *Options) { s.Instances[1].Zone = "zone.az2" }, "b finds no host"},
+			func(_ *testFleet, s *spec.Spec, _ *Options) { s.Instances[1].Zone = "zone.az2" }, "nobody would have"},
 		"no spare address": {"a=10 b=11", "a=11 b=10", func(_ *testFleet, s *spec.Spec, _ *Options) {
 			s.Networks[0].PoolFirst, s.Networks[0].PoolLast = "10.0.0.10", "10.0.0.11"
 		}, "Widen its allocation_pool"},

@@ -1,10 +1,8 @@
 package draft
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -24,18 +22,6 @@ func (d *Draft) RefuseWithheld(a spec.Address) bool {
 		d.Fail(m)
 	}
 	return withheld
-}
-
-// DescribeUnplaced returns a sentence about an instance that has no host, or "". An error that names such an instance
-// must give the reason, because a printed plan then doesn't list it again.
-func (d *Draft) DescribeUnplaced(a spec.Address) string {
-	for _, u := range d.Unplaced {
-		if u.Address == a {
-			return fmt.Sprintf("%s finds no host (%s); %s says more.", a, u.Reason.Message,
-				advise.Command("explain %s", a))
-		}
-	}
-	return ""
 }
 
 // refusalIndex finds refusals by block. It catches up with Draft.Errors on each use.

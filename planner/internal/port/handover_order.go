@@ -1,7 +1,6 @@
 package port
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -215,9 +214,8 @@ func (hs *Handovers) findCause(h *handover) string {
 	case gives && slices.ContainsFunc(hs.jobs[h.to], isBusy):
 		return fmt.Sprintf("%s has other work to finish first. Apply again after that.", h.to)
 	case gives:
-		why := cmp.Or(hs.draft.DescribeUnplaced(h.to), fmt.Sprintf("%s is refused or left out.", h.to))
-		return fmt.Sprintf("%s So nobody would have %s. Mend that and apply again, or take the address out of "+
-			"its block.", why, h.what)
+		return fmt.Sprintf("%s is refused or left out, so nobody would have %s. Mend that and apply again, or take "+
+			"the address out of its block.", h.to, h.what)
 	case slices.ContainsFunc(hs.jobs[h.from], isBusy):
 		return fmt.Sprintf("%s has other work to finish first. Apply again after that.", h.from)
 	case slices.ContainsFunc(hs.jobs[h.from], func(j *draft.Job) bool { return j.Op.Action == state.Rewire }):

@@ -39,15 +39,12 @@ func (l *Ledger) Withhold(withheld map[spec.Address]plan.Message) {
 	}
 }
 
-// listCauses returns what the plan has against an instance. The next run may only say that its volume is attached.
+// listCauses returns the errors about an instance. The next run may only say that its volume is attached.
 func (l *Ledger) listCauses(a spec.Address) (lines []string) {
 	for _, m := range l.draft.Errors {
 		if m.Address == a {
 			lines = append(lines, m.Summary+".")
 		}
-	}
-	if why := l.draft.DescribeUnplaced(a); why != "" {
-		lines = append(lines, why)
 	}
 	return lines
 }

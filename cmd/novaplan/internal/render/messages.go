@@ -106,7 +106,10 @@ func sourceText(s wire.Source) string {
 func (t *planText) unmentioned() []wire.Unplaced {
 	var out []wire.Unplaced
 	for _, u := range t.p.Unplaced {
-		mentioned := func(m wire.Message) bool { return mentions(&m, u.Address) }
+		mentioned := func(m wire.Message) bool {
+			isHandover := (m.Code == "address-taken" || m.Code == "volume") && m.Address != u.Address
+			return !isHandover && mentions(&m, u.Address) // Such an error is a consequence, and gives no reason.
+		}
 		if !slices.ContainsFunc(t.p.Errors, mentioned) && !slices.ContainsFunc(t.p.Warnings, func(m wire.Message) bool {
 			return m.Code == "drain-partial" && mentioned(m)
 		}) {
