@@ -235,6 +235,11 @@ func (t *transition) followInstances() {
 	for _, in := range t.Instances.All() {
 		now[in.UUID] = in.Address
 	}
+	if t.Level >= LevelDrift {
+		for _, s := range t.Shelved.All() {
+			now[s.Instance.UUID] = s.Instance.Address
+		}
+	}
 	for _, v := range t.Volumes.All() {
 		now[v.UUID] = v.Address
 	}

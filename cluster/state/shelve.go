@@ -197,6 +197,9 @@ func (t *transition) moveShelved(m spec.Moved) {
 		in.renameReferences(m.Now)
 		return string(in.Address)
 	})
+	if t.Level >= LevelDrift {
+		t.followInstances()
+	}
 	for op := range t.Open() {
 		if op.Action == Replicate && !t.hasInstance(op.Instance) {
 			next := *op
