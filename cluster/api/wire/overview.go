@@ -64,6 +64,8 @@ type InstanceRow struct {
 	Addresses []string          `json:"addresses,omitempty" doc:"the assigned ones, then others that the guest has"`
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	Outdated  []string          `json:"outdated,omitempty"`
+	BootName  string            `json:"boot_name,omitempty"`
+	Domain    string            `json:"domain,omitempty" doc:"only if it was adopted"`
 	Networks  []string          `json:"networks,omitempty" doc:"the addresses of those that it has NICs in"`
 	Pools     []string          `json:"pools,omitempty" doc:"the paths of those that have its disks and volumes"`
 }

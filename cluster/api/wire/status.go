@@ -197,6 +197,8 @@ type Instance struct {
 	Adopted    bool              `json:"adopted,omitempty"`  // novaplan didn't make it
 	Metadata   map[string]string `json:"metadata,omitempty"` // as in the spec
 
+	BootName string `json:"boot_name,omitempty" doc:"the name that it was given at its first boot, if that was another"`
+
 	Hardware *Hardware `json:"hardware,omitempty"`
 
 	Outdated []string `json:"outdated,omitempty" doc:"those of user_data, keypair and image that await a rebuild"`

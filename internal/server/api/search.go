@@ -62,7 +62,8 @@ func (t searchTerm) isInInstance(in *wire.Instance) bool {
 			return true
 		}
 	}
-	return t.isIn("name", in.Name) || t.isIn("address", in.Address) || t.isIn("host", in.HostName, in.Host) ||
+	return t.isIn("name", in.Name, in.BootName) || t.isIn("address", in.Address) ||
+		t.isIn("host", in.HostName, in.Host) || t.equals(in.Domain) ||
 		t.isIn("flavor", in.Flavor) || t.isIn("image", in.Image) || t.isIn("state", in.State) ||
 		t.isIn("ip", in.Addresses...) || t.equals(in.UUID) ||
 		slices.ContainsFunc(in.GuestAddresses, func(a wire.GuestAddress) bool { return t.isIn("ip", a.IP) }) ||

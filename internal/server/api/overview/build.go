@@ -53,6 +53,10 @@ func rowOf(in *wire.Instance, st state.State) wire.InstanceRow {
 		Address: in.Address, Name: in.Name, Host: in.Host, HostName: in.HostName, State: in.State, Wanted: in.Wanted,
 		Locked: in.Locked, Note: in.Note, Flavor: in.Flavor, Image: in.Image, VCPUs: in.VCPUs, MemoryMiB: in.MemoryMiB,
 		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata, Outdated: in.Outdated,
+		BootName: in.BootName,
+	}
+	if in.Adopted { // The names of other domains have a part of the UUID.
+		row.Domain = in.Domain
 	}
 	for _, a := range in.GuestAddresses {
 		row.Addresses = appendOnce(row.Addresses, a.IP)

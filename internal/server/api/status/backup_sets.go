@@ -48,7 +48,7 @@ func BackupSets(st state.State, now time.Time) []wire.BackupSet {
 	all := make([]wire.BackupSet, 0, len(sets))
 	for address, set := range sets {
 		if in, ok := st.Instances.Get(string(address)); ok {
-			set.Name = in.Name
+			set.Name = nameInForce(st, in)
 		}
 		set.Gone = !st.Exists(address)
 		all = append(all, *set)

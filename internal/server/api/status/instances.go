@@ -72,7 +72,10 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if have == nil {
 		return out
 	}
-	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
+	out.Address, out.Name, out.Flavor = string(have.Address), nameInForce(v.st, have), string(have.Flavor)
+	if out.Name != have.Name {
+		out.BootName = have.Name
+	}
 	out.Image, out.Adopted, out.Hardware = string(have.Image), have.Found != nil, describeHardware(have.Assignment)
 	if len(have.Disks) > 0 {
 		out.BootVolume = string(have.BootVolume())
@@ -111,6 +114,17 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		out.Note = o.String()
 	}
 	return out
+}
+
+// nameInForce returns the name that the spec in force gives a guest. The record has the one of its first boot, which
+// only a rebuild changes. Unapplied files don't count, because they may give the address to another guest.
+func nameInForce(st state.State, in *state.Instance) string {
+	if st.Desired != nil {
+		if want := st.Desired.Index.Instances[in.Address]; want != nil && want.Name != "" {
+			return want.Name
+		}
+	}
+	return in.Name
 }
 
 // describeHardware converts an assignment, which may be nil.

@@ -35,7 +35,7 @@ declare namespace wire {
     address: string; name: string; host?: string; host_name?: string; addresses?: string[];
     state: string; wanted: string; locked?: string; note?: string; outdated?: string[];
     flavor?: string; image?: string; vcpus: number; memory_mib: number; disk_mib: number; metadata?: Labels;
-    networks?: string[]; pools?: string[];
+    networks?: string[]; pools?: string[]; boot_name?: string;
   }
   interface Disk {
     role: string; path: string; pool: string; pool_name?: string; shared?: boolean; volume?: string;

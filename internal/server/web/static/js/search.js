@@ -17,6 +17,7 @@ export const differs = ({ state, wanted }) =>
 /** @param {wire.Instance} instance */
 export const instanceFields = (instance) => ({
   name: instance.name,
+  booted: instance.boot_name,
   address: instance.address,
   ip: instance.addresses?.join(' '),
   host: instance.host_name,
