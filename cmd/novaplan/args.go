@@ -49,14 +49,22 @@ See docs/undoing.md for a comparison.`
 
 // findGuest returns the address of the one guest that a word stands for, and makes the command one about its stack.
 func findGuest(c *cli.Context, cmd *cobra.Command, source *planning.Source, dir, word string) (string, error) {
-	a, err := source.Names(cmd.Context(), c, dir, cmd.Name(), word).Guests().One(word)
+	m, err := source.Names(cmd.Context(), c, dir, cmd.Name(), word).Guests().FindOne(word)
+	if err != nil {
+		return "", err
+	}
+	a, err := m.Recorded()
 	c.NoteAddress(string(a))
 	return string(a), err
 }
 
 // setAsks makes flags ask for an action on what the words stand for: guests, modules, or addresses of other kinds.
 func setAsks(c *cli.Context, cmd *cobra.Command, flags *apply.Options, words []string, kinds ...string) error {
-	all, modules, err := flags.Names(cmd.Context(), c, ".", cmd.Name(), words...).Guests(kinds...).Blocks(words)
+	r := flags.Names(cmd.Context(), c, ".", cmd.Name(), words...).Guests(kinds...)
+	if flags.AsApplied {
+		r.Files = nil
+	}
+	all, modules, err := r.Blocks(words)
 	flags.Asks, flags.Modules = asksFor(cmd.Name(), all), modules
 	return err
 }
@@ -65,14 +73,15 @@ func setAsks(c *cli.Context, cmd *cobra.Command, flags *apply.Options, words []s
 func setUndeleteAsks(c *cli.Context, cmd *cobra.Command, flags *apply.Options, words []string) error {
 	in := flags.Names(cmd.Context(), c, ".", "undelete", words...)
 	deleted := sync.OnceValues(in.Deleted)
-	r := names.Resolver{Sources: []planning.NameSource{deleted, in.Record, in.Files}, Kinds: []string{"volume"}}
+	r := in.Guests("volume")
+	r.Past = deleted
 	flags.Target, flags.Modules = nil, nil
 	for _, word := range words {
 		a, err := r.Address(word)
 		members := []spec.Address{a}
 		if err == nil && a.Kind() == spec.ModuleKind {
 			flags.Modules = append(flags.Modules, a)
-			members, err = (&names.Resolver{Sources: []planning.NameSource{deleted}}).Members(a, "volume")
+			members, err = (&names.Resolver{Past: deleted}).Members(a, "volume")
 			if _, unread := deleted(); err != nil && unread == nil {
 				err = fmt.Errorf("the trash has nothing of %s to undelete; `novaplan trash list` lists what it has", a)
 			}
@@ -103,13 +112,24 @@ func cutAddressArg(c *cli.Context, cmd *cobra.Command, args []string) (spec.Addr
 	}
 	source := planning.Source{Simulate: simulateFlag(cmd)}
 	in := source.Names(cmd.Context(), c, cli.DirArg(args[1:]), cmd.Name(), args[0])
-	r := names.Resolver{Sources: []planning.NameSource{in.Record, in.Trash}, Kinds: []string{"host", "volume"}}
+	r := in.Guests("host", "volume")
+	r.Fallback = []names.Source{in.Trash, in.History}
 	a, err := r.Address(args[0])
+	if err == nil && names.IsAddress(args[0]) && !isFollowing(cmd) { // One may wait for a guest that is yet to come.
+		err = r.CheckKnown(a)
+	}
 	if e, ok := errors.AsType[*wire.Error](err); ok && len(args) == 1 && !names.IsAddress(args[0]) &&
 		e.Code == wire.CodeNotFound {
 		e.Detail = append(e.Detail, "Nor is there a folder "+args[0]+".")
 	}
 	return a, args[1:], err
+}
+
+// isFollowing reports whether a command was asked to follow new events.
+func isFollowing(cmd *cobra.Command) bool {
+	follow, _ := cmd.Flags().GetBool("follow") // history has neither flag.
+	progress, _ := cmd.Flags().GetBool("progress")
+	return follow || progress
 }
 
 // resemblesAddress reports whether an argument is meant as the address of an instance or host, rather than as a folder.

@@ -180,7 +180,8 @@ func (b *backupCommand) find(words []string) ([]wire.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	guests := names.From(names.OfStatus(s), guestsOfBackups(s, ""))
+	guests := b.flags.Names(b.cmd.Context(), b.c, ".", topCommand(b.cmd).Name()).Guests()
+	guests.Record, guests.Past = names.OfStatus(s, b.c.Tenant).Source(), guestsOfBackups(s, b.c.Tenant).Source()
 	var literal []string
 	ofNamed := map[spec.Address]bool{}
 	for i, word := range words {
@@ -189,20 +190,20 @@ func (b *backupCommand) find(words []string) ([]wire.Backup, error) {
 			literal = append(literal, words[i])
 			continue
 		}
-		a, err := guests.Address(strings.TrimPrefix(word, b.c.Tenant+"/"))
+		m, err := guests.Find(strings.TrimPrefix(word, b.c.Tenant+"/"))
 		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound {
 			return nil, noSuchBackup(word, e.Detail...)
 		} else if err != nil {
 			return nil, err
 		}
-		own := backupsOfGuest(s, a, string(spec.Address(word).Local()))
+		own := backupsOfGuest(s, m.Address, m)
 		if len(own) == 0 {
 			return nil, noSuchBackup(word)
 		}
 		for _, one := range own {
 			ofNamed[backupAddress(one)] = true
 		}
-		words[i] = string(a)
+		words[i] = string(m.Address)
 	}
 	b.next = slices.DeleteFunc(s.NextBackups, func(n wire.NextBackup) bool {
 		return len(words) > 0 &&

@@ -31,18 +31,18 @@ func selectBackups(all []wire.Backup, words []string, more map[spec.Address]bool
 	}), nil
 }
 
-// backupsOfGuest returns the backups of the guest that has or had a name at an address, the oldest first. It includes
-// those made under its other names, and leaves out those of other guests at that address.
-func backupsOfGuest(s *wire.Status, a spec.Address, name string) []wire.Backup {
+// backupsOfGuest returns the backups of the guest that a word has matched at an address, the oldest first. It includes
+// those made under its other names. For a name, it leaves out those of other guests at that address.
+func backupsOfGuest(s *wire.Status, a spec.Address, m names.Match) []wire.Backup {
 	uuids := map[string]bool{}
 	for i := range s.Instances {
-		if in := &s.Instances[i]; in.Address == string(a) && in.Name == name {
+		if in := &s.Instances[i]; in.Address == string(a) && m.Includes(in.Name) {
 			uuids[in.UUID] = true
 		}
 	}
 	there := slices.DeleteFunc(slices.Clone(s.Backups), func(b wire.Backup) bool { return b.Instance != string(a) })
 	for i := range there {
-		if there[i].Guest.Name == name {
+		if m.Includes(there[i].Guest.Name) {
 			uuids[there[i].UUID] = true
 		}
 	}

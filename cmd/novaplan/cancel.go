@@ -52,7 +52,8 @@ A server or novaplan watch doesn't restart it by itself, except for repairs and 
 				return err
 			}
 			defer x.close()
-			if err := x.resolveNames(cmd.Context(), args); err != nil {
+			files := source.Names(cmd.Context(), c, ".", cmd.Name()).Files
+			if err := x.resolveNames(cmd.Context(), args, files); err != nil {
 				return err
 			}
 			return x.run(cmd.Context(), args)
@@ -128,14 +129,14 @@ func (x *canceller) send(
 }
 
 // resolveNames replaces the names of guests and hosts by their addresses. The ID of an operation or request comes first.
-func (x *canceller) resolveNames(ctx context.Context, targets []string) error {
-	r := names.Resolver{Kinds: []string{"host"}, Sources: []planning.NameSource{func() (d *names.Directory, err error) {
+func (x *canceller) resolveNames(ctx context.Context, targets []string, files names.Source) error {
+	r := names.Resolver{Kinds: []string{"host"}, Files: files, Record: func() (d *names.Directory, err error) {
 		err = x.call(ctx, func(s *connect.Session) (err error) {
-			d, err = planning.NamesInRecord(ctx, s)
+			d, err = planning.NamesInRecord(ctx, s, targets)
 			return err
 		})
 		return d, err
-	}}}
+	}}
 	for i, word := range targets {
 		if names.IsAddress(word) {
 			continue

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
@@ -40,11 +39,11 @@ what it would choose now.` + nameHelp,
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide or json", format))
 			}
 			in := flags.Names(cmd.Context(), c, cli.DirArg(args[1:]), "explain", args[0])
-			// The files come first, because the plan that is explained is theirs.
-			found, err := (&names.Resolver{Sources: []planning.NameSource{in.Files, in.Record}}).One(args[0])
+			m, err := in.Guests().FindOne(args[0])
 			if err != nil {
 				return err
 			}
+			found := m.Planned // The plan that is explained is that of the files.
 			c.NoteAddress(string(found))
 			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args[1:]), &flags, "explain")
 			if err != nil {

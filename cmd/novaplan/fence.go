@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -64,7 +65,7 @@ func (x *hostSwitch) addFlags(cmd *cobra.Command, byHand string) {
 // run returns a command that looks at the host of its argument, and then calls act.
 func (x *hostSwitch) run(act func(context.Context) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
-		ctx, name := cmd.Context(), cli.RequoteKey(args[0])
+		ctx := cmd.Context()
 		x.session, err = connect.OpenShared(ctx, x.source.Locate(x.c, ".", cmd.Name()), reconcile.Options{})
 		if err != nil {
 			return err
@@ -79,11 +80,10 @@ func (x *hostSwitch) run(act func(context.Context) error) func(*cobra.Command, [
 		if done(); err != nil {
 			return err
 		}
-		at := slices.IndexFunc(x.status.Hosts, func(h wire.Host) bool { return h.Name == name || h.Address == name })
-		if at < 0 {
-			return fmt.Errorf("the spec in force has no host %q; `novaplan status` lists the hosts", name)
+		x.host, err = names.FindHost(x.status.Hosts, args[0])
+		if err != nil {
+			return err
 		}
-		x.host = &x.status.Hosts[at]
 		x.request.Address, x.request.By = x.host.Address, cli.UserAtHost()
 		return act(ctx)
 	}

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +17,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
 	"github.com/novaplan/novaplan/spec"
@@ -97,53 +100,91 @@ func isPath(c *cli.Context, arg string) bool {
 	return name == "" || strings.ContainsAny(name, `/\`) && !names.IsAddress(arg)
 }
 
-// takeNewNames replaces each name that only the files give to a guest by the guest's address.
-func (f *guestFilter) takeNewNames(s *wire.Status, files planning.NameSource) {
-	exists := func(word string) bool {
-		return slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return inventory.IsGuest(word, &in) })
-	}
-	r := names.Resolver{Sources: []planning.NameSource{files}}
-	for i, word := range f.Guests {
-		if strings.ContainsAny(word, "!*?[") || names.IsAddress(word) || exists(word) {
-			continue
-		}
-		if a, err := r.One(word); err == nil && exists(string(a)) {
-			f.Guests[i] = string(a)
-		}
-	}
+// openPattern matches the patterns that may rightly select nothing, unlike web[7], which is meant as one guest.
+var openPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[*?]|\[\^?(.-.)+\]`) })
+
+func isOpenPattern(word string) bool {
+	return openPattern().MatchString(strings.TrimSuffix(word, "[*]"))
 }
 
-// check refuses a name of a guest, host or zone that the status doesn't have, because a typo would select nothing and
-// seem to have worked.
-func (f *guestFilter) check(s *wire.Status) error {
+// resolve finds the guests that the words stand for, as every command does. It refuses a name of a guest, module, host
+// or zone that the status doesn't have, because a typo would select nothing and seem to have worked. It returns the
+// patterns that match no guest. files may be nil.
+func (f *guestFilter) resolve(s *wire.Status, files names.Source) (unmatched []string, _ error) {
+	r := &names.Resolver{Record: names.OfStatus(s, "").Source(), Files: files}
+	f.Resolved = map[string]string{}
+	for _, text := range f.Guests {
+		word, negated := strings.CutPrefix(text, "!")
+		if err := f.resolveWord(r, s, word); err != nil {
+			return nil, err
+		}
+		one := inventory.Filter{Guests: []string{word}, Resolved: f.Resolved}
+		host, _ := names.FindHost(s.Hosts, word)
+		switch {
+		case negated || host != nil && host.Address == word || len(one.Select(s)) > 0:
+		case isOpenPattern(word):
+			unmatched = append(unmatched, word)
+		default:
+			e := r.Unknown(word)
+			if host != nil {
+				e.Detail = []string{fmt.Sprintf("It is a host. To select its guests, write -%s %s.", f.hostFlag, word)}
+			} else if !names.IsAddress(word) {
+				e.Message += ", and there is no such folder"
+			}
+			return nil, e
+		}
+	}
+	return unmatched, f.checkPlaces(r, s)
+}
+
+// resolveWord notes the guest that a word stands for, unless it is an address, only a pattern, or unknown.
+func (f *guestFilter) resolveWord(r *names.Resolver, s *wire.Status, word string) error {
+	if names.IsAddress(word) || strings.ContainsAny(word, "*?") {
+		return nil
+	}
+	a, err := r.Address(word)
+	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	f.Resolved[word] = string(a)
+	for i := range s.Instances { // As a pattern, web[0] matches the name web0.
+		in := &s.Instances[i]
+		if matches, _ := path.Match(word, in.Name); matches && in.Name != word && in.Address != string(a) {
+			return fmt.Errorf("%s is short for %s, and a pattern that matches %s; name one by its address",
+				word, a, in.Address)
+		}
+	}
+	return nil
+}
+
+// checkPlaces refuses the names of modules, hosts and zones that the status doesn't have.
+func (f *guestFilter) checkPlaces(r *names.Resolver, s *wire.Status) error {
 	isPlain := func(pattern string) bool {
 		return !strings.ContainsAny(pattern, "!*?[") || names.IsAddress(pattern)
 	}
-	hasHost := func(is func(*wire.Host) bool) bool {
-		return slices.ContainsFunc(s.Hosts, func(h wire.Host) bool { return is(&h) })
-	}
-	for _, word := range f.Guests {
-		if !isPlain(word) || hasHost(func(h *wire.Host) bool { return h.Address == word }) ||
-			slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return inventory.IsGuest(word, &in) }) {
-			continue
+	for _, name := range f.Modules {
+		one := inventory.Filter{Modules: []string{name}}
+		if !strings.HasPrefix(name, "!") && !isOpenPattern(name) && len(one.Select(s)) == 0 {
+			return r.Unknown("module." + strings.TrimPrefix(string(spec.Address(name).Local()), "module."))
 		}
-		e := names.From(names.OfStatus(s)).Unknown(word)
-		if hasHost(func(h *wire.Host) bool { return h.Name == word }) {
-			e.Detail = []string{fmt.Sprintf("It is a host. To select its guests, write -%s %s.", f.hostFlag, word)}
-		} else if !names.IsAddress(word) {
-			e.Message += ", and there is no such folder"
-		}
-		return e
 	}
 	for _, name := range f.Hosts {
-		if isPlain(name) && !hasHost(func(h *wire.Host) bool { return h.Name == name || h.Address == name }) {
-			return fmt.Errorf("there is no host %q; `novaplan status` lists the hosts", name)
+		if _, err := names.FindHost(s.Hosts, name); err != nil && isPlain(name) {
+			return err
 		}
 	}
 	for _, name := range f.Zones {
-		if isPlain(name) && !hasHost(func(h *wire.Host) bool { return h.Zone == name }) {
+		if isPlain(name) && !slices.ContainsFunc(s.Hosts, func(h wire.Host) bool { return h.Zone == name }) {
 			return fmt.Errorf("no host is in a zone %q; `novaplan status` lists the hosts with their zones", name)
 		}
 	}
 	return nil
+}
+
+// describeUnmatched says that patterns select nothing.
+func describeUnmatched(patterns []string) string {
+	return fmt.Sprintf("no guest matches %s; `novaplan status` lists the guests with their names",
+		strings.Join(patterns, " or "))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
@@ -126,11 +127,16 @@ func (x *inventoryCommand) fetch(ctx context.Context, dir string) ([]inventory.G
 	}
 	defer session.Close()
 	s, err := session.Status(ctx, wire.StatusRequest{})
-	if err == nil {
-		err = x.filter.check(s)
-	}
 	if err != nil {
 		return nil, err
+	}
+	source := planning.Source{Simulate: x.simulate}
+	unmatched, err := x.filter.resolve(s, source.Names(ctx, x.c, dir, "inventory").Files)
+	if err != nil {
+		return nil, err
+	}
+	if len(unmatched) > 0 {
+		x.c.Warnf("%s", describeUnmatched(unmatched))
 	}
 	return inventory.List(s, &x.filter.Filter, session.Tenant), nil
 }

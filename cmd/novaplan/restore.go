@@ -90,27 +90,32 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 func (r *restoreCommand) findSubject(word string) (string, error) {
 	in := r.flags.Names(r.cmd.Context(), r.c, ".", "restore", word)
 	guests := in.Guests("volume")
-	var s *wire.Status // is read if no present guest has the name
-	guests.Sources = append(guests.Sources, func() (_ *names.Directory, err error) {
+	var s *wire.Status // is read unless the word is an address
+	guests.Past = func() (_ *names.Directory, err error) {
 		if s, err = r.status(r.cmd.Context()); err != nil {
 			return nil, err
 		}
 		return guestsOfBackups(s, r.c.Tenant), nil
-	})
-	a, err := guests.One(word)
+	}
+	m, err := guests.FindOne(word)
 	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound && !names.IsAddress(word) {
 		e.Detail = append(e.Detail, "To restore into a new guest, give it an address, such as instance.restored.")
 	}
-	if err == nil && s != nil && !names.IsAddress(word) {
-		err = r.checkNoSuccessor(s, spec.Address(render.LocalText(r.c.Tenant, string(a))), word)
+	if err != nil {
+		return "", err
+	}
+	a, err := m.Recorded()
+	if err == nil && m.Gone {
+		err = r.checkNoSuccessor(s, m, word)
 	}
 	return string(a), err
 }
 
 // checkNoSuccessor refuses the name of a former guest if the restore would replace the disks of another guest at its
 // address, or bring back that one's backup.
-func (r *restoreCommand) checkNoSuccessor(s *wire.Status, a spec.Address, word string) error {
-	own, other := backupsOfGuest(s, a, string(spec.Address(word).Local())), ""
+func (r *restoreCommand) checkNoSuccessor(s *wire.Status, m names.Match, word string) error {
+	a := spec.Address(render.LocalText(r.c.Tenant, string(m.Address)))
+	own, other := backupsOfGuest(s, a, m), ""
 	isOwn := func(uuid string) bool {
 		return slices.ContainsFunc(own, func(b wire.Backup) bool { return b.UUID == uuid })
 	}

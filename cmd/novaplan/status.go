@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
@@ -88,21 +89,26 @@ func (x *statusCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	x.filter.takeNewNames(s, x.flags.Names(ctx, c, dir, "status").Files)
-	if err = x.show(s); err == nil && x.detailed && needsAttention(s) {
+	if err = x.show(s, x.flags.Names(ctx, c, dir, "status").Files); err == nil && x.detailed && needsAttention(s) {
 		return cli.ExitCode(cli.ExitChanges)
 	}
 	return err
 }
 
-// show narrows s to the selected guests, and prints it.
-func (x *statusCommand) show(s *wire.Status) error {
-	if err := x.filter.check(s); err != nil {
+// show narrows s to the selected guests, and prints it. files may be nil.
+func (x *statusCommand) show(s *wire.Status, files names.Source) error {
+	unmatched, err := x.filter.resolve(s, files)
+	if err != nil {
 		return err
+	}
+	if len(unmatched) > 0 && x.detailed { // A monitor would take the silence for good news.
+		return errors.New(describeUnmatched(unmatched))
+	} else if len(unmatched) > 0 {
+		x.c.Warnf("%s", describeUnmatched(unmatched))
 	}
 	total := len(s.Instances)
 	x.filter.Narrow(s)
-	err := showStatus(x.c, s, x.format)
+	err = showStatus(x.c, s, x.format)
 	if !x.filter.IsZero() && (x.format == "table" || x.format == "wide") {
 		x.c.Notef("\nSelected %d of %s.", len(s.Instances), render.Count(total, "instance"))
 	}
@@ -155,7 +161,7 @@ func (x *statusCommand) showApplied(ctx context.Context, at connect.Location, re
 		return refused
 	}
 	x.c.Notef("The spec has mistakes. This is the last good one, which stays in force:")
-	if err := x.show(s); err != nil {
+	if err := x.show(s, nil); err != nil {
 		return err
 	}
 	return refused

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
@@ -117,12 +118,12 @@ func confirmTakeover(ctx context.Context, c *cli.Context, s *spec.Spec, gone []s
 }
 
 // hostAddresses resolves host names to addresses. A host that is no longer in the spec must be given by its address.
-func hostAddresses(s *spec.Spec, names []string) ([]string, error) {
+func hostAddresses(s *spec.Spec, words []string) ([]string, error) {
 	var addresses []string
-	for _, name := range names {
-		address := name
-		if !strings.HasPrefix(name, "host.") {
-			address = ""
+	for _, name := range words {
+		address := ""
+		if a, err := names.ParseAddress(name); err == nil && a.Kind() == "host" {
+			address = string(a)
 		}
 		for i := range s.Hosts {
 			if s.Hosts[i].Name == name {

@@ -58,6 +58,11 @@ command that brings it back.`,
 			if host != "" {
 				others := trashHosts(all.Trash)
 				all.Trash = slices.DeleteFunc(all.Trash, func(w wire.TrashItem) bool { return !isOnHost(&w, host) })
+				if len(all.Trash) == 0 {
+					if err := checkHostKnown(cmd.Context(), session, host); err != nil {
+						return err
+					}
+				}
 				if len(all.Trash) == 0 && len(others) > 0 && !asJSON {
 					c.Notef("Nothing in the trash is on %s. What there is, is on %s.", host, strings.Join(others, ", "))
 					return nil
@@ -116,8 +121,9 @@ func newTrashDelete(c *cli.Context) *cobra.Command {
 			if host+pool != "" { // A host or pool is only free once the trash of all stacks has left it.
 				s.WidenToFleet()
 			}
+			files := (&planning.Source{Simulate: simulate}).Names(cmd.Context(), c, ".", "trash delete").Files
 			return runPurge(cmd.Context(), c, s,
-				trashSelector{name: strings.Join(args, ""), host: host, pool: pool}, confirmed)
+				trashSelector{name: strings.Join(args, ""), host: host, pool: pool, files: files}, confirmed)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -131,7 +137,10 @@ func newTrashDelete(c *cli.Context) *cobra.Command {
 }
 
 // trashSelector selects entries of the trash by name or address, or by host or pool. The zero value selects all.
-type trashSelector struct{ name, host, pool string }
+type trashSelector struct {
+	name, host, pool string
+	files            names.Source // for a name
+}
 
 // match returns the selected entries, and the name that the user must type to purge them.
 func (s trashSelector) match(session *connect.Session, all []wire.TrashItem) ([]wire.TrashItem, string) {
@@ -181,6 +190,18 @@ func isOnHost(w *wire.TrashItem, host string) bool {
 	return !w.Shared && (w.HostName == host || w.Host == cli.RequoteKey(host))
 }
 
+const nothingInTrash = "The trash has nothing of that. `novaplan trash list` lists what it has."
+
+// checkHostKnown refuses the name of a host that the fleet doesn't have, for which a list would only seem empty.
+func checkHostKnown(ctx context.Context, s *connect.Session, name string) error {
+	all, err := s.Overview(ctx, "", 0)
+	if err != nil {
+		return err
+	}
+	_, err = names.FindHost(all.Hosts, name)
+	return err
+}
+
 // runPurge lists the selected entries, asks for their name and deletes them.
 func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSelector, confirmed string) error {
 	list, err := s.Trash(ctx)
@@ -189,17 +210,23 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 	}
 	entries, name := w.match(s, list.Trash)
 	if len(entries) == 0 && w.name != "" && !names.IsAddress(w.name) {
-		a, err := names.From(planning.NamesInTrash(s, list.Trash)).Address(w.name)
-		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code != wire.CodeNotFound {
+		r := names.Resolver{Files: w.files, Past: planning.NamesInTrash(s, list.Trash).Source()}
+		r.Record = func() (*names.Directory, error) { return planning.NamesInRecord(ctx, s, []string{w.name}) }
+		m, err := r.Find(w.name)
+		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound {
+			e.Detail = append(e.Detail, nothingInTrash)
+		}
+		if err != nil {
 			return err
-		} else if err == nil { // A former guest at that address may have had another name.
-			entries, name = trashSelector{name: string(a)}.match(s, slices.DeleteFunc(list.Trash,
-				func(t wire.TrashItem) bool { return t.Guest != string(spec.Address(w.name).Local()) }))
+		}
+		if m.Address != "" { // A former guest at that address may have had another name.
+			entries, name = trashSelector{name: string(m.Address)}.match(s,
+				slices.DeleteFunc(list.Trash, func(t wire.TrashItem) bool { return !m.Includes(t.Guest) }))
 		}
 	}
 	if len(entries) == 0 {
-		c.Notef("The trash has nothing of that. `novaplan trash list` lists what it has.")
-		if w == (trashSelector{}) {
+		c.Notef("%s", nothingInTrash)
+		if w.name+w.host+w.pool == "" {
 			return nil
 		}
 		return cli.ExitCode(cli.ExitFailure)

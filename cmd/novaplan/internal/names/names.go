@@ -1,8 +1,8 @@
-// Package names turns the words of a command line into addresses: a guest's name, or a module for all its guests.
-// Begin at Resolver.
+// Package names turns the words of a command line into addresses. Every command goes by the rule of [Resolver].
 package names
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,45 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// Entry is something that a word may stand for.
-type Entry struct {
-	Address spec.Address
-	Name    string   // "" if only its module finds it
-	IPs     []string // only for suggestions
-}
-
-// Directory is the entries of one source, such as the record or a folder.
-type Directory struct {
-	Entries []Entry
-	// Stack is set if a word without a prefix is about the stack Tenant alone. Otherwise it is about all stacks.
-	Stack  bool
-	Tenant string
-
-	byName map[string][]Entry
-}
-
-// OfSpec returns the guests and hosts of a spec.
-func OfSpec(s *spec.Spec) *Directory {
-	d := &Directory{Stack: true, Tenant: s.TenantName()}
-	for i := range s.Instances {
-		d.Entries = append(d.Entries, Entry{Address: s.Instances[i].Address, Name: s.Instances[i].Name})
-	}
-	for i := range s.Hosts {
-		d.Entries = append(d.Entries, Entry{Address: s.Hosts[i].Address, Name: s.Hosts[i].Name})
-	}
-	return d
-}
-
-// OfStatus returns the guests of a status.
-func OfStatus(s *wire.Status) *Directory {
-	d := &Directory{}
-	for i := range s.Instances {
-		in := &s.Instances[i]
-		d.Entries = append(d.Entries, Entry{spec.Address(in.Address), in.Name, in.Addresses})
-	}
-	return d
-}
 
 // blockKinds are the words with which an address can begin.
 var blockKinds = []string{
@@ -71,156 +32,175 @@ func ParseAddress(word string) (spec.Address, error) {
 	return spec.ParseAddress(cli.RequoteKey(strings.TrimSuffix(word, "[*]")))
 }
 
-// sees reports whether an entry is of the stack that a word is about.
-func (d *Directory) sees(word string, e Entry) bool {
-	if prefix := spec.Address(word).Tenant(); prefix != "" {
-		return e.Address.Tenant() == prefix
-	}
-	return !d.Stack || e.Address.Tenant() == d.Tenant || e.Address.Kind() == "host"
-}
+// Source returns what one place knows, or nil if it has nothing.
+type Source = func() (*Directory, error)
 
-// named returns the entries of a kind that have the name in a word.
-func (d *Directory) named(word, kind string) (found []Entry) {
-	if d.byName == nil {
-		d.byName = make(map[string][]Entry, len(d.Entries))
-		for _, e := range d.Entries {
-			if e.Name != "" {
-				d.byName[e.Name] = append(d.byName[e.Name], e)
-			}
-		}
-	}
-	for _, e := range d.byName[string(spec.Address(word).Local())] {
-		if e.Address.Kind() == kind && d.sees(word, e) {
-			found = append(found, e)
-		}
-	}
-	return distinct(found)
-}
-
-// inModule returns the entries of some kinds in a module. Like any address, the module's is of one stack.
-func (d *Directory) inModule(module spec.Address, kinds []string) (found []Entry) {
-	module = module.In(d.Tenant)
-	for _, e := range d.Entries {
-		if module.Covers(e.Address) && slices.Contains(kinds, e.Address.Kind()) {
-			found = append(found, e)
-		}
-	}
-	return distinct(found)
-}
-
-// distinct keeps the first entry of each address. The trash may have several.
-func distinct(entries []Entry) []Entry {
-	seen := map[spec.Address]bool{}
-	return slices.DeleteFunc(entries, func(e Entry) bool {
-		again := seen[e.Address]
-		seen[e.Address] = true
-		return again
-	})
-}
-
-// asTyped returns an address without the prefix of the directory's own stack, unless the word has it.
-func (d *Directory) asTyped(word string, a spec.Address) spec.Address {
-	if spec.Address(word).Tenant() == "" && a.Tenant() == d.Tenant {
-		return a.Local()
-	}
-	return a
-}
-
-// Resolver finds what words stand for. An address always stands for itself, whatever a guest is called.
+// Resolver finds what words stand for. An address stands for itself, whatever a guest is called. Any other word is
+// compared with all the spellings of all guests, in the record and in the files alike, and must fit exactly one.
+//
+// Each source may be nil, and is read at most once, when a word needs it.
 type Resolver struct {
-	// Sources are asked in turn, each at most once, until one knows a word. One that has nothing returns nil.
-	Sources []func() (*Directory, error)
-	// Kinds are those of the addresses that the command takes, beside "instance".
+	Record Source // the spec in force, and the guests that exist
+	Files  Source
+	Past   Source // former guests on which the command acts, as those in the trash
+	// Fallback has former guests that count only for a word which fits no other.
+	Fallback []Source
+	// Kinds are those of the addresses that the command takes, beside "instance". A guest goes before a host.
 	Kinds []string
 
-	read []*Directory
+	known *Directory // all that was read
 }
 
-// From returns a resolver for directories that are at hand.
-func From(directories ...*Directory) *Resolver { return &Resolver{read: directories} }
+// Match is what a word stands for.
+type Match struct {
+	Address spec.Address // in the record; "" for a guest of the files whose address another guest still has
+	Planned spec.Address // in the files, or else Address
+	Gone    bool         // the word is that of a former guest, whose address another may have
+	names   []string     // all those of the guest, unless the word only spells its address
+}
 
-// search returns the first directory in which find has a result.
-func (r *Resolver) search(find func(*Directory) []Entry) (*Directory, []Entry, error) {
-	for n := 0; n < len(r.read) || len(r.Sources) > 0; {
-		if n < len(r.read) {
-			if found := find(r.read[n]); len(found) > 0 {
-				return r.read[n], found, nil
-			}
-			n++
+// Includes reports whether the word means the holder of the address that had a name. An address means them all.
+func (m Match) Includes(name string) bool { return len(m.names) == 0 || slices.Contains(m.names, name) }
+
+// read reads all sources but the fallbacks.
+func (r *Resolver) read() error {
+	if r.known != nil {
+		return nil
+	}
+	var all [3]*Directory
+	for i, source := range []Source{r.Record, r.Files, r.Past} {
+		if source == nil {
 			continue
 		}
-		d, err := r.Sources[0]()
+		d, err := source()
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
-		if r.Sources = r.Sources[1:]; d != nil {
-			r.read = append(r.read, d)
-		}
+		all[i] = d
 	}
-	return nil, nil, nil
+	r.known = join(all[0], all[1], all[2])
+	return nil
+}
+
+// search returns the result of find, for which it reads fallbacks until there is one.
+func (r *Resolver) search(find func(*Directory) []*Entry) ([]*Entry, error) {
+	if err := r.read(); err != nil {
+		return nil, err
+	}
+	found := find(r.known)
+	for len(found) == 0 && len(r.Fallback) > 0 {
+		d, err := r.Fallback[0]()
+		if err != nil {
+			return nil, err
+		}
+		r.Fallback = r.Fallback[1:]
+		r.known.addPast(d)
+		found = find(r.known)
+	}
+	return found, nil
 }
 
 func (r *Resolver) kinds() []string { return append([]string{"instance"}, r.Kinds...) }
 
-// Address returns the address that a word stands for, which may be that of a module.
-func (r *Resolver) Address(word string) (spec.Address, error) {
+// Find returns what a word stands for, which may be a module.
+func (r *Resolver) Find(word string) (Match, error) {
 	a, malformed := ParseAddress(word)
 	if malformed == nil && (a.Kind() == spec.ModuleKind || slices.Contains(r.kinds(), a.Kind())) {
-		return a, nil
+		return Match{Address: a, Planned: a}, nil
 	}
-	for _, kind := range r.kinds() {
-		switch d, found, err := r.search(func(d *Directory) []Entry { return d.named(word, kind) }); {
-		case err != nil && !IsAddress(word):
-			return "", err
-		case len(found) == 1:
-			return d.asTyped(word, found[0].Address), nil
-		case len(found) > 1:
-			return "", d.choices(word, fmt.Sprintf("%d guests are named %s; name one by its address", len(found), word),
-				found)
+	found, err := r.search(func(d *Directory) []*Entry { return d.spelled(word, r.kinds()) })
+	switch guests := distinct(found); {
+	case len(guests) == 1:
+		m := r.known.match(word, guests[0])
+		for _, e := range found {
+			if all := e.names(); slices.Contains(all, localWord(word)) {
+				m.Gone = m.Gone || e.origin == inPast && len(m.names) == 0 // The present guests come first.
+				m.names = append(m.names, all...)
+			}
 		}
-	}
-	switch {
+		return m, nil
+	case len(guests) > 1:
+		return Match{}, r.known.choices(word,
+			fmt.Sprintf("%d guests are named %s; name one by its address", len(guests), word), guests)
+	case !IsAddress(word) && err != nil:
+		return Match{}, err
 	case !IsAddress(word):
-		return "", r.Unknown(word)
+		return Match{}, r.Unknown(word)
 	case malformed != nil:
-		return "", &wire.Error{Code: wire.CodeInvalid, Message: malformed.Error()}
+		return Match{}, &wire.Error{Code: wire.CodeInvalid, Message: malformed.Error()}
 	}
-	return "", &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+	return Match{}, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
 		"%s is no %s; want a guest's name, or an address such as instance.web[0]",
 		a, strings.Join(r.kinds(), " and no "))}
 }
 
-// One is like Address for a command about one guest. A module stands for its guest if it has just one.
-func (r *Resolver) One(word string) (spec.Address, error) {
-	a, err := r.Address(word)
-	if err != nil || a.Kind() != spec.ModuleKind {
-		return a, err
+// Recorded returns the address in the record, or an error if a command would reach another guest by it.
+func (m Match) Recorded() (spec.Address, error) {
+	if m.Address == "" {
+		return "", &wire.Error{Code: wire.CodeConflict,
+			Message: fmt.Sprintf("that guest is only in the files, and its address %s is still another's", m.Planned),
+			Detail:  []string{"Run `novaplan apply` first."}}
 	}
-	d, found, err := r.members(a, []string{"instance"})
+	return m.Address, nil
+}
+
+// Address is Find for a command that goes by the record.
+func (r *Resolver) Address(word string) (spec.Address, error) {
+	m, err := r.Find(word)
 	if err != nil {
 		return "", err
 	}
-	if len(found) > 1 {
-		return "", d.choices(word, fmt.Sprintf("%s has %d guests, and this command is about one", a, len(found)), found)
+	return m.Recorded()
+}
+
+// FindOne is Find for a command about one guest. A module stands for its guest if it has just one.
+func (r *Resolver) FindOne(word string) (Match, error) {
+	m, err := r.Find(word)
+	if err != nil || m.Address.Kind() != spec.ModuleKind {
+		return m, err
 	}
-	return d.asTyped(word, found[0].Address), nil
+	found, err := r.members(m.Address, []string{"instance"})
+	if err != nil {
+		return Match{}, err
+	}
+	if len(found) > 1 {
+		return Match{}, r.known.choices(word,
+			fmt.Sprintf("%s has %d guests, and this command is about one", m.Address, len(found)), found)
+	}
+	return r.known.match(word, found[0]), nil
 }
 
 // Members returns the guests in a module, and what it has of the other kinds.
 func (r *Resolver) Members(module spec.Address, kinds ...string) (all []spec.Address, _ error) {
-	d, found, err := r.members(module, append([]string{"instance"}, kinds...))
+	found, err := r.members(module, append([]string{"instance"}, kinds...))
 	for _, e := range found {
-		all = append(all, d.asTyped(string(module), e.Address))
+		all = append(all, r.known.asTyped(string(module), e.Address))
 	}
 	return all, err
 }
 
-func (r *Resolver) members(module spec.Address, kinds []string) (*Directory, []Entry, error) {
-	d, found, err := r.search(func(d *Directory) []Entry { return d.inModule(module, kinds) })
-	if err == nil && len(found) == 0 {
-		err = r.Unknown(string(module))
+// members returns what the record has in a module, or else what the files have, or else what it once had.
+func (r *Resolver) members(module spec.Address, kinds []string) ([]*Entry, error) {
+	found, err := r.search(func(d *Directory) []*Entry {
+		return slices.DeleteFunc(d.covered(module), func(e *Entry) bool {
+			return !slices.Contains(kinds, e.Address.Kind())
+		})
+	})
+	if len(found) == 0 {
+		return nil, cmp.Or(err, error(r.Unknown(string(module))))
 	}
-	return d, found, err
+	first := found[0].origin
+	return distinct(slices.DeleteFunc(found, func(e *Entry) bool { return e.origin != first })), nil
+}
+
+// CheckKnown returns an error if no source has anything at an address. A list needs it, to tell a typo from an empty
+// result.
+func (r *Resolver) CheckKnown(a spec.Address) error {
+	found, err := r.search(func(d *Directory) []*Entry { return d.covered(a) })
+	if err == nil && len(found) == 0 {
+		return r.Unknown(string(a))
+	}
+	return err
 }
 
 // Blocks returns the addresses that words stand for, each once. It replaces a module by its blocks of instances, and

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,10 +20,10 @@ const maxListed = 10
 const maxTypos = 2
 
 // choices returns an error that lists entries.
-func (d *Directory) choices(word, message string, entries []Entry) error {
+func (d *Directory) choices(word, message string, entries []*Entry) error {
 	e := &wire.Error{Code: wire.CodeInvalid, Message: message + ":"}
 	for _, entry := range entries[:min(len(entries), maxListed)] {
-		e.Detail = append(e.Detail, fmt.Sprintf("%s  %s", d.asTyped(word, entry.Address), entry.Name))
+		e.Detail = append(e.Detail, fmt.Sprintf("%s  %s", d.asTyped(word, entry.at()), entry.describe(word)))
 	}
 	if more := len(entries) - maxListed; more > 0 {
 		e.Detail = append(e.Detail, fmt.Sprintf("and %d more, which `novaplan status` lists.", more))
@@ -30,7 +31,25 @@ func (d *Directory) choices(word, message string, entries []Entry) error {
 	return e
 }
 
-// Unknown returns the error for a word that stands for nothing in the sources that were read, with what may be meant.
+// describe returns an entry's name, and says why a word fits it if that doesn't show.
+func (e *Entry) describe(word string) string {
+	switch word = localWord(word); {
+	case e.origin == inPast:
+		return strings.TrimSpace(e.Name + " (in the past)")
+	case e.origin == inFiles:
+		return e.Name + " (only in the files)"
+	case word == e.Name:
+	case word == e.BootName:
+		return fmt.Sprintf("%s (booted as %s)", e.Name, word)
+	case word == e.Domain:
+		return fmt.Sprintf("%s (its domain is %s)", e.Name, word)
+	case e.planned != "" && (e.planned != e.Address || e.plannedName != e.Name):
+		return fmt.Sprintf("%s (the files make it %s, named %s)", e.Name, e.planned.Local(), e.plannedName)
+	}
+	return e.Name
+}
+
+// Unknown returns the error for a word that stands for nothing, with what may be meant.
 func (r *Resolver) Unknown(word string) *wire.Error {
 	e := &wire.Error{Code: wire.CodeNotFound, Message: fmt.Sprintf("no guest is named %q", word)}
 	if a, err := ParseAddress(word); err == nil && a.Kind() == spec.ModuleKind {
@@ -40,9 +59,9 @@ func (r *Resolver) Unknown(word string) *wire.Error {
 	}
 	var best []string
 	least := maxTypos
-	for _, d := range r.read {
-		for _, entry := range d.Entries {
-			for _, c := range d.candidates(word, entry) {
+	if r.read() == nil {
+		for _, entry := range r.known.Entries {
+			for _, c := range r.known.candidates(word, entry) {
 				if c.distance < least {
 					best, least = nil, c.distance
 				}
@@ -68,6 +87,7 @@ type candidate struct {
 
 // candidates returns what a word may have meant of an entry: the guest, its block, or a module around it.
 func (d *Directory) candidates(word string, e Entry) (all []candidate) {
+	e.Address = e.at()
 	if e.Address.Kind() != "instance" {
 		return nil
 	}
@@ -79,18 +99,19 @@ func (d *Directory) candidates(word string, e Entry) (all []candidate) {
 				least = min(least, n)
 			}
 		}
-		if least == 0 || least <= maxTypos && d.sees(word, e) { // Of another stack, only a guest of that very name.
+		if least == 0 || least <= maxTypos && d.sees(word, &e) { // Of another stack, only a guest of that very name.
 			all = append(all, candidate{string(d.asTyped(word, a)) + note, least})
 		}
 	}
-	spellings := append([]string{e.Name, e.Address.Short(), string(e.Address.Local())}, e.IPs...)
+	spellings := append([]string{e.Address.Short(), string(e.Address.Local())}, e.IPs...)
+	spellings = append(spellings, e.names()...)
 	if strings.HasPrefix(typed, strings.ToLower(e.Name)+".") { // It has a domain.
 		spellings = append(spellings, typed)
 	}
 	if e.Address.Module() != "" {
 		spellings = append(spellings, string(e.Address.Relative()))
 	}
-	offer(e.Address, " ("+e.Name+")", spellings...)
+	offer(e.Address, " ("+cmp.Or(e.Name, "gone")+")", spellings...)
 	if block := e.Address.Block(); block != e.Address {
 		offer(block, " (all its guests)", block.Label(), block.Short(), string(block.Local()))
 	}

@@ -22,6 +22,9 @@ type Filter struct {
 	Images   []string
 	Networks []string
 	Labels   []string // KEY or KEY=VALUE, of the instance's metadata
+
+	// Resolved has the one guest, by its full address, that a word of Guests is known to stand for.
+	Resolved map[string]string
 }
 
 // IsZero reports whether the filter selects everything.
@@ -50,7 +53,7 @@ func zonesOf(s *wire.Status) map[string]string {
 }
 
 func (f *Filter) matches(in *wire.Instance, zone string) bool {
-	return passes(f.Guests, func(p string) bool { return IsGuest(p, in) }) &&
+	return passes(f.Guests, func(p string) bool { return f.isGuest(p, in) }) &&
 		passes(f.Modules, func(p string) bool { return isInModule(p, spec.Address(in.Address)) }) &&
 		passes(f.Hosts, func(p string) bool { return like(p, in.HostName) || p == in.Host }) &&
 		passes(f.Zones, func(p string) bool { return like(p, zone) }) &&
@@ -84,11 +87,19 @@ func like(pattern, text string) bool {
 	return text != "" && (matched || pattern == text)
 }
 
+func (f *Filter) isGuest(word string, in *wire.Instance) bool {
+	if address, ok := f.Resolved[word]; ok {
+		return address == in.Address
+	}
+	return IsGuest(word, in)
+}
+
 // IsGuest reports whether a pattern of Filter.Guests matches an instance. Without a prefix it is about any stack.
 func IsGuest(pattern string, in *wire.Instance) bool {
 	p, a := spec.Address(pattern), spec.Address(in.Address)
-	return (p.Tenant() == "" || p.Tenant() == a.Tenant()) &&
-		(like(string(p.Local()), in.Name) || pattern == in.Host && in.Host != "" ||
+	word := string(p.Local())
+	return word != "" && (p.Tenant() == "" || p.Tenant() == a.Tenant()) &&
+		(like(word, in.Name) || word == in.BootName || word == in.Domain || word == a.Short() || pattern == in.Host ||
 			strings.ContainsAny(pattern, ".[") && p.Local().Covers(a.Local()))
 }
 
