@@ -69,6 +69,52 @@ func TestArchiveOlderThanTheRenameOfAVolume(t *testing.T) {
 	})
 }
 
+// What was renamed since the archive stays one thing, and the plan asks for the moved block if that is gone.
+func TestArchiveOlderThanARename(t *testing.T) {
+	renameVolume := func(l *lab) {
+		l.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
+		l.spec.Volumes[0].Address, l.spec.Instances[0].Attach = "volume.other", []spec.Attach{{Volume: "volume.other"}}
+	}
+	renameGuest := func(l *lab) {
+		l.spec.Moved = []spec.Moved{{From: l.spec.Instances[0].Address, To: "instance.other"}}
+		l.spec.Instances[0].Address = "instance.other"
+	}
+	detach := func(l *lab) { l.spec.Instances[0].Attach = nil }
+	shelve := func(l *lab) { l.spec.Instances[0].State = spec.Shelved }
+	start := func(l *lab) { l.spec.Instances[0].State = spec.Running }
+	stop := func(l *lab) { l.spec.Instances[0].State = spec.Stopped }
+	for name, c := range map[string]struct{ before, after []func(*lab) }{
+		"attached volume": {nil, []func(*lab){renameVolume, stop, start}},
+		"shelved guest":   {[]func(*lab){detach, shelve}, []func(*lab){renameGuest}},
+		"shelved since":   {[]func(*lab){detach}, []func(*lab){renameGuest, shelve}},
+		"unshelved since": {[]func(*lab){detach, shelve}, []func(*lab){renameGuest, start}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := labWithAVolume(t, c.before...)
+				defer func() { l.kill() }()
+				old := l.rec.State()
+				l.applyEach(c.after...)
+				l.must(l.c.Housekeeping(t.Context()))
+				l.kill()
+				l.restore(old)
+				moved := l.spec.Moved
+				l.spec.Moved = nil
+				l.takeover()
+				if st := l.rec.State(); st.Volumes.Len() != 1 || st.Instances.Len()+st.Shelved.Len() != 1 {
+					t.Fatalf("the record has something twice\n%s", l.dump())
+				}
+				if p := l.plan(); p.Blocked() == nil {
+					t.Errorf("without the moved block the plan is %+v", p.Changes)
+				}
+				l.spec.Moved = moved
+				l.apply()
+				l.checkNothingToDo()
+			})
+		})
+	}
+}
+
 func TestTakeoverNamesAVolumeWithoutItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := labWithAVolume(t)

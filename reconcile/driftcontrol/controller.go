@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,6 +54,7 @@ type driftController struct {
 
 	index         uint64 // index of the record at the last readRecord
 	revision      uint64
+	moved         []spec.Moved // the moved blocks of that revision
 	operations    state.Map[*state.Operation]
 	idleApprovals uint64         // state.Approvals when the record last had no open operation
 	idleDesired   *state.Desired // as last read while no operation was open
@@ -144,6 +146,7 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	}
 	if c.revision != st.Revision || len(c.hosts) == 0 {
 		c.syncHosts(ctx, st)
+		c.followRenames(st)
 		for _, h := range c.hosts {
 			h.fullDue = time.Time{} // The revision may have changed its pools.
 		}
@@ -168,6 +171,18 @@ func (c *driftController) readRecord(ctx context.Context) error {
 	c.followSite(st.Site)
 	c.index, c.readAt, c.revision = st.Index, time.Now(), st.Revision
 	return nil
+}
+
+// followRenames brings housekeeping forward once a revision has new moved blocks. It writes the new addresses into the
+// labels, without which a takeover would find the old ones.
+func (c *driftController) followRenames(st state.State) {
+	if st.Desired == nil {
+		return
+	}
+	if moved := st.Desired.Spec.Moved; len(moved) > 0 && c.index != 0 && !slices.Equal(moved, c.moved) {
+		c.housekeepingAt = time.Now()
+	}
+	c.moved = st.Desired.Spec.Moved
 }
 
 // nextWake returns the time until the next scheduled work.

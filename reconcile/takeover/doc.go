@@ -10,6 +10,9 @@
 // unread, for the next try. Each domain that is taken gets a higher generation, so that a former controller that is
 // still running notices that it is behind.
 //
+// An address may be stored in the record, a label and a stamp, of which a rename has reached only some; renames.go
+// decides between them. The planner's identity.Check stops the next plan if an old address has come back nevertheless.
+//
 // A migration that has frozen its instance can't determine the guest's location by itself. Once all hosts were read,
 // the takeover ends it and records the location that the hosts show.
 //

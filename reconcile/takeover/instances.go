@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +31,8 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 	if err != nil {
 		return err
 	}
-	inst.Host, inst.Phase, inst.Why = s.Address, state.Active, ""
+	inst.Address, inst.Host = cmp.Or(t.addresses[inst.UUID], inst.Address), s.Address
+	inst.Phase, inst.Why = state.Active, ""
 	t.checkKeptSource(inst)
 	inst.Stopped = inst.Stopped && !hasGuest(d) // A start writes its stamp before the record knows of it.
 	asRecorded, movedFrom := false, ""
@@ -45,7 +47,7 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 		} else if older {
 			return nil
 		}
-		inst.Address, inst.Generation = recorded.Address, max(recorded.Generation, inst.Generation)
+		inst.Generation = max(recorded.Generation, inst.Generation)
 	} else if other, ok := t.st.Instances.Get(string(inst.Address)); ok && inst.Incarnation <= other.Incarnation {
 		return fmt.Errorf("it is stamped as %s, which is %s in the record: it was left alone",
 			inst.Address, other.Domain)
@@ -66,13 +68,13 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 	if d.Power.Active() {
 		fresh.active = []string{s.Name}
 	}
-	if old != nil {
-		old.definitions++
-		fresh.definitions = old.definitions
-	}
-	switch {
-	case old == nil:
+	if old == nil {
 		t.found[inst.UUID] = fresh
+		return nil
+	}
+	old.definitions++
+	fresh.definitions = old.definitions
+	switch {
 	case len(old.active) > 0 && len(fresh.active) > 0:
 		old.active = append(old.active, s.Name)
 		old.inst.Phase, old.inst.Why, old.asRecorded = state.Frozen, "it runs on "+strings.Join(old.active, " and "),
@@ -80,9 +82,7 @@ func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hyperviso
 	case len(fresh.active) > 0, len(old.active) == 0 && inst.Generation > old.inst.Generation:
 		t.found[inst.UUID] = fresh
 	}
-	if old != nil {
-		t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
-	}
+	t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
 	return nil
 }
 

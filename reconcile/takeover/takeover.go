@@ -74,6 +74,7 @@ type takeover struct {
 	errs  []error
 
 	recorded   map[string]*state.Instance // recorded instances, by UUID
+	addresses  map[string]spec.Address    // see recordedAddresses
 	seenUUIDs  map[string]bool            // UUIDs of all domains that were seen
 	unread     []string                   // names of hosts that could not be read
 	incomplete map[spec.Address]bool      // hosts with a skipped domain of the fleet, which stay unread
@@ -101,6 +102,7 @@ func newTakeover(env Env, desired *spec.Spec) *takeover {
 		stuck:          stuckMigrations(st),
 		found:          map[string]*foundInstance{},
 		recorded:       map[string]*state.Instance{},
+		addresses:      recordedAddresses(st),
 		seenUUIDs:      map[string]bool{},
 		incomplete:     map[spec.Address]bool{},
 		atRecordedHost: map[string]bool{},
@@ -149,6 +151,8 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	}
 	t.skipSuccessors()
 	t.skipDuplicates()
+	t.renameAttachedVolumes()
+	t.renameNetworks()
 	images := t.selectLabelled(seen)
 	for _, uuid := range t.sortedUUIDs() {
 		inst := t.found[uuid].inst

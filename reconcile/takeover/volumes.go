@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 
@@ -11,9 +10,8 @@ import (
 
 // volumeIndex finds the records, operations, labels and instances that refer to a volume.
 type volumeIndex struct {
-	addresses map[string]spec.Address // of the recorded volumes, by UUID
-	busy      map[string]bool         // UUIDs of the volumes that an operation works on
-	labelled  map[poolFile]bool
+	busy     map[string]bool // UUIDs of the volumes that an operation works on
+	labelled map[poolFile]bool
 	// These hold found instances: by their own addresses, and by the UUIDs and addresses of their volumes.
 	instances, byAddress map[spec.Address][]*foundInstance
 	byUUID               map[string][]*foundInstance
@@ -26,12 +24,9 @@ type poolFile struct {
 
 func (t *takeover) indexVolumes() volumeIndex {
 	x := volumeIndex{
-		addresses: map[string]spec.Address{}, busy: map[string]bool{}, labelled: map[poolFile]bool{},
+		busy: map[string]bool{}, labelled: map[poolFile]bool{},
 		instances: map[spec.Address][]*foundInstance{}, byAddress: map[spec.Address][]*foundInstance{},
 		byUUID: map[string][]*foundInstance{},
-	}
-	for _, v := range t.st.Volumes.All() {
-		x.addresses[v.UUID] = v.Address
 	}
 	for op := range t.st.Open() {
 		if op.Volume != nil {
@@ -63,14 +58,6 @@ func (t *takeover) firstTaken(indexed []*foundInstance) *foundInstance {
 		}
 	}
 	return nil
-}
-
-// useRecordedAddress gives a label's volume the address that the record has for it, so that a rename doesn't make two
-// volumes of one file.
-func (t *takeover) useRecordedAddress(l *foundLabel) {
-	if l.Volume != nil {
-		l.Volume.Address = cmp.Or(t.volumes.addresses[l.Volume.UUID], l.Volume.Address)
-	}
 }
 
 // checkVolume is checkShelved for a volume.
