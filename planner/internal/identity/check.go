@@ -57,6 +57,7 @@ func (c *checker) checkProposal() {
 			c.refuseAmbiguity(m, d)
 		}
 	}
+	c.checkTakenOver(ed)
 }
 
 func (c *checker) hold(all ...spec.Address) {

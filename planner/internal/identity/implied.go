@@ -37,6 +37,7 @@ func impliedMoves(st state.State, base, proposed *spec.Spec) []spec.Moved {
 			fmt.Sprint(n.SegmentationID),
 		})
 	})...)
+	moves = append(moves, foundNetworkMoves(st, base, proposed)...)
 	moves = append(moves, renameMoves(proposed, base.Keypairs, proposed.Keypairs, func(k *spec.Keypair) string {
 		return k.PublicKey
 	})...)

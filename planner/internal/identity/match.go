@@ -24,8 +24,8 @@ type ambiguity struct {
 	shortened  bool         // the elements are one shortened list; see areIndistinguishable
 }
 
-// match pairs the elements of one kind. Both lists are empty if no identity can have changed.
-func (ed *edit) match(old, fresh []element) *match {
+// newMatch returns a match in which nothing is paired yet.
+func (ed *edit) newMatch(old, fresh []element) *match {
 	m := &match{edit: ed, old: old, fresh: fresh, oldOf: make([]int, len(fresh)), freshOf: make([]int, len(old)),
 		oldAt: make(map[spec.Address]int, len(old)), freshAt: make(map[spec.Address]int, len(fresh))}
 	for i := range old {
@@ -34,6 +34,12 @@ func (ed *edit) match(old, fresh []element) *match {
 	for j := range fresh {
 		m.oldOf[j], m.freshAt[fresh[j].address] = none, j
 	}
+	return m
+}
+
+// match pairs the elements of one kind. Both lists are empty if no identity can have changed.
+func (ed *edit) match(old, fresh []element) *match {
+	m := ed.newMatch(old, fresh)
 	if len(old) == 0 || len(fresh) == 0 {
 		return m
 	}
@@ -62,7 +68,7 @@ func (ed *edit) match(old, fresh []element) *match {
 	if hasTraits {
 		m.pairRenameChains()
 	}
-	m.pairRenamed()
+	m.pairRenamed(clues)
 	return m
 }
 

@@ -41,7 +41,7 @@ func keyIf(ok bool, key string) string {
 
 // pairRenamed pairs removed elements with new ones. Without evidence it notes an ambiguity, because a guess could give
 // an instance another one's disk.
-func (m *match) pairRenamed() {
+func (m *match) pairRenamed(clues []clue) {
 	if !slices.Contains(m.oldOf, none) || !slices.Contains(m.freshOf, none) {
 		return
 	}
