@@ -63,7 +63,7 @@ func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err
 		case only != "" && !slices.ContainsFunc(chosen, func(c DiskChoice) bool { return c.From == r.From.Name }):
 		case r.To.Name == "":
 			return nil, unpairedError(in, pairs, r.From.Name)
-		case !r.From.Fits(r.To.Bytes):
+		case !r.From.Fits(r.To.Bytes) && !r.isOfSameDisk(b.UUID != "" && b.UUID == in.UUID):
 			return nil, fmt.Errorf("%s has %d MiB in the backup, and its %s only %d: make that larger first",
 				r.From.Name, (r.From.Bytes+1<<20-1)>>20, r.To.Name, r.To.Bytes>>20)
 		default:
@@ -71,6 +71,20 @@ func (b *Backup) Replacements(in *Instance, only string) (all []Replacement, err
 		}
 	}
 	return all, nil
+}
+
+// isOfSameDisk reports whether the copy was taken of the disk that it replaces. It then comes back with the size that
+// the disk really had, which exceeds the recorded one if somebody has grown it by hand.
+func (r Replacement) isOfSameDisk(isOfSameGuest bool) bool {
+	if r.From.Volume != "" {
+		return r.From.Volume == r.To.Volume.UUID
+	}
+	return isOfSameGuest && r.From.Name == r.To.Name
+}
+
+// FitsVolume reports whether the copy can replace the file of a volume. One of the volume itself always can.
+func (d BackupDisk) FitsVolume(v *Volume) bool {
+	return d.Fits(v.Bytes) || d.Volume != "" && d.Volume == v.UUID
 }
 
 // Fits reports whether the copy can replace a disk of a recorded size. The record doesn't count what LVM adds to fill

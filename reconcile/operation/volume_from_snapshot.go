@@ -43,7 +43,7 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	if !from.Fits(v.Bytes) {
+	if !from.FitsVolume(v) {
 		return volumeTooSmall(v, spec.Address(chain[0].ID), from.Bytes)
 	}
 	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))

@@ -70,7 +70,7 @@ func matchLocalDisks(b *state.Backup, have *state.Instance) (disks, lacking stri
 		}
 		at := findDisk(b, have, d)
 		if at < 0 {
-			return "", fmt.Sprintf("%s lacks %s", b.ID, d.Name)
+			return "", explainUnmatched(b, have, d)
 		}
 		names = append(names, b.Disks[at].Name)
 	}
@@ -78,6 +78,17 @@ func matchLocalDisks(b *state.Backup, have *state.Instance) (disks, lacking stri
 		return "", b.ID + " has none of its local disks"
 	}
 	return strings.Join(names, ","), ""
+}
+
+// explainUnmatched says why no disk of a backup would replace d.
+func explainUnmatched(b *state.Backup, have *state.Instance, d state.NamedDisk) string {
+	if !slices.ContainsFunc(b.Disks, func(from state.BackupDisk) bool { return from.Name == d.Name }) {
+		return fmt.Sprintf("%s lacks %s", b.ID, d.Name)
+	}
+	if _, err := b.Replacements(have, d.Name); err != nil {
+		return fmt.Sprintf("%s doesn't fit: %v", b.ID, err)
+	}
+	return fmt.Sprintf("the %s of %s is of another disk", d.Name, b.ID)
 }
 
 // findDisk returns the position in a backup of the disk that would replace d, or -1.

@@ -106,7 +106,7 @@ func (c *volumeCopier) findReplaced(v *state.Volume, ask *plan.Ask) (job *state.
 }
 
 func checkFits(d state.BackupDisk, into *state.Volume) error {
-	if !d.Fits(into.Bytes) {
+	if !d.FitsVolume(into) {
 		return fmt.Errorf(`it has %d MiB, and its source needs size = "%dMiB"`, into.Bytes>>20, (d.Bytes+1<<20-1)>>20)
 	}
 	return nil
