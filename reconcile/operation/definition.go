@@ -195,16 +195,21 @@ func (r *Runner) imageProperties(inst *state.Instance) map[string]string {
 
 // nics returns the interfaces of inst with the bridges or networks that they use on a host.
 func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, error) {
+	return NICsOf(r.desired, inst, host)
+}
+
+// NICsOf returns the NICs that an instance's domain gets on a host, with their filters.
+func NICsOf(desired *state.Desired, inst *state.Instance, host spec.Address) ([]hypervisor.NIC, error) {
 	var nics []hypervisor.NIC
 	for _, n := range inst.NICs {
-		network := r.desired.Index.Networks[n.Network]
+		network := desired.Index.Networks[n.Network]
 		if network == nil {
 			return nil, fmt.Errorf("%w: %s of %s is not in the spec any more", ErrInvalid, n.Network, inst.Address)
 		}
 		if n.SegmentationID != network.SegmentationID {
 			return nil, fmt.Errorf("%w: %s of %s is another VLAN now", ErrInvalid, n.Network, inst.Address)
 		}
-		kind, source, err := NetworkSource(network, r.desired.Index.Hosts[host])
+		kind, source, err := NetworkSource(network, desired.Index.Hosts[host])
 		if err != nil {
 			return nil, err
 		}
