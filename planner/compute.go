@@ -123,7 +123,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
 	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
-	survey.WarnLostStorage(given, hosts, out)
+	reviewAlterations(given, holds, hosts, out)
 	dropUnneededClaims(given, out)
 
 	// Order the jobs and complete the plan.
@@ -155,6 +155,13 @@ func reviewNetworksAndPools(given *input.Given, hosts *fleet.Hosts, out *draft.D
 	port.WarnForbidden(given, out)
 	edits.Pools(given, hosts, out)
 	edits.NewPools(given, out)
+}
+
+// reviewAlterations reports what was lost or altered beside the domains' definitions, and plans to put files back.
+func reviewAlterations(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft) {
+	survey.WarnLostStorage(given, hosts, out)
+	survey.WarnAltered(given, hosts, out)
+	survey.PutBackFiles(given, holds, hosts, out)
 }
 
 // reviewImages adds the lines about their blocks, and the messages about guests that don't match them.

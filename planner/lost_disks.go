@@ -13,6 +13,11 @@ import (
 // Absence holds the recorded files that the listing of a pool lacked.
 type Absence = observed.Absence
 
+// AdviseWithoutBase returns the sentences that lead out if the backing file of an instance's disk is gone for good.
+func AdviseWithoutBase(st state.State, in *state.Instance, d state.Disk, isActive bool) string {
+	return survey.AdviseWithoutBase(st, in, d, isActive)
+}
+
 // DiskLoss describes the disks that an instance's host doesn't find, as plans do.
 type DiskLoss struct {
 	Problem, Remedy string // clauses

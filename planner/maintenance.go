@@ -80,6 +80,7 @@ func planMaintenance(given *input.Given) *Plan {
 	d := surveyDecided(given)
 	maintain.Run(given, d.hosts, d.picker, d.future,
 		relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out), d.out)
+	survey.PutBackFiles(given, d.holds, d.hosts, d.out)
 	order.Jobs(given, d.hosts, d.picker, d.out)
 	relocate.WarnQEMUUsers(given, d.hosts, d.out)
 	return finishPlan(given, d.hosts, d.picker, d.future, d.out)

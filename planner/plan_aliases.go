@@ -161,6 +161,7 @@ const (
 	ReasonFoundSaved     = plan.ReasonFoundSaved
 	ReasonFoundRunning   = plan.ReasonFoundRunning
 	ReasonFoundMissing   = plan.ReasonFoundMissing
+	ReasonFoundNoFile    = plan.ReasonFoundNoFile
 	ReasonFoundChanged   = plan.ReasonFoundChanged
 	ReasonFoundUnclaimed = plan.ReasonFoundUnclaimed
 	ReasonSettings       = plan.ReasonSettings
@@ -252,6 +253,8 @@ const (
 	CodeBackupFails     = plan.CodeBackupFails
 	CodeRestoreAtRisk   = plan.CodeRestoreAtRisk
 	CodeMissing         = plan.CodeMissing
+	CodeDiskSize        = plan.CodeDiskSize
+	CodeFileGone        = plan.CodeFileGone
 	CodeSmallerDisk     = plan.CodeSmallerDisk
 	CodeFirstBoot       = plan.CodeFirstBoot
 	CodePoolShared      = plan.CodePoolShared
@@ -280,6 +283,7 @@ const (
 	CodeWhichNIC        = plan.CodeWhichNIC
 	CodeFilter          = plan.CodeFilter
 	CodeNextStart       = plan.CodeNextStart
+	CodeNoAutostart     = plan.CodeNoAutostart
 	CodePoolIdle        = plan.CodePoolIdle
 	CodePoolFull        = plan.CodePoolFull
 	CodePoolCrowded     = plan.CodePoolCrowded

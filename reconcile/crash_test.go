@@ -185,6 +185,9 @@ var scenarios = []scenario{
 	{"other pools", false, withOtherPool(spec.Running), (*lab).swapPools, 1},
 	{"other pools for what is off", true, withOtherPool(spec.Stopped), (*lab).swapPools, 0},
 	{"restore", true, func(l *lab) { l.wantInstances(2) }, (*lab).loseDomains, 2},
+	{"put files back", false, func(l *lab) { l.wantInstances(1) }, func(l *lab) {
+		l.deleteByHand("np-image-*", "*-config-*")
+	}, 1},
 	{"cache", false, func(*lab) {}, func(l *lab) { l.spec.Images[0].Precache = &spec.Precache{} }, 0},
 	{"claim", true, func(l *lab) { l.wantInstances(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) {
 		l.spec.Hosts = l.spec.Hosts[:3]

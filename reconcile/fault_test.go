@@ -38,6 +38,8 @@ func TestLostAnswers(t *testing.T) {
 		"start":   {"DefineDomain", "StartDomain"},
 		"suspend": {"SaveDomain"},
 
+		"put files back": {"CreateVolume", "UploadVolume", "ResizeVolume"},
+
 		"live adopted": {"CreateVolume", "UploadCompared", "SetAutostart", "Migrate"},
 		"cold adopted": {"CopyDisk", "SendVolume", "DefineDomain"},
 		"other pools":  {"CreateVolume", "MirrorDisk", "PivotDisk", "RepointDisks"},

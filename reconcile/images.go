@@ -146,6 +146,11 @@ func (noImages) EnsureFile(
 	return operation.Image{}, errNoImages
 }
 
+// PutBack refuses.
+func (noImages) PutBack(context.Context, hypervisor.Host, disk.Ref, disk.Original, operation.Progress) error {
+	return errNoImages
+}
+
 // FetchDisk refuses.
 func (noImages) FetchDisk(context.Context, spec.Image, string, operation.Progress) (disk.File, error) {
 	return disk.File{}, errNoImages

@@ -53,6 +53,10 @@ const (
 	// host. Its images on any other host then go to the trash.
 	Replicate Action = "replicate"
 
+	// PutBack makes the files again that an instance has lost, and that hold none of its data: its host's copy of its
+	// image, its config drive and its swap.
+	PutBack Action = "put-back"
+
 	// CheckReady waits until a guest is ready. It changes nothing on a host, so other operations may run beside it.
 	CheckReady Action = "check-ready"
 
@@ -128,6 +132,7 @@ var actionTable = []actionTraits{
 	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
 	{RestoreVolume, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
+	{PutBack, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	{CheckReady, LevelRealSize, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	// levelOfFeatures raises the level of this one.
 	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},

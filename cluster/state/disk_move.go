@@ -18,6 +18,9 @@ type PoolReservation struct {
 // MiB returns the disk's virtual size, rounded up.
 func (d *Disk) MiB() int64 { return (d.Bytes + 1<<20 - 1) >> 20 }
 
+// MayStandOnImage reports whether a disk has a role that begins as an overlay of an image.
+func (d *Disk) MayStandOnImage() bool { return d.Role == "root" || d.Role == DiskRescue }
+
 // Travels reports whether a disk is a file of its host alone, which a migration has to copy.
 func (in *Instance) Travels(d Disk) bool {
 	return d.Path != "" && !in.PoolOf(d).Shared && !d.IsBorrowedDevice()

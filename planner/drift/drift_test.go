@@ -20,7 +20,7 @@ func TestPolicies(t *testing.T) {
 	want := map[Kind]state.DriftPolicy{
 		Stopped: "mend", Crashed: "mend", Saved: "mend", Renamed: "mend", Unfinished: "mend", Backup: "mend",
 		Paused: "report", IOError: "mend", Running: "report", Redefined: "report", Missing: "report", Claim: "report",
-		Elsewhere: "report", Autostart: "mend", AutostartOn: "mend",
+		Elsewhere: "report", Autostart: "mend", AutostartOn: "mend", Image: "report", Size: "report", Boot: "report",
 		Unknown: "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
 	}
 	if diff := cmp.Diff(want, defaults); diff != "" {

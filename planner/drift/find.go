@@ -40,7 +40,7 @@ type Baseline struct {
 	Before state.State
 	// Files returns the record as it was when the files of a pool were listed, which may be long before.
 	Files func(state.Pool) state.State
-	// Shared provides the files of the shared pools. Only Written and Listed are read.
+	// Shared provides the files of the shared pools. Its Hosts are not read.
 	Shared *planner.Observed
 	// Instance returns the address of a recorded instance by its UUID, for domains whose stamp is missing or has an old
 	// address.
@@ -85,6 +85,8 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 		}
 	}
 	f.reportMissingNetworks(missing)
+	f.findAlterations()
+	f.findLapses()
 	f.findUnexpectedDomains()
 	return f.found
 }
@@ -294,8 +296,7 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 
 func (f *finder) reportMissingNetworks(missing map[string]int) {
 	for _, network := range slices.Sorted(maps.Keys(missing)) {
-		f.add(Network, f.host, network,
-			fmt.Sprintf("%s is gone, with %d of our guests plugged into it", network, missing[network]))
+		f.add(Network, f.host, network, f.describeMissingNetwork(network, missing[network]))
 	}
 }
 

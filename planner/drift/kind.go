@@ -26,6 +26,7 @@ const (
 	Redefined  Kind = "redefined"  // a domain isn't defined as recorded
 	Renamed    Kind = "renamed"    // a domain has another name
 	Missing    Kind = "missing"    // a domain is gone from its host
+	Image      Kind = "image"      // the backing file of a disk is gone
 	Claim      Kind = "claim"      // our claim is gone from a host, or another cluster claims it
 	Unfinished Kind = "unfinished" // approved work could not be completed
 	Backup     Kind = "backup"     // the last backup of an instance is older than its block says
@@ -33,8 +34,10 @@ const (
 	Elsewhere  Kind = "elsewhere"  // a domain is on another host than recorded
 	Unknown    Kind = "unknown"    // a domain with our stamp that the record doesn't know
 	Disk       Kind = "disk"       // a disk's file is gone
+	Size       Kind = "size"       // a disk was grown or shrunk by hand
 	Pool       Kind = "pool"       // a pool that has disks of ours is gone
 	Network    Kind = "network"    // a bridge or libvirt network that guests are plugged into is gone
+	Boot       Kind = "boot"       // a network or pool of guests won't return after its host's reboot
 	Host       Kind = "host"       // a host doesn't answer, or as another machine
 )
 
@@ -66,6 +69,7 @@ var kinds = []treatment{
 	{kind: AutostartOn, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundAutostart}},
 	{kind: Renamed, defaultPolicy: state.DriftMend},
 	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundMissing}},
+	{kind: Image, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundNoFile}},
 	{kind: Claim, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundUnclaimed}},
 	{kind: Unfinished, defaultPolicy: state.DriftMend},
 	{kind: Backup, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonBackup}},
@@ -73,8 +77,10 @@ var kinds = []treatment{
 	{kind: Elsewhere, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Unknown, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Disk, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Size, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Pool, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Network, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Boot, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Host, defaultPolicy: state.DriftReport, reportOnly: true},
 }
 

@@ -19,6 +19,8 @@ type Fleet struct {
 	// Gone holds, by the path of a networked pool, the recorded disks that its last scan didn't find, in order. Only a
 	// server scans such a pool, and seldom, so it is never among Listed.
 	Gone map[string][]string
+	// Altered holds, by the path of a shared pool, what its listing has shown to be altered.
+	Altered map[string]Alterations
 	// SharedPools holds the figures of each shared pool as the host that scanned it last has seen them, by path.
 	SharedPools map[string]*state.PoolInventory
 	// CephSpace holds, by path, the space of the pools about which the controller could ask Ceph itself.
@@ -73,6 +75,10 @@ type Host struct {
 	Listed  []string
 	// Absent holds, by the path of a pool, the recorded files that aren't there.
 	Absent map[string]Absence
+	// Altered holds what was found altered in its local pools, and the sizes of its guests' disks wherever they are.
+	Altered Alterations
+	// LapsingNetworks and LapsingPools won't be there after its next boot. Only pools with recorded files are listed.
+	LapsingNetworks, LapsingPools []Lapse
 	// Unlistable holds the paths of the pools in which this host has found more files than libvirt can list.
 	Unlistable []string
 	// SharedBytes holds the bytes that the disks of the host's domains allocate in shared pools, by path.

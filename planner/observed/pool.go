@@ -20,6 +20,10 @@ type IdlePool struct {
 	Cure string
 }
 
+// IsOwn reports whether the libvirt driver has defined the pool. It starts such a pool on demand, and never with its
+// host, which may not have mounted the storage by then.
+func (p *IdlePool) IsOwn() bool { return strings.HasPrefix(p.Name, "np-") }
+
 // Clause describes the problem, to follow the pool's name: "pool /srv/vms CLAUSE".
 func (p *IdlePool) Clause() string {
 	switch {
@@ -41,6 +45,9 @@ func (p *IdlePool) Fix(uri string) string {
 		return "mount " + p.Path
 	}
 	start := fmt.Sprintf("virsh -c %s pool-start %s", uri, p.Name)
+	if !p.IsOwn() {
+		start += " && " + Lapse{Kind: "pool", Name: p.Name}.Fix(uri)
+	}
 	if strings.Contains(p.Why, "missing") {
 		return fmt.Sprintf("virsh -c %s pool-build %s && %s", uri, p.Name, start)
 	}

@@ -31,6 +31,7 @@ const (
 	ReasonFoundSaved     = "found-saved"      // drift: its memory is saved and it is off
 	ReasonFoundRunning   = "found-running"    // drift: it runs and should not
 	ReasonFoundMissing   = "found-missing"    // drift: the domain is gone
+	ReasonFoundNoFile    = "found-no-file"    // drift: its image, its config drive or its swap is gone
 	ReasonFoundChanged   = "found-changed"    // drift: the domain was redefined
 	ReasonFoundUnclaimed = "found-unclaimed"  // drift: our claim is gone from a host
 	ReasonSettings       = "settings"         // only recorded settings change
@@ -121,6 +122,8 @@ const (
 	CodeBackupFails     = "backup-fails"      // its next backup or scheduled snapshot would fail
 	CodeRestoreAtRisk   = "restore-at-risk"   // its backups may not be restorable when they are needed
 	CodeMissing         = "missing"           // the domain is gone, but may be on another host
+	CodeDiskSize        = "disk-size"         // a disk's real size isn't the recorded one
+	CodeFileGone        = "file-gone"         // a file that a guest needs to start is gone
 	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk
 	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only
 	CodePoolShared      = "pool-shared"       // the shared attribute of a pool with disks was edited
@@ -149,6 +152,7 @@ const (
 	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
+	CodeNoAutostart     = "no-autostart"      // a network or pool of guests won't return after its host's reboot
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
 	CodePoolFull        = "pool-full"         // nothing more can be written to a pool
 	CodePoolCrowded     = "pool-crowded"      // a pool has more files than libvirt can list

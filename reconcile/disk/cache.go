@@ -20,6 +20,7 @@ type Cache struct {
 	opts    CacheOptions
 	flights flightGroup[cacheKey, Image]
 	turns   turns[cacheKey] // by pool and tenant
+	refills turns[cacheKey] // by pool and volume
 }
 
 // CacheOptions configures a Cache. The zero value selects the defaults.
@@ -61,6 +62,7 @@ func NewCache(opts CacheOptions) *Cache {
 //   - A volume is deleted only after its slot is seen to be retired. A delayed deletion therefore never hits a newer
 //     volume of the same name.
 //   - Evict retires the slot of a long-unused image by growing its marker.
+//   - A volume that was deleted from outside is filled again under its name if overlays need it; see PutBack.
 type slot struct {
 	host           hypervisor.Host
 	pool           hypervisor.Pool
@@ -68,11 +70,23 @@ type slot struct {
 	digest         string
 }
 
-// The size of a marker, in bytes, encodes the status of its slot.
+// The size of a marker, in bytes, encodes the status of its slot. A marker only grows, so a late call can't bring an
+// earlier status back, and the sizes repeat with the period markerCycle.
 const (
-	markerComplete = sector
-	markerRetired  = 2 * sector
+	markerComplete  = sector
+	markerRetired   = 2 * sector
+	markerRefilling = 3 * sector
+	markerCycle     = 3 * sector
 )
+
+// statusOf returns the status that the size of a marker encodes.
+func statusOf(bytes int64) int64 { return (bytes-1)%markerCycle + 1 }
+
+// IsRetiredMarker reports whether a marker of that size declares its image abandoned.
+func IsRetiredMarker(bytes int64) bool { return statusOf(bytes) == markerRetired }
+
+// IsRefillingMarker reports whether a marker of that size says that its image is being put back, and so is incomplete.
+func IsRefillingMarker(bytes int64) bool { return statusOf(bytes) == markerRefilling }
 
 // slotNames returns the names of the volume and the marker of an image's n-th slot.
 func slotNames(key, format string, n int) (volume, marker string) {
@@ -104,6 +118,7 @@ const (
 	slotComplete                   // a volume that is marked complete
 	slotEmptied                    // marked complete, but the volume was deleted from outside
 	slotRetired                    // marked retired, with or without a volume
+	slotRefilling                  // marked as being put back, with or without a volume
 )
 
 // observe returns the slot's state, and its volume if there is one.
@@ -117,8 +132,10 @@ func (s slot) observe(ctx context.Context) (slotState, hypervisor.Volume, error)
 		return slotFree, v, err
 	}
 	switch marked, exists := markerErr == nil, err == nil; {
-	case marked && marker.Bytes == markerRetired:
+	case marked && IsRetiredMarker(marker.Bytes):
 		return slotRetired, v, nil
+	case marked && IsRefillingMarker(marker.Bytes):
+		return slotRefilling, v, nil
 	case marked && exists:
 		return slotComplete, v, nil
 	case marked:
@@ -198,7 +215,7 @@ func (c *Cache) ensure(
 			image := s.image(v)
 			image.Uploaded = n == filled
 			return image, s.checkVolume(v, file)
-		case state == slotEmptied:
+		case state == slotEmptied, state == slotRefilling:
 			n++
 			continue
 		case state == slotRetired:

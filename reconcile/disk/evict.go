@@ -29,8 +29,8 @@ func Evict(ctx context.Context, gate Gate, file *Target) error {
 		return nil
 	case state == slotUploading:
 		err = s.createMarker(ctx, markerRetired)
-	case state == slotComplete:
-		err = host.ResizeVolume(ctx, pool, s.marker, markerRetired)
+	case state == slotComplete, state == slotRefilling:
+		err = s.advanceMarker(ctx, markerRetired)
 	}
 	if err != nil {
 		return fmt.Errorf("burn %s: %w", s.marker, err)

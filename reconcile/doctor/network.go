@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -26,9 +27,11 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		n := &c.Spec.Networks[i]
 		kind, source, err := operation.NetworkSource(n, s)
 		name := "network " + n.Name
-		switch {
+		switch lapse := findLapse(survey, kind, source); {
 		case err != nil:
 			checks = append(checks, newCheck(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
+		case lapse != nil:
+			checks = append(checks, checkLapse(s, name, *lapse))
 		case hasNetwork(survey.Networks, kind, source):
 			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source+vlanNote(n), ""))
 		case n.Unfiltered() != "" && kind != hypervisor.NetworkLibvirt:
@@ -38,12 +41,35 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		case kind == hypervisor.NetworkBridge:
 			checks = append(checks, missingBridge(s, name, source))
 		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
-			checks = append(checks, newCheck(s, name, planner.CheckFailed,
-				"libvirt network "+source+" is missing or not started",
-				"virsh -c "+distro.Quote(s.URI)+" net-start "+distro.Quote(source)))
+			start := observed.Lapse{Kind: "net", Name: source, Inactive: true}.Fix(s.URI)
+			checks = append(checks, newCheck(s, name, planner.CheckFailed, "libvirt network "+source+" is missing",
+				"virsh -c "+distro.Quote(s.URI)+" net-define FILE && "+start))
 		}
 	}
 	return checks
+}
+
+// findLapse returns the lapse of a libvirt network, or of the one that makes a bridge. It returns nil if there is none.
+func findLapse(survey hypervisor.NetworkSurvey, kind hypervisor.NetworkKind, source string) *observed.Lapse {
+	for _, link := range survey.Links {
+		if kind == hypervisor.NetworkBridge && link.Device == source && link.Network != "" {
+			kind, source = hypervisor.NetworkLibvirt, link.Network
+		}
+	}
+	for _, n := range survey.Networks {
+		if lapse, ok := observe.LapseOf(n); ok && n.Kind == kind && n.Name == source {
+			return &lapse
+		}
+	}
+	return nil
+}
+
+func checkLapse(s *spec.Host, name string, lapse observed.Lapse) planner.Check {
+	status := planner.CheckWarning
+	if lapse.Inactive {
+		status = planner.CheckFailed
+	}
+	return newCheck(s, name, status, lapse.String(), lapse.Fix(s.URI))
 }
 
 // vlanNote says what checkBridgeSettings leaves out.

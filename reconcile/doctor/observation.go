@@ -26,12 +26,31 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 		}
 		checks = append(checks, newCheck(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
+	for _, lapse := range seen.LapsingPools {
+		checks = append(checks, checkLapse(s, "pool "+lapse.Path, lapse))
+	}
+	checks = append(checks, c.checkGuestFiles(s, seen)...)
 	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && c.State.ModeOf(s) == spec.ModeDrain {
 		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "),
 			"virsh -c "+distro.Quote(s.URI)+" list --all"))
 	}
 	return append(checks, c.checkMisplacedGuests(s, seen)...)
+}
+
+// checkGuestFiles reports the guests that couldn't start, because a file of theirs or its backing file is gone.
+func (c *checker) checkGuestFiles(s *spec.Host, seen *planner.HostObservation) (checks []planner.Check) {
+	for _, a := range c.State.Residents(s.Address) {
+		in, ok := c.State.Instances.Get(string(a))
+		if !ok || in.Host != s.Address || c.State.Busy(a) != nil {
+			continue
+		}
+		if gone := c.Observed.GoneFiles(seen, in); len(gone) > 0 {
+			checks = append(checks, newCheck(s, "guests", planner.CheckFailed,
+				fmt.Sprintf("%s can't start without %s", a, strings.Join(gone, " and ")), "novaplan plan"))
+		}
+	}
+	return checks
 }
 
 // checkMisplacedGuests reports guests that are active on this host but recorded on another.

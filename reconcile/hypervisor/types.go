@@ -58,6 +58,9 @@ type Network struct {
 	Kind   NetworkKind `json:"kind"`
 	Name   string      `json:"name"`
 	Active bool        `json:"active"`
+	// Manual is set if a libvirt network has no autostart, and Transient if it has no definition either.
+	Manual    bool `json:"manual,omitempty"`
+	Transient bool `json:"transient,omitempty"`
 }
 
 // NetworkKind is the way in which a NIC is connected.
@@ -355,6 +358,15 @@ type Volume struct {
 	BackingPath string `json:"backing_path,omitempty"`
 	// Exposed is set if every user of the host can open the file; see PoolAccess. Only CreateVolume sets it.
 	Exposed bool `json:"-"`
+}
+
+// DiskSize is the virtual size of a domain's disk, and the bytes that it takes in its pool.
+type DiskSize struct{ Bytes, Allocated int64 }
+
+// ManualPool is an active pool that mounts its storage, and has no autostart.
+type ManualPool struct {
+	Name      string // the pool's name on the host
+	Transient bool   // it has no definition either
 }
 
 // MigrateRequest holds the destination and the options of a migration.

@@ -40,6 +40,9 @@ func (ob Observer) readInventory(
 		case n.Kind == hypervisor.NetworkLibvirt && n.Active:
 			inv.Networks = append(inv.Networks, n.Name)
 		}
+		if lapse, ok := LapseOf(n); ok {
+			o.LapsingNetworks = append(o.LapsingNetworks, lapse)
+		}
 	}
 	for _, link := range survey.Links {
 		o.Links = append(o.Links, planner.Link(link))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -67,7 +68,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written,
 			before.Listed, before.Images
 		with.Idle, with.SharedBytes, with.Unlistable = before.Idle, before.SharedBytes, before.Unlistable
-		with.Absent = before.Absent
+		with.Absent, with.Altered, with.LapsingPools = before.Absent, before.Altered, before.LapsingPools
 		return &with
 	}
 	for pool, absent := range before.Absent {
@@ -112,5 +113,8 @@ func (p Partial) mergeSharedFiles(o *planner.Observed) {
 	}
 	maps.Copy(written, p.Observed.Written)
 	o.Written = written
+	o.Altered = maps.Collect(maps.All(o.Altered))
+	maps.DeleteFunc(o.Altered, func(dir string, _ observed.Alterations) bool { return listed[dir] })
+	maps.Copy(o.Altered, p.Observed.Altered)
 	o.Listed = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(o.Listed), p.Observed.Listed...))))
 }

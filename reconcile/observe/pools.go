@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -21,10 +22,10 @@ type VolumePeeker interface {
 	PeekVolumes(ctx context.Context, pool hypervisor.Pool, describe hypervisor.Selection) ([]hypervisor.Volume, error)
 }
 
-// DiskMeter is implemented by hosts that can tell with one call how many bytes the disks of their domains allocate, by
+// DiskMeter is implemented by hosts that can tell with one call the sizes of the disks of their domains, by
 // path. dirs are the folders that are known to answer. Any file may be omitted, and then costs a call of its own.
 type DiskMeter interface {
-	MeasureDisks(ctx context.Context, dirs []string) map[string]int64
+	MeasureDisks(ctx context.Context, dirs []string) map[string]hypervisor.DiskSize
 }
 
 // observedPool is the raw observation of one pool on one host.
@@ -35,6 +36,7 @@ type observedPool struct {
 	recordedCopies map[string]bool // likewise, of snapshots and shelved instances
 	absent         planner.Absence
 	files          poolFiles
+	volumes        []hypervisor.Volume // its listing
 	listed         bool
 	missing        bool                 // the host has no libvirt pool for it yet
 	unlistable     bool                 // it has too many files
@@ -76,15 +78,19 @@ func (ob Observer) readPools(ctx context.Context, v *visit, advice distro.Host) 
 	}
 	slices.SortStableFunc(v.pools, func(a, b observedPool) int { return strings.Compare(a.pool.Path, b.pool.Path) })
 	v.pools = slices.CompactFunc(v.pools, func(a, b observedPool) bool { return a.pool.Path == b.pool.Path })
-	sizes := measureDisks(ctx, v)
+	sizes := ob.measureDisks(ctx, v)
 	for i := range v.pools {
 		if s := &v.pools[i]; !s.pool.Shared && s.mayHaveOwnFiles(v.seen) {
 			if err := listFiles(ctx, v.conn, s, sizes); err != nil {
 				return err
 			}
+			if err := ob.findAlterations(ctx, v, s, &v.seen.Altered); err != nil {
+				return err
+			}
 			s.listed = s.listed || s.missing // A pool that isn't there yet has no files.
 		}
 	}
+	readManualPools(ctx, v)
 	return ob.examinePools(ctx, v)
 }
 
@@ -140,8 +146,9 @@ func (s *observedPool) mayHaveOwnFiles(o *planner.HostObservation) bool {
 	return s.doubt == "" && (o.Claimed || len(s.recordedFiles)+len(s.recordedCopies) > 0)
 }
 
-// measureDisks returns the sizes of the disks of a host's domains, and keeps those in shared pools for their listing.
-func measureDisks(ctx context.Context, v *visit) map[string]int64 {
+// measureDisks returns the bytes that the disks of a host's domains allocate, and keeps those in shared pools for their
+// listing. It notes the disks whose virtual size isn't the recorded one.
+func (ob Observer) measureDisks(ctx context.Context, v *visit) map[string]int64 {
 	var dirs, shared []string
 	for i := range v.pools {
 		s := &v.pools[i]
@@ -158,7 +165,12 @@ func measureDisks(ctx context.Context, v *visit) map[string]int64 {
 	if !ok || len(dirs) == 0 {
 		return nil
 	}
-	sizes := meter.MeasureDisks(ctx, dirs)
+	measured := meter.MeasureDisks(ctx, dirs)
+	ob.compareMeasured(v, measured)
+	sizes := make(map[string]int64, len(measured))
+	for file, size := range measured {
+		sizes[file] = size.Allocated
+	}
 	if len(shared) > 0 {
 		v.seen.SharedBytes = maps.Clone(sizes)
 		maps.DeleteFunc(v.seen.SharedBytes, func(file string, _ int64) bool {
@@ -189,6 +201,7 @@ func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, si
 		return err
 	}
 	seen.files, seen.listed = summarizeFiles(volumes, seen.recordedFiles, sizes), err == nil
+	seen.volumes = volumes
 	seen.missing, seen.unlistable = errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrTooManyFiles)
 	if seen.listed || seen.missing && !seen.pool.Shared && seen.pool.Traits().Files {
 		seen.absent = seen.findAbsent(volumes)
@@ -296,19 +309,19 @@ func suppressJitter(recorded *state.PoolInventory, seen state.PoolInventory) sta
 	return seen
 }
 
-// The names of cached images and the size of their markers, as package disk writes them.
+// The names of cached images and of their markers, as package disk writes them.
 const (
-	imagePrefix          = "np-image-"
-	imageMarker          = ".ok"
-	abandonedMarkerBytes = 1024 // size in bytes of a marker that declares its image abandoned
+	imagePrefix = "np-image-"
+	imageMarker = ".ok"
 )
 
 // cachedImages returns the sorted keys, without "sha256:", of the complete images in a pool. An image is complete
-// if it has a marker that doesn't declare it abandoned.
+// if it has a marker that declares it neither abandoned nor incomplete.
 func cachedImages(volumes []hypervisor.Volume) []string {
 	marked := map[string]bool{}
 	for i := range volumes {
-		if base, ok := strings.CutSuffix(volumes[i].Name, imageMarker); ok && volumes[i].Bytes != abandonedMarkerBytes {
+		base, ok := strings.CutSuffix(volumes[i].Name, imageMarker)
+		if size := volumes[i].Bytes; ok && !disk.IsRetiredMarker(size) && !disk.IsRefillingMarker(size) {
 			marked[base] = true
 		}
 	}

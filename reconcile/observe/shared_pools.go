@@ -93,6 +93,7 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 		if lister.listed {
 			o.Listed = append(o.Listed, pool.Path)
 			maps.Copy(o.Written, lister.files.written)
+			ob.findSharedAlterations(ctx, lister, o)
 		} else if lister.missing { // This host has no libvirt pool for the folder yet.
 			continue
 		} else if !lister.unlistable {

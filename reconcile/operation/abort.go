@@ -185,6 +185,15 @@ func (a abortableImages) EnsureFile(
 	})
 }
 
+func (a abortableImages) PutBack(
+	ctx context.Context, host hypervisor.Host, at disk.Ref, from disk.Original, progress Progress,
+) error {
+	_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, a.Images.PutBack(ctx, host, at, from, progress)
+	})
+	return err
+}
+
 func (a abortableImages) FetchDisk(
 	ctx context.Context, image spec.Image, which string, progress Progress,
 ) (disk.File, error) {

@@ -110,6 +110,13 @@ func (r *Runner) sendBase(
 	ctx context.Context, dest, source hypervisor.Host, from disk.Ref, base hypervisor.Volume, sum []byte,
 	of spec.Address,
 ) (Image, error) {
+	file := streamBase(source, from, base, sum)
+	file.Of = of
+	return r.env.Images.EnsureFile(ctx, dest, r.cachePool(), file, r.transferProgress("copying "+base.Name))
+}
+
+// streamBase returns a file with a known checksum as the source of an upload.
+func streamBase(source hypervisor.Host, from disk.Ref, base hypervisor.Volume, sum []byte) disk.File {
 	sent := sha256.New()
 	open := func(ctx context.Context) (io.ReadCloser, error) {
 		sent.Reset()
@@ -120,9 +127,7 @@ func (r *Runner) sendBase(
 		}{io.TeeReader(d, sent), d}, nil
 	}
 	check := func() error { return compareChecksums(base.Name, sent.Sum(nil), sum) }
-	file := disk.NewStreamedFile(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
-	file.Of = of
-	return r.env.Images.EnsureFile(ctx, dest, r.cachePool(), file, r.transferProgress("copying "+base.Name))
+	return disk.NewStreamedFile(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
 }
 
 // compareChecksums fails if the checksum of a copy differs from the original's.

@@ -56,6 +56,8 @@ type Images interface {
 	EnsureFile(
 		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress,
 	) (Image, error)
+	// PutBack fills a cached image's volume again, under the name that overlays have for it, unless it is intact.
+	PutBack(ctx context.Context, host hypervisor.Host, at disk.Ref, from disk.Original, progress Progress) error
 	// FetchDisk returns a disk of an image as a qcow2 file; see spec.Volume for which.
 	FetchDisk(ctx context.Context, image spec.Image, which string, progress Progress) (disk.File, error)
 	// ConfigDrive returns the content of the instance's config drive; nil when it has none.

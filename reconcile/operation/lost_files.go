@@ -61,8 +61,11 @@ func remakeLostFiles(ctx context.Context, r *Runner) error {
 	return r.commitStep(ctx, "lost")
 }
 
+// stepBlankingPrefix is committed with the path of a lost disk. From then on, a volume there may not be filled yet.
+const stepBlankingPrefix = "blanking "
+
 func (r *Runner) remakeIfLost(ctx context.Context, d state.Disk) error {
-	begun := "blanking " + d.Path // From then on, a volume that exists may not be zeroed yet.
+	begun := stepBlankingPrefix + d.Path
 	if !r.isCommitted(begun) {
 		if exists, err := r.fileExists(ctx, r.refOf(r.inst.Host, d)); err != nil || exists {
 			return err

@@ -198,6 +198,9 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 	if err := r.checkStartsAlone(ctx, host); err != nil {
 		return err
 	}
+	if err := r.putImagesBackForStart(ctx, host); err != nil {
+		return err
+	}
 	if err := r.refreshStaleDrive(ctx, host); err != nil {
 		return err
 	}

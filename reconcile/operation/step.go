@@ -87,6 +87,7 @@ func Steps() []Sequence {
 		{Action: state.Redefine, Steps: redefineSteps()},
 		{Action: state.Rewire, Steps: rewireSteps()},
 		{Action: state.RestoreDomain, Steps: restoreSteps()},
+		{Action: state.PutBack, Steps: putBackSteps()},
 		{Action: state.CacheImage, Steps: cacheSteps()},
 		{Action: state.ClaimHost, Steps: claimSteps()},
 		{Action: state.Unclaim, Steps: unclaimSteps()},

@@ -69,7 +69,8 @@ func (f *fleet) makeStrangers() {
 	for _, h := range f.lab.Hosts {
 		f.lab.Exec(h.Name, "sh", "-ec", `cd `+strangerImages+`; mkdir ../data; truncate -s 1M win.iso
 			echo "<network><name>default</name><bridge name='virbr0'/></network>" | virsh net-define /dev/stdin
-			virsh 'net-start default; pool-define-as images dir --target `+strangerImages+`; pool-start images'`)
+			virsh 'net-start default; net-autostart default
+				pool-define-as images dir --target `+strangerImages+`; pool-start images'`)
 	}
 	f.lab.Exec("kvm1", "sh", "-ec", `cd `+strangerImages+`; cp /srv/shared/base.qcow2 .
 		qemu-img create -f qcow2 -F qcow2 -b $PWD/base.qcow2 db-root.qcow2 128M

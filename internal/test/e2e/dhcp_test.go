@@ -124,6 +124,7 @@ func TestDHCPInALibvirtNetwork(t *testing.T) {
 	for _, host := range hosts {
 		f.lab.Virsh(host, "net-define", filepath.Join(f.dir, "nat.xml"))
 		f.lab.Virsh(host, "net-start", "nat")
+		f.lab.Virsh(host, "net-autostart", "nat")
 	}
 	// hasEntries compares our entries on all hosts, running and stored, and looks for the other one.
 	hasEntries := func(want ...string) {

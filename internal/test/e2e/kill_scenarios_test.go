@@ -22,6 +22,7 @@ var touchesNoDisk = map[string]string{
 	"suspend":        "saves memory, into a file of libvirt's",
 	"redefine":       "changes the definition, and keeps its disks",
 	"restore":        "defines a lost domain with the disks that it had, and at most writes its config drive",
+	"put-back":       "writes an image, a config drive or swap, which hold no guest data",
 	"rewire":         "changes NICs, and the config drive, which holds no guest data",
 	"verify backups": "only reads",
 	"scan backups":   "only reads",

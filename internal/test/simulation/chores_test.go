@@ -49,6 +49,7 @@ func (s *simulation) chores() []func() {
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
 		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,
+		s.deleteImageByHand,
 		s.shareFolder, s.shareFolder, s.migrateRevertibly, s.migrateRevertibly, edit(s.shelveLocally),
 		s.cancelAfter(s.doChore), s.cancelAfter(edit(s.editPool)), s.cancelAfter(s.rebalance),
 		s.failRollout, s.failRollout,

@@ -85,7 +85,7 @@ func (u *Updater) ReportMissingNetworks() {
 			if guests := u.missingNetworks[missingNetwork{h, n}]; guests != nil {
 				u.reportAffected(guests, plan.Message{Address: n.Address, Source: n.Source,
 					Summary: fmt.Sprintf("on %s %s", h.Name(), u.future.Hosts[h.Ordinal].Lacks(n)),
-					Detail:  []string{"Make it there, or correct the network block."}})
+					Detail:  []string{adviseOnNetwork(h, n)}})
 			}
 		}
 		if guests := u.missingNetworks[missingNetwork{host: h}]; guests != nil {
@@ -102,6 +102,14 @@ func (u *Updater) ReportMissingNetworks() {
 				Detail: []string{"Without its bridge a guest can't be started again. `novaplan doctor` looks for it."}})
 		}
 	}
+}
+
+// adviseOnNetwork says how a host gets a network that it lacks.
+func adviseOnNetwork(h *fleet.Host, n *spec.Network) string {
+	if lapse := h.Observed.LapseOfNetwork(n.LibvirtNetwork); lapse != nil && h.Spec != nil {
+		return "To start it, now and with its host: " + lapse.Fix(h.Spec.URI)
+	}
+	return "Make it there, or correct the network block."
 }
 
 // reportAffected completes m with the guests that it concerns, and reports it.

@@ -14,8 +14,8 @@ import (
 func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh) {
 	var all []state.Refresh
 	for address, h := range obs.Hosts {
-		if h != nil && len(h.Inspected) > 0 {
-			all = append(all, refreshesOn(st, address, h)...)
+		if h != nil && (len(h.Inspected) > 0 || obs.HasAlterations(h)) {
+			all = append(all, refreshesOn(st, obs, address)...)
 		}
 	}
 	if st.Level >= state.LevelDrift {
@@ -72,7 +72,8 @@ func hidesVolume(h *observed.Host, in *state.Instance) bool {
 		len(in.OtherDisks(state.DisksInUse{Defined: h.Domains[at].Disks, Backing: h.Domains[at].Backing})) > 0
 }
 
-func refreshesOn(st state.State, host spec.Address, h *observed.Host) (all []state.Refresh) {
+func refreshesOn(st state.State, obs *observed.Fleet, host spec.Address) (all []state.Refresh) {
+	h := obs.Hosts[host]
 	for _, a := range st.Residents(host) {
 		in, ok := st.Instances.Get(string(a))
 		if !ok || in.Found == nil || in.Host != host {
@@ -83,7 +84,26 @@ func refreshesOn(st state.State, host spec.Address, h *observed.Host) (all []sta
 				Instance: a, UUID: in.UUID, Generation: seen.Generation, Found: seen.Found, Disks: seen.Disks,
 				Machine: seen.Machine, CPU: seen.CPU,
 			})
+		} else if disks := withRealSizes(obs, h, in); disks != nil {
+			all = append(all, state.Refresh{
+				Instance: a, UUID: in.UUID, Generation: in.Generation, Found: *in.Found, Disks: disks,
+				Machine: in.Machine, CPU: in.CPU,
+			})
 		}
 	}
 	return all
+}
+
+// withRealSizes returns the disks of an adopted guest if its owner has resized one, which leaves its definition as it
+// is. Otherwise it returns nil.
+func withRealSizes(obs *observed.Fleet, h *observed.Host, in *state.Instance) (disks []state.Disk) {
+	for i, d := range in.Disks {
+		if bytes := obs.RealSize(h, d); bytes > 0 && !d.IsVolume() {
+			if disks == nil {
+				disks = slices.Clone(in.Disks)
+			}
+			disks[i].Bytes = bytes
+		}
+	}
+	return disks
 }

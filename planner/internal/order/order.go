@@ -40,9 +40,9 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 	sortTopologically(out)
 }
 
-// chainPerInstance puts the jobs of each instance in sequence: adopt, redefine, restore or snapshot, rebuild, move,
-// stop, resize, other changes, pause or suspend, backup. An early resume comes right after the adoption, and an early
-// stop or resize right before the move.
+// chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot,
+// rebuild, move, stop, resize, other changes, pause or suspend, backup. An early resume comes before the redefinition,
+// and an early stop or resize right before the move.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	for rank := firstRank; rank <= lastRank; rank++ {
@@ -67,14 +67,16 @@ func chainPerInstance(given *input.Given, out *draft.Draft) {
 	}
 }
 
-const firstRank, lastRank = -1, 8
+const firstRank, lastRank = -2, 8
 
 func rankOf(j *draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
 		return lastRank
-	case j.Op.Action == state.Adopt, j.Early && startsGuest(j):
+	case j.Op.Action == state.Adopt, j.Op.Action == state.PutBack:
 		return firstRank
+	case j.Early && startsGuest(j):
+		return -1
 	case j.Early:
 		return 2
 	case j.AfterStop:

@@ -3,7 +3,6 @@ package survey
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -14,9 +13,6 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// ownPoolPrefix begins the names of the pools that the libvirt driver defines.
-const ownPoolPrefix = "np-"
 
 // warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
 // never starts those by itself, and networked pools, which HoldStalled reports.
@@ -33,7 +29,7 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	}
 	for i := range h.Observed.Idle {
 		p := &h.Observed.Idle[i]
-		if p.Why == "" && strings.HasPrefix(p.Name, ownPoolPrefix) || isNetworked(p.Path) {
+		if p.Why == "" && p.IsOwn() || isNetworked(p.Path) {
 			continue
 		}
 		m := plan.Message{

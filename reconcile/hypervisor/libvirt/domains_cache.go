@@ -24,7 +24,8 @@ type domainCache struct {
 	entries   map[golibvirt.UUID]cachedDomain
 	clock     uint64                    // counts the calls of forget
 	changedAt map[golibvirt.UUID]uint64 // the clock at each domain's last change
-	sizes     map[string]int64          // bytes allocated by the disks of active domains at the last listing, by path
+
+	sizes map[string]hypervisor.DiskSize // of the disks of active domains at the last listing, by path
 
 	// overdue counts the unanswered requests for statistics that nobody waits for any more. A QEMU that hangs keeps
 	// one pending, and with it one of the connection's five requests.
@@ -111,7 +112,7 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	maps.DeleteFunc(c.entries, func(id golibvirt.UUID, _ cachedDomain) bool { return !exists[id] })
 	maps.DeleteFunc(c.changedAt, func(id golibvirt.UUID, _ uint64) bool { return !exists[id] })
 	maxAge := min(hypervisor.MaxAge(ctx), max(shortestAge, time.Duration(len(listed))*agePerDomain))
-	l, c.sizes = cachedListing{c, c.clock, maxAge, map[golibvirt.UUID]string{}}, map[string]int64{}
+	l, c.sizes = cachedListing{c, c.clock, maxAge, map[golibvirt.UUID]string{}}, map[string]hypervisor.DiskSize{}
 	for _, r := range slices.Concat(running, stopped) {
 		maps.Copy(c.sizes, diskSizes(r))
 		if hasEvents && !lacksQEMUFigures(r) {
@@ -159,17 +160,19 @@ func fingerprint(r golibvirt.DomainStatsRecord) string {
 	return string(text)
 }
 
-// diskSizes returns the bytes that a domain's disks allocate, by path. libvirt calls that figure "physical" when it
-// comes from QEMU, and "allocation" when it has opened the file itself.
-func diskSizes(r golibvirt.DomainStatsRecord) map[string]int64 {
-	sizes, figure := map[string]int64{}, ".physical"
+// diskSizes returns the sizes of a domain's disks, by path. libvirt calls the allocated bytes "physical" when the
+// figure comes from QEMU, and "allocation" when it has opened the file itself.
+func diskSizes(r golibvirt.DomainStatsRecord) map[string]hypervisor.DiskSize {
+	sizes, figure, params := map[string]hypervisor.DiskSize{}, ".physical", typedParams(r.Params)
 	if r.Dom.ID < 0 {
 		figure = ".allocation"
 	}
 	for _, p := range r.Params {
 		file, _ := p.Value.I.(string)
 		if block, ok := strings.CutSuffix(p.Field, ".path"); ok {
-			sizes[file] = typedParams(r.Params).integer(block + figure)
+			sizes[file] = hypervisor.DiskSize{
+				Bytes: params.integer(block + ".capacity"), Allocated: params.integer(block + figure),
+			}
 		}
 	}
 	return sizes
@@ -206,15 +209,15 @@ func isSettled(d *hypervisor.Domain) bool {
 	return !d.Held && !d.Migrating && d.Power != hypervisor.PowerIncoming
 }
 
-// MeasureDisks returns the bytes that the disks of the domains that were listed last allocate, by path, as far as one
+// MeasureDisks returns the sizes of the disks of the domains that were listed last, by path, as far as a single
 // call can tell. libvirt locks an inactive domain while it opens its files, and storage that hangs would then block
 // every listing. So such a domain is measured only if all its files are in dirs, which the caller has just seen answer.
-func (h *host) MeasureDisks(ctx context.Context, dirs []string) map[string]int64 {
+func (h *host) MeasureDisks(ctx context.Context, dirs []string) map[string]hypervisor.DiskSize {
 	s, err := h.supervisor.session(ctx)
 	if err != nil {
 		return nil
 	}
-	sizes, files := map[string]int64{}, map[golibvirt.UUID][]string{}
+	sizes, files := map[string]hypervisor.DiskSize{}, map[golibvirt.UUID][]string{}
 	var inactive []golibvirt.Domain
 	isElsewhere := func(file string) bool { return isInCeph(file) || !slices.Contains(dirs, path.Dir(file)) }
 	s.domains.mu.Lock()
@@ -232,6 +235,7 @@ func (h *host) MeasureDisks(ctx context.Context, dirs []string) map[string]int64
 			s.domains.forget(r.Dom.UUID)
 		}
 	}
-	maps.DeleteFunc(sizes, func(_ string, bytes int64) bool { return bytes == 0 }) // libvirt couldn't tell.
+	// A zero means that libvirt couldn't tell.
+	maps.DeleteFunc(sizes, func(_ string, size hypervisor.DiskSize) bool { return size.Allocated == 0 })
 	return sizes
 }

@@ -35,7 +35,7 @@ func TestCachedDomainsFollowChanges(t *testing.T) {
 	}
 	virsh := func(command string) { lab.Virsh("kvm1", strings.ReplaceAll(command, "VM", def.Name)) }
 	meter := host.(interface {
-		MeasureDisks(context.Context, []string) map[string]int64
+		MeasureDisks(context.Context, []string) map[string]hypervisor.DiskSize
 	})
 	defer lab.Exec("kvm1", "rm", "-f", pool.Path+"/"+def.Name+".top")
 	for _, change := range []string{
@@ -63,7 +63,8 @@ func TestCachedDomainsFollowChanges(t *testing.T) {
 		must(t, err)
 		eventually(t, "measure the disk after "+change, func() bool {
 			list(time.Hour)
-			return meter.MeasureDisks(ctx, []string{pool.Path})[file.Path] == file.Allocated
+			return meter.MeasureDisks(ctx, []string{pool.Path})[file.Path] ==
+				hypervisor.DiskSize{Bytes: file.Bytes, Allocated: file.Allocated}
 		})
 	}
 	before := list(time.Hour)

@@ -71,7 +71,7 @@ func (h *host) listLibvirtNetworks(ctx context.Context, survey *hypervisor.Netwo
 			}
 		}
 	}
-	return nil
+	return h.markManualNetworks(ctx, survey.Networks)
 }
 
 // readNetworkLink adds the bridge of a libvirt network to survey, with the host's addresses there.

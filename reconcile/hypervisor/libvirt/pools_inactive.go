@@ -77,8 +77,9 @@ func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir strin
 		}
 		if files == 0 {
 			return fmt.Errorf("%w: libvirt's pool %s is inactive and its folder empty, "+
-				"so something may have to be mounted there; if not: virsh pool-start %s",
-				hypervisor.ErrState, p.doc.Name, p.doc.Name)
+				"so something may have to be mounted there; if not: "+
+				"virsh pool-start %[2]s && virsh pool-autostart %[2]s",
+				hypervisor.ErrState, p.doc.Name)
 		}
 	}
 	h.poolMu.Lock()

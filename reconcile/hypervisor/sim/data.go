@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -46,9 +47,13 @@ func (t *txn) overwrite(f file, data Data) {
 
 // readChain returns what a file holds together with its backing files, as a host sees them.
 func (w *World) readChain(h *host, at string) (data Data, err error) {
+	var above *pool
 	for range maxChain {
-		_, v := w.findDisk(h, at)
-		if v == nil {
+		p, v := w.findDisk(h, at)
+		if v == nil && above != nil {
+			p, v = above, above.unlinked[path.Base(at)]
+		}
+		if above = p; v == nil {
 			return data, fmt.Errorf("%s on %s: %w", at, h.name, hypervisor.ErrNotFound)
 		}
 		if data, at = data.Over(v.layer()), v.BackingPath; at == "" {

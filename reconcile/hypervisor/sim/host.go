@@ -57,6 +57,8 @@ type hostState struct {
 
 	Reservations []hypervisor.Reservation `json:"reservations,omitempty"`
 
+	Startups map[string]Startup `json:"startups,omitempty"` // see World.SetStartup
+
 	FailingBoots int `json:"failing_boots,omitempty"` // see World.SetFailingBoots
 
 	Outlets      map[string]bool        `json:"outlets,omitempty"`       // whether each is on, by plug
@@ -236,9 +238,9 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 			}
 		}
 		maps.DeleteFunc(found, func(n hypervisor.Network, _ bool) bool { return c.host.isUnplugged(n) })
-		return slices.SortedFunc(maps.Keys(found), func(a, b hypervisor.Network) int {
+		return c.host.withStartups(slices.SortedFunc(maps.Keys(found), func(a, b hypervisor.Network) int {
 			return strings.Compare(string(a.Kind)+a.Name, string(b.Kind)+b.Name)
-		}), nil
+		})), nil
 	})
 }
 

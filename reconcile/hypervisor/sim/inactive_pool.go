@@ -54,15 +54,15 @@ func (c *conn) ConfirmPool(ctx context.Context, want hypervisor.Pool, name strin
 	})
 }
 
-// MeasureDisks returns the bytes that the disks of the host's domains allocate in some folders.
-func (c *conn) MeasureDisks(_ context.Context, dirs []string) map[string]int64 {
+// MeasureDisks returns the sizes of the disks that the host's domains have in some folders.
+func (c *conn) MeasureDisks(_ context.Context, dirs []string) map[string]hypervisor.DiskSize {
 	c.world.mu.Lock()
 	defer c.world.mu.Unlock()
-	sizes := map[string]int64{}
+	sizes := map[string]hypervisor.DiskSize{}
 	for _, d := range c.host.domains {
 		for _, disk := range d.currentDef().Disks {
 			if f := c.world.findFile(c.host, disk.Path); f.volume != nil && slices.Contains(dirs, f.pool.path) {
-				sizes[disk.Path] = f.describe(f.pool, f.name).Allocated
+				sizes[disk.Path] = hypervisor.DiskSize{Bytes: f.Bytes, Allocated: f.describe(f.pool, f.name).Allocated}
 			}
 		}
 	}

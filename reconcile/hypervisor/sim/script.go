@@ -25,6 +25,10 @@ full|free HOST [POOL]               the pool has no space; has space again
 unmount|mount HOST POOL             a shared pool vanishes from the host; is back
 stop|start HOST POOL                a local pool is inactive; active again
 unplug|plug HOST NETWORK            a bridge or libvirt network vanishes from the host; is back
+manual|transient HOST NAME          a libvirt network, or the pool that mounts a path, has no autostart; no definition
+inactive|autostart HOST NAME        such a network is stopped; either is started, and has autostart again
+resize HOST GLOB MIB                the files that match get that virtual size
+delete HOST GLOB                    the files that match are deleted
 switch HOST[/PLUG] FAULT            its BMC or outlet: works, silent, dies (with the host), stuck, late, lies (says off)
 lease HOST cut|back                 the host can't renew its lease; can again
 watchdog HOST off|on                its guests would outlive its lease; wouldn't
@@ -73,7 +77,13 @@ func (w *World) do(verb string, args []string) error {
 			w.Inject(f)
 		}
 		return err
+	case "resize", "delete", string(Manual), string(Transient), string(Inactive), string(Autostart):
+		return w.doByHand(verb, args)
 	}
+	return w.doToHost(verb, args)
+}
+
+func (w *World) doToHost(verb string, args []string) error {
 	if len(args) == 0 || len(args) > 2 {
 		return fmt.Errorf("want %s HOST and at most one more word", verb)
 	}

@@ -23,6 +23,8 @@ type pool struct {
 	used    int64 // sum of Allocated
 	vouched bool  // see VouchPool
 	change  groupChange
+
+	unlinked map[string]*volume // see World.DeleteFiles; it isn't journalled
 }
 
 // poolState is the journalled state of a pool, other than its volumes.

@@ -154,7 +154,9 @@ func (f *finder) addDifference(d drift.Finding) {
 	case d.Kind == drift.Claim && f.Seen.Hosts[d.Address].Inventory.Owner == "":
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message,
 			"if it was reinstalled, `novaplan apply` claims it again")
-	case d.Kind == drift.Network:
+	case d.Kind == drift.Size:
+		f.add(keyOf(Drift, d.Address, d.What), d.Message, advisePlan)
+	case d.Kind == drift.Network, d.Kind == drift.Boot:
 		f.add(keyOf(Drift, d.Address, d.What), d.Message, adviseDoctor)
 	default:
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, advisePlan)

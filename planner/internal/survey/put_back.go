@@ -1,0 +1,174 @@
+package survey
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// PutBackFiles deals with the guests that couldn't start, because somebody has deleted a file of theirs. What novaplan
+// can make again is put back before the guest's other jobs. Without any other file, a running guest is not stopped.
+// It must follow the phases that add jobs for instances.
+func PutBackFiles(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft) {
+	for _, h := range hosts.All {
+		if !h.Reachable || observed.IsShutOut(given.State, h.Address()) ||
+			len(h.Observed.Absent) == 0 && !given.Observed.HasAlterations(h.Observed) {
+			continue
+		}
+		for _, in := range given.InstancesOn(h.Address()) {
+			if len(given.Observed.GoneFiles(h.Observed, in)) == 0 || holds.Has(in.Address) {
+				continue
+			}
+			want := given.Index.Instances[in.Address]
+			inst := &fleet.Instance{Have: in, Want: want, Host: h, Domain: findDomain(h, in)}
+			if m := (mender{given, out, inst}); m.isSettled() {
+				m.decide()
+			}
+		}
+	}
+}
+
+// mender decides about one instance that lacks files.
+type mender struct {
+	given *input.Given
+	out   *draft.Draft
+	inst  *fleet.Instance
+}
+
+func (m mender) hasJob(is func(*draft.Job) bool) bool {
+	return slices.ContainsFunc(m.out.JobsOf(m.inst.Address()), is)
+}
+
+// isSettled reports whether the guest is at rest, and keeps its disks.
+func (m mender) isSettled() bool {
+	in, d := m.inst.Have, m.inst.Domain
+	return m.inst.Want != nil && in.Phase == state.Active && d != nil && d.Cluster != "" && !d.Migrating && !d.Held &&
+		!slices.ContainsFunc(m.out.Freeze, func(f state.Freeze) bool { return f.Instance == in.Address }) &&
+		!m.hasJob(func(j *draft.Job) bool {
+			return j.Approved || j.Op.Action == state.Rebuild || j.Op.Action == state.Revert ||
+				j.Op.Action == state.Unrescue
+		})
+}
+
+// isSurveyed reports whether the plan is to show all that is wrong with the instance, and not only to act on it.
+func (m mender) isSurveyed() bool {
+	a := m.inst.Address()
+	return len(m.given.Options.Asks) == 0 && !m.given.Options.IsMaintenance() && m.given.Owns(a) && m.given.Chooses(a)
+}
+
+func (m mender) decide() {
+	var remade []string
+	seen, isActive := m.inst.Host.Observed, m.inst.Domain.Power.Active()
+	for _, d := range m.inst.Have.Disks {
+		isBlank := (d.Role == "config" || d.Role == "swap") && m.inst.Have.PoolOf(d).Traits().Files
+		switch base := m.given.Observed.LostBase(seen, d); {
+		case base != "" && (d.Found || !strings.HasPrefix(path.Base(base), "np-image-")):
+			m.report(base, "Put that file back from wherever you have it.",
+				AdviseWithoutBase(m.given.State, m.inst.Have, d, isActive))
+			return
+		case base != "":
+			remade = append(remade, base)
+		case !seen.IsDeleted(d), d.IsVolume() && !m.inst.Want.Attaches(d.Volume.Address):
+		case isBlank:
+			remade = append(remade, d.Path)
+		case isActive:
+			m.reportUnlinked(d)
+			return
+		default: // Locate has reported that its data is lost.
+			return
+		}
+	}
+	if len(remade) > 0 && !m.given.HasLevel(state.LevelDrift) {
+		m.report(remade[0], "Update all servers, and apply: older ones can't put it back.")
+	} else if len(remade) > 0 && m.shouldPutBack() {
+		j := m.out.Act(m.inst, state.PutBack, plan.ActUpdate, state.Reason{
+			Code: plan.ReasonFoundNoFile, Message: "it couldn't start without " + phrase.List(remade, 4),
+		})
+		j.Change.Details = []string{"put back on " + m.inst.Host.Name() + "; no interruption"}
+	}
+}
+
+// shouldPutBack reports whether the files are to be put back now. A copy of a running guest never waits for that, since
+// it may be the only way to save the guest. An automatic start puts an image back by itself.
+func (m mender) shouldPutBack() bool {
+	isActive := m.inst.Domain.Power.Active()
+	if m.hasJob(func(j *draft.Job) bool {
+		switch j.Op.Action {
+		case state.StartUp, state.TakeSnapshot:
+			return !isActive && !m.given.Options.Unasked
+		case state.Migrate, state.MoveDisks, state.Resize:
+			return true
+		}
+		return endsGuest(j)
+	}) {
+		return true
+	}
+	return m.isSurveyed() && !m.given.Leaves(plan.ReasonFoundNoFile) &&
+		!(isActive && m.hasJob(func(j *draft.Job) bool { return j.Op.Action == state.TakeSnapshot }))
+}
+
+// endsGuest reports whether a job ends the guest's process, which alone keeps a deleted file alive.
+func endsGuest(j *draft.Job) bool {
+	return j.Change != nil && j.Change.Interrupts && j.Op.Action != state.Pause
+}
+
+// reportUnlinked reports a running guest whose data is in a deleted file.
+func (m mender) reportUnlinked(d state.Disk) {
+	virsh, name := virshOn(m.given.State, m.inst.Have.Host), advise.Quote(m.inst.Domain.Name)
+	m.report(d.Path,
+		fmt.Sprintf("To save its data: %s blockcopy %s %s %s --wait --finish --transient-job", virsh, name,
+			advise.Quote(d.Path), advise.Quote(d.Path+".saved")),
+		fmt.Sprintf("Then, or to give the data up: %s destroy %s. Rename the copy to the lost file.", virsh, name))
+}
+
+// report says that a file is gone which the plan doesn't put back. That blocks a plan which would stop the guest.
+func (m mender) report(file string, advice ...string) {
+	a := m.inst.Address()
+	message := plan.Message{Code: plan.CodeFileGone, Address: a, Source: m.inst.Source(), Detail: advice,
+		Summary: fmt.Sprintf("%s can't start: %s is gone from %s", a, file, m.inst.Host.Name())}
+	isActive := m.inst.Domain.Power.Active()
+	if isActive {
+		message.Summary = fmt.Sprintf("%s must not be stopped: it runs on %s, which is gone from %s",
+			a, file, m.inst.Host.Name())
+	}
+	if message.Blocks = isActive && m.hasJob(endsGuest); message.Blocks {
+		m.out.Fail(message)
+	} else if m.isSurveyed() || m.hasJob((*draft.Job).MayBoot) {
+		m.out.Warn(message)
+	}
+}
+
+// AdviseWithoutBase returns the sentences that lead out if the backing file of an instance's disk is gone for good.
+func AdviseWithoutBase(st state.State, in *state.Instance, d state.Disk, isActive bool) string {
+	switch {
+	case isActive:
+		return fmt.Sprintf("Or, while the guest runs, copy the file into its disk: %s blockpull %s %s --wait",
+			virshOn(st, in.Host), advise.Quote(in.Domain), advise.Quote(d.Path))
+	case d.Role == state.DiskRescue:
+		return `Or end its rescue with state = "running".`
+	case len(st.BackupsOf(in.UUID)) > 0:
+		return "Or " + advise.Command("restore %s", in.Address) + " brings back its backup."
+	case in.Found != nil:
+		return "It has no backup."
+	}
+	return "Or " + advise.Command("rebuild %s", in.Address) + " builds it anew, without its data: there is no backup."
+}
+
+// virshOn returns the beginning of a command for a host.
+func virshOn(st state.State, host spec.Address) string {
+	if h := st.Desired.Index.Hosts[host]; h != nil {
+		return "virsh -c " + advise.Quote(h.URI)
+	}
+	return "virsh"
+}
