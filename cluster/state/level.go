@@ -48,7 +48,9 @@ const (
 	// slow work, and a record of what each guest got at its first boot. It also adds the ways out of mishaps: resolve,
 	// cancel, lost hosts and pools, and the shutdown of a site. Rollouts wait until guests are ready.
 	LevelRealSize uint32 = 12
-	// LevelDrift adds what the record needs to follow changes that were made by hand.
+	// LevelDrift adds what it takes to follow changes by hand: the action PutBack, and the autostart of guests that
+	// novaplan built. It also adds the names and sources of variables, an operation that takes the address which an
+	// earlier one frees, a migration that begins with a shrunk guest, and backups that follow a shelved guest's rename.
 	LevelDrift uint32 = 13
 )
 

@@ -31,12 +31,18 @@ func WarnAltered(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 		}
 		for _, lapse := range h.Observed.ComingLapses(given.State.ClusterID) {
 			if !given.IsTenant() {
-				out.Warn(plan.Message{Code: plan.CodeNoAutostart, Address: h.Address(), Source: h.Spec.Source,
-					Summary: fmt.Sprintf("on %s %s", h.Name(), lapse),
-					Detail:  []string{"Its guests couldn't start then. To mend it: " + lapse.Fix(h.Spec.URI)}})
+				warnOfDrift(given, out, "boot", plan.Message{Code: plan.CodeNoAutostart, Address: h.Address(),
+					Source: h.Spec.Source, Summary: fmt.Sprintf("on %s %s", h.Name(), lapse),
+					Detail: []string{"Its guests couldn't start then. To mend it: " + lapse.Fix(h.Spec.URI)}})
 			}
 		}
 	}
+}
+
+// warnOfDrift appends a warning that counts as unreached, unless the settings ignore that kind of drift.
+func warnOfDrift(given *input.Given, out *draft.Draft, kind string, m plan.Message) {
+	m.Unreached = given.State.Settings.Drift[kind] != state.DriftIgnore
+	out.Warn(m)
 }
 
 // warnResized reports a disk whose size the plan doesn't catch up with.
@@ -64,7 +70,7 @@ func warnResized(given *input.Given, out *draft.Draft, h *fleet.Host, d observed
 			"What lay beyond its new end is lost, unless a backup has it.", "To grow it again: " + growCommand(h, d),
 		}
 	}
-	out.Warn(m)
+	warnOfDrift(given, out, "size", m)
 }
 
 // adviseFlavor returns the size that its flavor wants for an instance's disk, and the edit that keeps the real one.

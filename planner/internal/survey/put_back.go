@@ -145,7 +145,7 @@ func (m mender) report(file string, advice ...string) {
 	if message.Blocks = isActive && m.hasJob(endsGuest); message.Blocks {
 		m.out.Fail(message)
 	} else if m.isSurveyed() || m.hasJob((*draft.Job).MayBoot) {
-		m.out.Warn(message)
+		m.out.WarnUnreached(message)
 	}
 }
 
