@@ -22,7 +22,7 @@ func (f folder) movedPath() string { return f.path("moved") }
 // MovedTo reports whether the record in dir was moved to servers, and their endpoint. ReadOnly still returns the record
 // as of the move.
 func MovedTo(dir string) (endpoint string, ok bool) {
-	if _, err := os.Stat(folder(dir).movedPath()); err != nil {
+	if info, err := os.Stat(folder(dir).movedPath()); err != nil || info.IsDir() {
 		return "", false
 	}
 	data, _ := os.ReadFile(folder(dir).movedPath()) // An unreadable marker counts as a damaged one.

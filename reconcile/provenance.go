@@ -17,7 +17,9 @@ const maxProvenanceText = 1000
 // provenanceOf returns what the record keeps about the files of an approval, or nil.
 func provenanceOf(st state.State, a planner.Approval) *state.Provenance {
 	variables := variablesOf(st, a)
-	if st.Level < state.LevelRealSize || a.Provenance == nil && variables == "" {
+	// Files without a commit that take only some blocks leave the commit before in force.
+	leavesCommit := st.Level >= state.LevelDrift && a.Spec != nil && isPartial(a.Options) && restsOnCommit(st, a)
+	if st.Level < state.LevelRealSize || a.Provenance == nil && variables == "" && !leavesCommit {
 		return nil
 	}
 	p := a.Provenance.OrNone()
@@ -27,6 +29,12 @@ func provenanceOf(st state.State, a planner.Approval) *state.Provenance {
 		*text = strings.ToValidUTF8((*text)[:min(len(*text), maxProvenanceText)], "")
 	}
 	return &p
+}
+
+// restsOnCommit reports whether the revision that an approval follows has a commit, or may have left one in force.
+func restsOnCommit(st state.State, a planner.Approval) bool {
+	head, ok := st.RevisionByNumber(st.Head(a.Tenant()))
+	return ok && (head.Commit != "" || head.Provenance.OrNone().Partial)
 }
 
 // isPartial reports whether an approval takes only some blocks from its files.

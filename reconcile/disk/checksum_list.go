@@ -31,13 +31,12 @@ var ErrNoAnswer = errors.New("the server doesn't answer")
 // PublishedChecksum looks up an image in the list of checksums at the URL list, and returns "sha256:<hex>" or
 // "sha512:<hex>". If the server is unavailable, it returns the result of the last successful lookup with the error.
 func (s *Store) PublishedChecksum(ctx context.Context, list, location string) (string, error) {
-	shown := spec.WithoutLogins(list)
-	cachePath := filepath.Join(s.dir, "published-"+hashedName(shown+"\n"+location)+".json")
+	shown, cachePath := spec.WithoutLogins(list), s.publishedPath(list, location)
 	text, err := s.fetchChecksumList(ctx, list)
 	if err != nil {
 		var last string
-		if raw, readErr := os.ReadFile(cachePath); readErr == nil && isTransient(err) {
-			_ = json.Unmarshal(raw, &last) // A damaged entry is as good as none.
+		if isTransient(err) {
+			last = s.LastChecksum(list, location)
 		}
 		return last, fmt.Errorf("%s: %w", shown, err)
 	}
@@ -49,6 +48,18 @@ func (s *Store) PublishedChecksum(ctx context.Context, list, location string) (s
 		_ = writeAtomically(cachePath, raw) // only needed as a fallback
 	}
 	return sum, nil
+}
+
+// LastChecksum returns the result of the last successful PublishedChecksum, or "".
+func (s *Store) LastChecksum(list, location string) (sum string) {
+	if raw, err := os.ReadFile(s.publishedPath(list, location)); err == nil {
+		_ = json.Unmarshal(raw, &sum) // A damaged entry is as good as none.
+	}
+	return sum
+}
+
+func (s *Store) publishedPath(list, location string) string {
+	return filepath.Join(s.dir, "published-"+hashedName(spec.WithoutLogins(list)+"\n"+location)+".json")
 }
 
 // mayRemember reports whether the answer of a list may be kept at a path. Any plan can ask for one, so a tenant's is

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -26,7 +27,9 @@ func (a *applier) checkStanding() error {
 	case s.Unsure != "" && ages:
 		return refuse(s.Unsure, "Nothing was changed, because this plan would end guests or give up disks.",
 			"If you know that these are the right files, run this apply again with -allow-older.")
-	case s.Defaulted == "" || a.opts.AllowDefaults || a.opts.powerOnly: // checkPowerOnly has looked at that plan.
+	case s.Defaulted == "" || a.opts.AllowDefaults:
+		return nil
+	case a.opts.powerOnly && !slices.ContainsFunc(a.p.Plan.Changes, weakens): // checkPowerOnly knows the other harms.
 		return nil
 	}
 	advice := "To do without them on purpose, leave out -auto-approve and confirm the plan."
@@ -36,6 +39,8 @@ func (a *applier) checkStanding() error {
 	return refuse(s.Defaulted,
 		"Nothing was changed, because that alone may end, resize or interrupt guests. Give the values again.", advice)
 }
+
+func weakens(ch wire.Change) bool { return len(ch.Weakens) > 0 }
 
 // NoteOverride warns if a plan puts files in force that are not from the source which its stack follows.
 func NoteOverride(ctx context.Context, c *cli.Context, p *planning.Proposal) {

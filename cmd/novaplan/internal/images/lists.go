@@ -75,7 +75,8 @@ func (r *listReader) lookUp(ctx context.Context, image *spec.Image, list string)
 		return "", errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
 	}
 	if r.silent[server] {
-		return "", fmt.Errorf("%s: %w", spec.WithoutLogins(list), disk.ErrNoAnswer)
+		last := r.Store.For(*image).LastChecksum(list, image.Location)
+		return last, fmt.Errorf("%s: %w", spec.WithoutLogins(list), disk.ErrNoAnswer)
 	}
 	sum, err := r.Store.For(*image).PublishedChecksum(ctx, list, image.Location)
 	r.silent[server] = errors.Is(err, disk.ErrNoAnswer)

@@ -115,6 +115,7 @@ func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 	}
 	r.Watcher.Include(result.Reads)
 	r.reads, r.Misnamed, r.inputs = result.Reads, result.Misnamed, result.Inputs
+	r.inputs.Foreign = r.Follower != nil
 	if s == nil && r.HasMistakes() && describeResult(result) == r.Tracker.Status().Problem {
 		return nil, nil
 	}

@@ -76,11 +76,8 @@ func (c *Checkout) Review(lineage []wire.Revision) (s Standing) {
 		return s
 	case hashOf(c.Commit) == "" && c.trouble != "":
 		return Standing{Unsure: "it is unknown whether these files are older than those in force, because " + c.trouble}
-	case hashOf(c.Commit) == "" && hashOf(lineage[0].Commit) != "":
-		return Standing{Unsure: fmt.Sprintf("these files have no git commit, so it is unknown whether they contain %s, "+
-			"which is in force as revision %d", NameCommit(provenanceOf(lineage[0])), lineage[0].Number)}
 	case hashOf(c.Commit) == "":
-		return s
+		return reviewWithoutCommit(lineage)
 	}
 	for i, rev := range lineage {
 		if hashOf(rev.Commit) == "" {
@@ -105,6 +102,20 @@ func (c *Checkout) Review(lineage []wire.Revision) (s Standing) {
 			c.Branch, NameCommit(c.Provenance), ShortCommit(head.Tip.Commit))
 	}
 	return s
+}
+
+// reviewWithoutCommit is Review for files that are no checkout. They are in doubt as long as a commit is in force.
+func reviewWithoutCommit(lineage []wire.Revision) Standing {
+	for _, rev := range lineage {
+		if hashOf(rev.Commit) != "" {
+			return Standing{Unsure: fmt.Sprintf("these files have no git commit, so it is unknown whether they "+
+				"contain %s, which is in force as revision %d", NameCommit(provenanceOf(rev)), rev.Number)}
+		}
+		if !rev.Provenance.OrNone().Partial {
+			break
+		}
+	}
+	return Standing{}
 }
 
 // compare sets Behind or Unsure if the checkout is not known to contain the commit of the first revision.

@@ -2,6 +2,7 @@ package specdir
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -133,5 +134,16 @@ func TestSilentGitIsNamed(t *testing.T) {
 	defer cancel()
 	if _, err := askGit(ctx, t.TempDir(), "version"); err == nil || !strings.Contains(err.Error(), "hasn't answered") {
 		t.Error(err)
+	}
+}
+
+// A file of values counts as ignored if git can't tell, and git is never run among files that others have pushed.
+func TestAutomaticFileOfAnUnreadableCheckout(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".git"), []byte("gitdir: gone\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if !(Inputs{Dir: dir}).isIgnored("a.auto.npvars") || (Inputs{Dir: dir, Foreign: true}).isIgnored("a.auto.npvars") {
+		t.Error("it is the other way round")
 	}
 }

@@ -43,6 +43,7 @@ func EvaluateUpload(ctx context.Context, scratch, version string, u api.Upload) 
 	if err != nil {
 		return nil, nil, err
 	}
+	result.Inputs.Foreign = true
 	hide := strings.NewReplacer(dir+string(filepath.Separator), "", dir, "(upload)")
 	for i := range result.Diagnostics.Diagnostics {
 		d := &result.Diagnostics.Diagnostics[i]

@@ -2,8 +2,10 @@ package specdir
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/watch"
 )
 
 // A forgotten -var-file looks like an edit of the spec. The record therefore keeps the names and sources of the values
@@ -24,6 +27,9 @@ type Inputs struct {
 	Dir       string           `json:"dir,omitempty"`
 	Variables []lang.Input     `json:"variables,omitempty"`
 	Edges     []lang.GraphEdge `json:"edges,omitempty"`
+	// Foreign is set for files that were pushed or uploaded. git is never run among them, since they could pose as a
+	// repository whose configuration runs a program.
+	Foreign bool `json:"-"`
 }
 
 // InputsOf returns the inputs of a folder without mistakes.
@@ -59,14 +65,16 @@ func (in Inputs) Given() string {
 	return text.String()
 }
 
+// isIgnored reports whether git ignores a file, or can't tell.
 func (in Inputs) isIgnored(name string) bool {
-	if !isInCheckout(in.Dir) {
+	if in.Foreign || !isInCheckout(in.Dir) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), gitTimeout)
 	defer cancel()
-	_, err := askGit(ctx, in.Dir, "check-ignore", "-q", "--", name)
-	return err == nil
+	_, err := watch.Git(ctx, in.Dir, nil, "check-ignore", "-q", "--", name)
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	return !exited || exit.ExitCode() != 1
 }
 
 // Lack is a variable that was given for the revision in force, and is not given now.
