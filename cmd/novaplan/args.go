@@ -115,7 +115,8 @@ func cutAddressArg(c *cli.Context, cmd *cobra.Command, args []string) (spec.Addr
 	r := in.Guests("host", "volume")
 	r.Fallback = []names.Source{in.Trash, in.History}
 	a, err := r.Address(args[0])
-	if err == nil && names.IsAddress(args[0]) && !isFollowing(cmd) { // One may wait for a guest that is yet to come.
+	// One may wait for a guest that is yet to come. A server's overview has no volumes.
+	if err == nil && names.IsAddress(args[0]) && !isFollowing(cmd) && a.Kind() != "volume" {
 		err = r.CheckKnown(a)
 	}
 	if e, ok := errors.AsType[*wire.Error](err); ok && len(args) == 1 && !names.IsAddress(args[0]) &&

@@ -134,7 +134,12 @@ func (f *guestFilter) resolve(s *wire.Status, files names.Source) (unmatched []s
 			return nil, e
 		}
 	}
-	return unmatched, f.checkPlaces(r, s)
+	for _, name := range f.Modules { // A module may well be scaled to no guests.
+		if one := (inventory.Filter{Modules: []string{name}}); !strings.HasPrefix(name, "!") && len(one.Select(s)) == 0 {
+			unmatched = append(unmatched, "-module "+name)
+		}
+	}
+	return unmatched, f.checkPlaces(s)
 }
 
 // resolveWord notes the guest that a word stands for, unless it is an address, only a pattern, or unknown.
@@ -159,16 +164,10 @@ func (f *guestFilter) resolveWord(r *names.Resolver, s *wire.Status, word string
 	return nil
 }
 
-// checkPlaces refuses the names of modules, hosts and zones that the status doesn't have.
-func (f *guestFilter) checkPlaces(r *names.Resolver, s *wire.Status) error {
+// checkPlaces refuses the names of hosts and zones that the status doesn't have.
+func (f *guestFilter) checkPlaces(s *wire.Status) error {
 	isPlain := func(pattern string) bool {
 		return !strings.ContainsAny(pattern, "!*?[") || names.IsAddress(pattern)
-	}
-	for _, name := range f.Modules {
-		one := inventory.Filter{Modules: []string{name}}
-		if !strings.HasPrefix(name, "!") && !isOpenPattern(name) && len(one.Select(s)) == 0 {
-			return r.Unknown("module." + strings.TrimPrefix(string(spec.Address(name).Local()), "module."))
-		}
 	}
 	for _, name := range f.Hosts {
 		if _, err := names.FindHost(s.Hosts, name); err != nil && isPlain(name) {

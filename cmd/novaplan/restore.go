@@ -90,6 +90,9 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 func (r *restoreCommand) findSubject(word string) (string, error) {
 	in := r.flags.Names(r.cmd.Context(), r.c, ".", "restore", word)
 	guests := in.Guests("volume")
+	if r.flags.AsApplied {
+		guests.Files = nil
+	}
 	var s *wire.Status // is read unless the word is an address
 	guests.Past = func() (_ *names.Directory, err error) {
 		if s, err = r.status(r.cmd.Context()); err != nil {
