@@ -1,11 +1,15 @@
 package watcher
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -64,6 +68,51 @@ func TestRefusalEndsWithItsCause(t *testing.T) {
 func (b *harness) do(line string) {
 	b.t.Helper()
 	if err := b.world.Do(line); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// A refused spec must not take back by itself what was applied from elsewhere since.
+func TestRefusedSpecAwaitsApprovalAfterAnotherApply(t *testing.T) {
+	t.Parallel()
+	s := loadFleet(t, true)
+	synctest.Test(t, func(t *testing.T) {
+		all := s.Instances
+		s.Instances = all[:len(all)-1]
+		b := newHarness(t, s)
+		b.save()
+		b.advance(5 * time.Minute)
+		other := *s
+		other.Instances = slices.Clone(s.Instances)
+		other.Instances[0].Metadata = map[string]string{"by": "bob"}
+		b.do("cut a")
+		s.Instances = all
+		s.Instances[len(all)-1].Host = s.Hosts[0].Address
+		b.save()
+		b.advance(5 * time.Minute)
+		b.applyElsewhere(&other)
+		revision := b.rec.State().Revision
+		b.advance(10 * time.Minute)
+		b.do("up a")
+		b.advance(10 * time.Minute)
+		b.stop()
+		b.expectLog("This waits for an answer: another spec was applied")
+		if b.rec.State().Revision != revision {
+			t.Errorf("it was applied\n%s", b.log)
+		}
+	})
+}
+
+// applyElsewhere puts a spec in force past the watcher.
+func (b *harness) applyElsewhere(s *spec.Spec) {
+	b.t.Helper()
+	c := connect.NewController(b.rec, simulatedBackend(b.world), reconcile.Options{}, connect.Location{})
+	defer c.NewSession().Close()
+	p, _, err := c.Plan(b.t.Context(), s, planner.Options{})
+	if err == nil {
+		_, err = c.Approve(b.t.Context(), planner.Approval{Spec: s, Base: p.Base, Digest: p.Digest, By: "bob"})
+	}
+	if err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -222,7 +222,7 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 		// A spec that is blocked entirely is not recorded, so the last good one stays in force.
 		w.withdrawPending(context.WithoutCancel(w.base), "what was saved since can't be done")
 		w.folder.Tracker.VerdictFunc()(reload.DescribeRefusal(p.Plan))
-		w.refusalPoll = time.After(cmp.Or(w.opts.ObserveInterval, driftcontrol.DefaultInterval))
+		w.refused, w.refusalPoll = p.Plan, time.After(cmp.Or(w.opts.ObserveInterval, driftcontrol.DefaultInterval))
 		w.c.Notef("Nothing was done.")
 	case cause == recheck && w.retry.HasFailed():
 		w.c.Notef("Tried again in %v, or at the next save.", w.retry.Schedule())
@@ -250,11 +250,20 @@ func (w *watcher) checkRefusal(ctx context.Context) {
 	if w.session == nil || w.missingRecordError() != nil {
 		return
 	}
-	if p, err := w.computePlan(ctx); err == nil && !isRefused(p.Plan) {
-		w.folder.Tracker.ClearVerdict()
-		w.c.Notef("The spec is no longer refused.")
-		w.handlePlan(p, newSpec)
+	p, err := w.computePlan(ctx)
+	if err != nil || isRefused(p.Plan) {
+		return
 	}
+	// A plan that has the same error and now something to do as well only shows what others have changed.
+	if p.Plan.Blocked() && !p.Plan.InForce && reload.DescribeRefusal(p.Plan) == reload.DescribeRefusal(w.refused) {
+		return
+	}
+	if p.Plan.Base != w.refused.Base && p.Standing.Overridden == "" {
+		p.Standing.Overridden = "another spec was applied since this one was saved"
+	}
+	w.folder.Tracker.ClearVerdict()
+	w.c.Notef("The spec is no longer refused.")
+	w.handlePlan(p, newSpec)
 }
 
 func sameSpec(a, b *planning.Proposal) bool {

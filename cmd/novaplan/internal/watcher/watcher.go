@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
@@ -75,6 +76,7 @@ type watcher struct {
 	planCount   int                // plans so far
 	pendingPoll *time.Ticker       // triggers checkPending
 	refusalPoll <-chan time.Time   // triggers checkRefusal; nil unless the last plan was refused
+	refused     *wire.Plan         // is that plan
 
 	incomplete bool                  // an interruption left work undone
 	lines      *progress.Lines       // prints the progress of operations
