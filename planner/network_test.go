@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -161,6 +162,9 @@ func TestStrangersOnADrainingHost(t *testing.T) {
 	if got := messageText(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got,
 		`h1 is draining, and keeps 2 guests that aren't novaplan's: old-db, "x\x1b[2J"`) {
 		t.Errorf("it says %q", got)
+	}
+	if !slices.ContainsFunc(w.plan(drained, Options{}).Warnings, func(m Message) bool { return m.Unreached }) {
+		t.Error("the drain counts as reached, although one of them runs")
 	}
 	if got := messageText(w.plan(s, Options{}).Warnings, CodeForeignGuests); got != "" {
 		t.Errorf("of a host that stays: %q", got)

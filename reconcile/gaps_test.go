@@ -175,3 +175,28 @@ func TestOfferInForceRevertsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestGapOutlastsItsGuestsBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, save := watchedLab(t)
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CreateVolume", After: 10 * time.Second})
+		l.setMode(1, spec.ModeDrain)
+		l.setMode(2, spec.ModeCordon)
+		for i := range l.spec.Instances {
+			l.spec.Instances[i].Backup = &spec.Backup{Interval: time.Hour, Keep: 1}
+		}
+		save()
+		time.Sleep(time.Minute)
+		backups := 0
+		for range 2 * 3600 {
+			time.Sleep(time.Second)
+			if status, _ := l.c.DriftStatus(); len(status.Gaps) != 3 {
+				t.Fatalf("the gaps are %+v\n%s", status.Gaps, l.dump())
+			}
+			backups += l.rec.State().OpenOperations()
+		}
+		if backups == 0 {
+			t.Error("no backup was seen")
+		}
+	})
+}

@@ -177,7 +177,15 @@ func (r *repairRound) findGaps(
 ) *planner.Plan {
 	opts.Hold = nil
 	plan := r.computePlan(ctx, st, opts)
-	out.gaps, out.hasPlan = drift.Gaps(st, plan, out.tries), true
+	whole := plan
+	for op := range st.Open() {
+		if op.MakesBackup() { // It would hide the gaps of its guest.
+			opts.Leave = append(slices.Clip(opts.Leave), planner.ReasonBackup)
+			whole = r.computePlan(ctx, st, opts)
+			break
+		}
+	}
+	out.gaps, out.hasPlan = drift.Gaps(st, whole, out.tries), true
 	return plan
 }
 

@@ -46,7 +46,7 @@ func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Statu
 		reported := h.queryGuestAddresses(ctx, hasAssignedAddresses)()
 		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, reported), nil
 	}
-	s, err := h.observeStatus(ctx, nil)
+	s, _, err := h.observeFleet(ctx, nil)
 	if err != nil {
 		return nil, problem.AsError(err)
 	}
@@ -57,8 +57,9 @@ func hasAssignedAddresses(in *state.Instance) bool {
 	return in.Found == nil && !slices.ContainsFunc(in.NICs, func(n state.NIC) bool { return n.IP == "" && n.IPv6 == "" })
 }
 
-// observeStatus observes the hosts and builds the status. A stale request is served from the record alone.
-func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
+// observeFleet observes the hosts and builds the status, without what needs attention. It also returns what the status
+// was built from. A stale request is served from the record alone.
+func (h *Handler) observeFleet(ctx context.Context, desired *spec.Spec) (*wire.Status, observation, error) {
 	seen := &planner.Observed{}
 	var reported map[string][]planner.GuestAddress
 	if !callOf(ctx).stale {
@@ -66,12 +67,27 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 		guests := h.queryGuestAddresses(ctx, nil)
 		defer guests()
 		if seen, err = h.glance(ctx, desired); err != nil {
-			return nil, err
+			return nil, observation{}, err
 		}
 		reported = guests()
 	}
 	st := h.Planner.State().HostsAs(desired)
-	s, in := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), h.AttentionInput(st, seen)
+	return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), observation{st, seen}, nil
+}
+
+// observation is the record and its hosts at one time.
+type observation struct {
+	st   state.State
+	seen *planner.Observed
+}
+
+// observeStatus is observeFleet with what needs attention, which takes a plan.
+func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
+	s, from, err := h.observeFleet(ctx, desired)
+	if err != nil {
+		return nil, err
+	}
+	st, in := from.st, h.AttentionInput(from.st, from.seen)
 	in.IsFresh = true
 	if err := h.refreshGaps(ctx, &in); err != nil {
 		return nil, err
@@ -111,16 +127,20 @@ func (h *Handler) getStatus(ctx context.Context, req *ReadParams) (*out[*wire.St
 	if _, err := h.awaitRecord(ctx, req); err != nil {
 		return nil, err
 	}
-	s, err := h.observeWithinBudget(ctx)
+	if err := h.reservePlan(ctx, nil); err != nil {
+		return nil, err
+	}
+	s, err := h.observeStatus(ctx, nil)
 	return &out[*wire.Status]{Body: s}, err
 }
 
-// observeWithinBudget is observeStatus for the spec in force, in a request that has reserved no memory for it yet.
+// observeWithinBudget is observeFleet for the spec in force, in a request that has reserved no memory for it yet.
 func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	return h.observeStatus(ctx, nil)
+	s, _, err := h.observeFleet(ctx, nil)
+	return s, err
 }
 
 // queryGuestAddresses queries the guests in the background. The returned function waits for the result and may be

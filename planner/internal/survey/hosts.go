@@ -252,7 +252,10 @@ func warnForeignGuests(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	if len(names) == 0 {
 		return
 	}
-	out.Warn(plan.Message{Code: plan.CodeForeignGuests, Address: h.Address(), Source: h.Spec.ModeAt,
+	runs := slices.ContainsFunc(h.Observed.Domains, func(d observed.Domain) bool {
+		return d.Power.Active() && (d.Cluster == "" || d.Cluster != given.State.ClusterID)
+	})
+	out.Warn(plan.Message{Code: plan.CodeForeignGuests, Address: h.Address(), Source: h.Spec.ModeAt, Unreached: runs,
 		Summary: fmt.Sprintf("%s is draining, and keeps %s: %s",
 			h.Name(), phrase.Count(len(names), "guest that isn't novaplan's", "guests that aren't novaplan's"),
 			phrase.List(names, phrase.MaxNames)),

@@ -35,6 +35,9 @@ func (f *finder) addGaps() {
 		if g.Drains == "" && !f.addReason(g) && !slices.ContainsFunc(listed[g.Address], explains(g)) {
 			f.addGap(cmp.Or(g.Address, "fleet"), describeGap(g), g)
 		}
+		if g.Drains != "" && g.Address.Tenant() != "" && g.Class == drift.Refused { // It can't see the host's item.
+			f.add(keyOf(Unreached, g.Address, ""), describeGap(g), advisePlan).Audience = TenantOnly
+		}
 	}
 }
 
@@ -92,7 +95,8 @@ func (f *finder) addReason(g drift.Gap) bool {
 	if item == nil || item.Severity == info || g.Class == drift.Left {
 		return false
 	}
-	if !item.hasReason && (g.Class != drift.Undone || g.Tries.Withdrawn || g.Tries.N > 0) {
+	isNews := !item.hasReason && g.Code != planner.CodeIOError // The item tells of that itself.
+	if isNews && (g.Class != drift.Undone || g.Tries.Withdrawn || g.Tries.N > 0) {
 		item.Problem, item.hasReason = item.Problem+": "+describeGap(g), true
 	}
 	return true
@@ -128,8 +132,12 @@ func (f *finder) addGap(subject spec.Address, problem string, g drift.Gap) {
 
 // describeGap returns a gap's problem as its subject's stack may see it.
 func describeGap(g drift.Gap) string {
-	if g.Code == planner.CodeScheduler && g.Address.Tenant() != "" {
+	switch {
+	case g.Address.Tenant() == "":
+	case g.Code == planner.CodeScheduler:
 		return "the fleet's scheduler failed"
+	case g.Code == planner.CodeAddressTaken: // If the address were a host's, its redaction would tell whose.
+		return "it doesn't get an address that its block asks for"
 	}
 	return g.Problem
 }
