@@ -304,3 +304,12 @@ func TestRecordTakesAHandoverOnlyInOrderAndAtItsLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestNewGuestDoesNotGetAMACThatAnotherKeeps(t *testing.T) {
+	w := newTestFleet(t, addressed(""))
+	w.converge(addressed("a="))
+	s := addressed("a= b=")
+	have, _ := w.st.Instances.Get("instance.a")
+	s.Instances[1].NICs[0].MAC = have.NICs[0].MAC
+	w.wantNoAddress(t, s, "it belongs to instance.a")
+}

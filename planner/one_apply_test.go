@@ -215,3 +215,13 @@ func TestShrinkGivesNoRoomAtAnOlderLevel(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestPausedGuestIsRedefinedBeforeItIsResumed(t *testing.T) {
+	w, s := newTestFleet(t, sized(1, "")), sized(1, "a:4")
+	w.converge(edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Paused }))
+	s.Instances[0].XMLPatch = []spec.XMLEdit{{Remove: "/domain/devices/rng"}}
+	ops := w.approve(s, Options{}).Operations
+	if len(ops) != 2 || ops[0].Action != state.Redefine || !slices.Contains(ops[1].After, ops[0].ID) {
+		t.Errorf("%+v", ops)
+	}
+}

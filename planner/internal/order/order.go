@@ -41,13 +41,14 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 }
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot,
-// rebuild, move, stop, resize, other changes, pause or suspend, backup. An early resume comes before the redefinition,
-// and an early stop or resize right before the move.
+// rebuild, move, stop, resize, other changes, pause or suspend, backup. An early stop or resize comes right before the
+// move. An early resume comes first, but a paused guest gets its new filters before it runs again.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
+	paused := jobsByInstance(out, func(j *draft.Job) bool { return j.Early && j.Op.Action == state.Resume })
 	for rank := firstRank; rank <= lastRank; rank++ {
 		for _, j := range out.Jobs {
-			if j.Approved || j.Op.Instance == "" || rankOf(j) != rank {
+			if j.Approved || j.Op.Instance == "" || rankOf(j, paused) != rank {
 				continue
 			}
 			mayBeElsewhere := migrated[j.Op.Instance]
@@ -67,14 +68,16 @@ func chainPerInstance(given *input.Given, out *draft.Draft) {
 	}
 }
 
-const firstRank, lastRank = -2, 8
+const firstRank, lastRank = -3, 8
 
-func rankOf(j *draft.Job) int {
+func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
 		return lastRank
 	case j.Op.Action == state.Adopt, j.Op.Action == state.PutBack:
 		return firstRank
+	case j.Op.Action == state.Redefine && paused[j.Op.Instance] != nil:
+		return -2
 	case j.Early && startsGuest(j):
 		return -1
 	case j.Early:

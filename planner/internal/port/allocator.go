@@ -42,7 +42,7 @@ func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft
 		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
 		if nic.MAC == "" {
 			nic.MAC = al.deriveMAC(in.Address, nic.Name, nil)
-		} else if holder := al.holderOfMAC(nic.MAC); holder != "" && holder.Tenant() != in.Address.Tenant() {
+		} else if holder := al.holderOfMAC(nic.MAC); holder != "" && al.keepsMAC(holder, in.Address, nic) {
 			al.reportTakenMAC(in, nic.MAC, holder)
 			return nil, nil, false
 		}
@@ -53,6 +53,18 @@ func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft
 		nics, after = append(nics, nic), append(after, wait...)
 	}
 	return nics, after, true
+}
+
+// keepsMAC reports whether a new guest can't have the MAC of a NIC, because another one goes on using it. Within a
+// stack, that only matters on the same network.
+func (al *Allocator) keepsMAC(holder, taker spec.Address, nic state.NIC) bool {
+	if holder.Tenant() != taker.Tenant() {
+		return true
+	}
+	have, ok := al.given.State.Instances.Get(string(holder))
+	return ok && holder != taker && al.draft.Terminations[holder] == nil &&
+		slices.ContainsFunc(have.NICs, func(n state.NIC) bool { return n.MAC == nic.MAC && n.Network == nic.Network }) &&
+		!al.isHandedOn(holder, taker, strings.ToLower(nic.MAC))
 }
 
 // automatic says in which subnets a NIC gets an address although its block names none.
