@@ -323,3 +323,32 @@ func TestLapsesAreSeen(t *testing.T) {
 		}
 	})
 }
+
+// A new guest's upload must not take the name of a deleted image, where its remains would pass for that image.
+func TestDeletedImageIsNotReplacedByAFailedUpload(t *testing.T) {
+	withGuest(t, func(l *lab) {
+		want := l.writeAll(1)
+		l.deleteByHand("np-image-*")
+		second := l.spec.Instances[0]
+		second.Address, second.Name, second.Attach, second.Backup = "instance.vn", "vn", nil, nil
+		l.spec.Instances = append(slices.Clip(l.spec.Instances), second)
+		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
+		l.apply()
+		heal()
+		l.spec.Instances = l.spec.Instances[:1]
+		l.checkFindings(drift.Image)
+		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})
+		l.checkSees("after the reboot", want)
+	}, "shared")
+}
+
+func TestConfigDriveThatIsHalfBackIsWrittenAtTheNextStart(t *testing.T) {
+	withGuest(t, func(l *lab) {
+		l.deleteByHand("*-config-*")
+		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
+		l.apply()
+		if heal(); !l.only().StaleDrive {
+			t.Errorf("its drive counts as written\n%s", l.dump())
+		}
+	}, "local")
+}

@@ -71,11 +71,15 @@ func (t *transition) prepareRewire(op *Operation) *Refusal {
 }
 
 // noteStaleDrive sets Instance.StaleDrive after a rewire that has ended without its undo, and clears it after a success.
+// It also sets it after a PutBack that has made a file anew, and may not have filled it.
 func (t *transition) noteStaleDrive(op *Operation, end Phase) {
-	if op.Action != Rewire || len(op.Steps) == 0 || t.Level < LevelTeams {
+	isBlank := op.Action == PutBack && end != Done && !op.hasStep("files") &&
+		slices.ContainsFunc(op.Steps, func(step string) bool { return strings.HasPrefix(step, "blanking ") })
+	if !isBlank && (op.Action != Rewire || len(op.Steps) == 0 || t.Level < LevelTeams) {
 		return
 	}
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && (end == Done || t.HostMode(in.Host) == spec.ModeFenced) {
+	in, ok := t.Instances.Get(string(op.Instance))
+	if ok && (isBlank || end == Done || t.HostMode(in.Host) == spec.ModeFenced) {
 		next := *in
 		next.StaleDrive = end != Done
 		t.setInstance(&next)

@@ -257,7 +257,8 @@ type Instance struct {
 	// From LevelDrift on, it is also set while a guest that novaplan built is known to have that.
 	Autostart bool `json:"autostart,omitempty"`
 	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
-	// addresses that the instance never got. Each start rewrites it, until a rewire succeeds. It needs LevelTeams.
+	// addresses that the instance never got. A PutBack that fails may have left it empty. Each start rewrites it, until
+	// a rewire succeeds. It needs LevelTeams.
 	StaleDrive bool `json:"stale_drive,omitempty"`
 	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host. It needs LevelTeams.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`

@@ -236,8 +236,12 @@ func (c *Cache) ensure(
 			}
 			continue
 		case file.Size > space.Available:
-			return Image{}, fmt.Errorf("pool %s: the image takes %d MiB, and %d are free: %w",
-				pool.Path, (file.Size+mib-1)/mib, space.Available/mib, hypervisor.ErrNoSpace)
+			return Image{}, lackOfRoom(pool, file, space.Available)
+		}
+		if reserved, err := s.reserveIfNamed(ctx); err != nil {
+			return Image{}, err
+		} else if reserved {
+			continue
 		}
 		if uploads++; uploads > maxUploads {
 			return Image{}, fmt.Errorf("volume %s: others keep changing it: %w", s.volume, hypervisor.ErrExists)
@@ -248,6 +252,11 @@ func (c *Cache) ensure(
 			return Image{}, err
 		}
 	}
+}
+
+func lackOfRoom(pool hypervisor.Pool, file File, available int64) error {
+	return fmt.Errorf("pool %s: the image takes %d MiB, and %d are free: %w",
+		pool.Path, (file.Size+mib-1)/mib, available/mib, hypervisor.ErrNoSpace)
 }
 
 // checkVolume refuses a volume whose format or size doesn't match the image.

@@ -71,6 +71,16 @@ func (i *Images) PutBack(ctx context.Context, host hypervisor.Host, at Ref, from
 	return s.refill(ctx, file, progress)
 }
 
+// reserveIfNamed leaves a free slot to PutBack if an overlay names its volume, which was then deleted with its marker.
+// What a failed upload left there would pass for the overlay's image.
+func (s slot) reserveIfNamed(ctx context.Context) (reserved bool, err error) {
+	overlay, err := FindOverlay(ctx, s.host, s.pool, s.volume)
+	if err != nil || overlay == "" {
+		return false, err
+	}
+	return true, s.createMarker(ctx, markerRefilling)
+}
+
 // awaitMarker settles a slot whose volume has no marker. Either that was deleted, or the slot is being uploaded anew.
 func (c *Cache) awaitMarker(ctx context.Context, s slot) error {
 	if state, _, err := s.observe(ctx); err != nil || state != slotUploading {
@@ -113,8 +123,7 @@ func (s slot) refill(ctx context.Context, file File, progress Progress) error {
 		return err
 	}
 	if file.Size > space.Available+remains.Allocated { // A full pool would stop the guests that still run.
-		return fmt.Errorf("pool %s: the image takes %d MiB, and %d are free: %w",
-			s.pool.Path, (file.Size+mib-1)/mib, space.Available/mib, hypervisor.ErrNoSpace)
+		return lackOfRoom(s.pool, file, space.Available)
 	}
 	if err := s.advanceMarker(ctx, markerRefilling); err != nil {
 		return err

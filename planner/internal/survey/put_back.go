@@ -105,8 +105,10 @@ func (m mender) shouldPutBack() bool {
 	isActive := m.inst.Domain.Power.Active()
 	if m.hasJob(func(j *draft.Job) bool {
 		switch j.Op.Action {
-		case state.StartUp, state.TakeSnapshot:
+		case state.StartUp:
 			return !isActive && !m.given.Options.Unasked
+		case state.TakeSnapshot: // It would read whatever lies under the image's name.
+			return !isActive
 		case state.Migrate, state.MoveDisks, state.Resize:
 			return true
 		}
