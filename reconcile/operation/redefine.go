@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -15,12 +16,24 @@ func redefineSteps() []Step {
 		{Name: "define", Does: "Replace the persistent definition. If the host refuses, the old one remains.",
 			Is: hasGeneration, Do: redefine},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
-		confineStep(),
-		replugStep(),
+		unlessOnlyAutostart(confineStep()),
+		unlessOnlyAutostart(replugStep()),
 		changeMediaStep(),
 		limitDisksStep(),
 		tuneStep(),
 	}
+}
+
+// unlessOnlyAutostart skips a step if the operation only switches off autostart, which leaves all edits as they are.
+func unlessOnlyAutostart(s Step) Step {
+	is := s.Is
+	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		if planner.OnlyEndsAutostart(&r.op) {
+			return true, nil
+		}
+		return is(ctx, r)
+	}
+	return s
 }
 
 func hasGeneration(ctx context.Context, r *Runner) (bool, error) {

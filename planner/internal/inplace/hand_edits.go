@@ -187,7 +187,10 @@ func announce(st state.State, j *draft.Job, d *observed.Domain, have *state.Inst
 		add("keeps what was edited by hand: " + fleet.NameEdits(kept))
 	}
 	// A definition from before baselines has no edits for these differences.
-	if diffs := fleet.DefinitionDrift(d, have); len(d.Edits) == 0 && len(diffs) > 0 && (isBoot || definesAnew(&j.Op)) &&
+	isListed := slices.ContainsFunc(d.Edits, func(e observed.HandEdit) bool {
+		return !e.Live && (e.Patch == spec.XMLEdit{} || strings.Contains(e.Path, "/interface["))
+	})
+	if diffs := fleet.DefinitionDrift(d, have); !isListed && len(diffs) > 0 && (isBoot || definesAnew(&j.Op)) &&
 		j.Op.Reason.Code != plan.ReasonMoved {
 		add("defined as recorded again: " + strings.Join(diffs, ", "))
 	}
@@ -217,11 +220,23 @@ func drops(st state.State, j *draft.Job, e observed.HandEdit) bool {
 	case op.Action == state.Terminate, op.Action == state.Pause, op.Action == state.Suspend:
 		return false
 	case e.Live:
-		return j.Change.Interrupts || op.Action == state.Shelve
+		return j.Change.Interrupts || op.Action == state.Shelve || isResetLive(st, op, e)
 	case op.Action == state.Shelve, op.Action == state.Migrate && e.Tied:
 		return true
 	}
 	return definesAnew(&j.Op) && e.Patch == spec.XMLEdit{}
+}
+
+// isResetLive reports whether a redefinition sets what an edit has set in the running guest: its media, and the limits
+// that change.
+func isResetLive(st state.State, op *state.Operation, e observed.HandEdit) bool {
+	have, ok := st.Instances.Get(string(op.Instance))
+	if !ok || op.Action != state.Redefine || op.Setup == nil {
+		return false
+	}
+	was, has := have.Setup.OrNone(), func(part string) bool { return strings.Contains(e.Path, part) }
+	return has("/disk[") && has("/source") || has("/iotune") && was.IO != op.Setup.IO ||
+		(has("/bandwidth") || has("/cputune")) && was.Tuning != op.Setup.Tuning
 }
 
 // isReplacedAtDestination reports whether a live migration sets what an edit has set: where a NIC is plugged in, and

@@ -33,7 +33,7 @@ func (u *Updater) updateNICs(inst *fleet.Instance) {
 	}
 	reason := state.Reason{Code: plan.ReasonNetwork, Message: "its network changed"}
 	if !edited {
-		if u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged) {
+		if u.given.LeavesAt(inst.Address(), plan.ReasonFoundChanged) || u.isLeftToOperator(inst) {
 			return
 		}
 		reason = state.Reason{Code: plan.ReasonFoundChanged, Message: "found plugged in elsewhere on the host"}

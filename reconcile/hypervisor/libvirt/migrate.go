@@ -110,6 +110,9 @@ func (h *host) prepareMigration(
 	req.Flatten = req.Flatten && !args.disks.standAlone // A flattening copy visits every block of the virtual size.
 	args.flags = migrationFlags(req, args.source, peer)
 	persistent, err := h.readMigratableXML(ctx, dom, golibvirt.DomainXMLInactive, req.Renames)
+	if err == nil {
+		persistent, err = domainxml.NoteAdditions(persistent, h.libvirtVersion())
+	}
 	if err != nil {
 		return args, err
 	}

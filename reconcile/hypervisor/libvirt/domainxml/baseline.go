@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/xmlpatch"
@@ -31,6 +32,8 @@ type Baseline struct {
 	Facts facts `json:"facts,omitempty"`
 	// Libvirt is the version that printed the facts. It is 0 after a migration, which rewrites the XML.
 	Libvirt int `json:"libvirt,omitempty"`
+	// Known has the paths of what was added by hand before a migration, and so is not of libvirt's making.
+	Known []string `json:"known,omitempty"`
 	// Pending stands in for Facts until they are read back. It has the edits that are still to be made again.
 	Pending []hypervisor.HandEdit `json:"pending,omitempty"`
 	// Until has the facts that a running guest keeps from earlier definitions until its next start.
@@ -154,6 +157,22 @@ func FollowChange(before, after string, moves bool) (string, error) {
 		b.Libvirt = 0
 	}
 	return b.PutIn(after)
+}
+
+// NoteAdditions returns a persistent definition that is about to migrate, with what was added by hand in its baseline.
+func NoteAdditions(text string, libvirt int) (string, error) {
+	d := ParseDump(text)
+	var known []string
+	for _, e := range d.Edits(libvirt) {
+		if e.Wanted == "" {
+			known = append(known, e.Path)
+		}
+	}
+	if d.baseline.Facts == nil || slices.Equal(known, d.baseline.Known) {
+		return text, nil
+	}
+	d.baseline.Known = known
+	return d.baseline.PutIn(text)
 }
 
 // set gives a fact a value, or removes it if that is "".

@@ -25,7 +25,8 @@ func (d Dump) Edits(libvirt int) []hypervisor.HandEdit {
 	isRewritten := d.baseline.Facts != nil && (d.baseline.Libvirt == 0 || d.baseline.Libvirt != libvirt)
 	edits := o.editsSince(wanted, func(at string) bool {
 		return o.followsFile(at, wanted) || wanted[at] == "" && shapeOf(at) == "os/loader" ||
-			isRewritten && mayBeLibvirts(at, wanted[at] != "" && o.facts[at] != "")
+			isRewritten && !slices.Contains(d.baseline.Known, at) &&
+				mayBeLibvirts(at, wanted[at] != "" && o.facts[at] != "")
 	})
 	for i, e := range edits { // A disk that isn't recorded freezes its guest, and a new definition must end that.
 		if disk := o.nodes[e.Path]; disk != nil && disk.Is("disk") && disk.Attr("device") != "cdrom" {

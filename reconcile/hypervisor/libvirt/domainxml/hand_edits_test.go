@@ -142,9 +142,12 @@ func TestWhatOthersChangeIsNoEdit(t *testing.T) {
 }
 
 func TestBaselineFollowsAMigration(t *testing.T) {
-	before := changed(t, withBaseline(t, printed), "<os ", "<title>a</title><os ")
+	before := changed(t, withBaseline(t, printed), "<os ", "<title>a</title><os ", "<devices>",
+		"<devices><controller type='scsi' index='7'/>")
+	before, _ = domainxml.NoteAdditions(before, libvirt9)
 	after, err := domainxml.FollowChange(before, changed(t, before, "br0", "br1"), true)
-	if got := editedPaths(domainxml.ParseDump(after).Edits(libvirt9)); err != nil || got != "title" {
+	if got := editedPaths(domainxml.ParseDump(after).Edits(libvirt9)); err != nil ||
+		!strings.Contains(got, "title") || !strings.Contains(got, "controller") || strings.Contains(got, "interface") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
