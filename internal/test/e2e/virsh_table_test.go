@@ -146,7 +146,7 @@ var handEdits = []handEdit{
 		harmless: "the network is as before"},
 	{do: `edit "s/delay='0'/delay='1'/" net-edit own; virsh net-update own add portgroup '<portgroup name="g"/>' --config`,
 		undo: `virsh net-define <(echo "$NET")`, harmless: "the network's settings are its owner's, and not in the spec"},
-	{do: `virsh nwfilter-define <(virsh nwfilter-dumpxml $FILTER | sed '/<rule/,/<\/rule>/d; /<filterref/d')`,
+	{do: `virsh nwfilter-define <(virsh nwfilter-dumpxml $FILTER | sed "s/action='drop'/action='accept'/")`,
 		byDoctor: true},
 	{do: `edit "/<filterref/d; s/action='drop'/action='accept'/" nwfilter-edit $FILTER`, byDoctor: true},
 	{do: `virsh nwfilter-binding-delete $(virsh -q domiflist $D | awk '{ print $1 }')`, byDoctor: true},
