@@ -133,3 +133,20 @@ func TestRecordKnowsOfAutostartWhenTheHostDies(t *testing.T) {
 		}
 	})
 }
+
+func TestEditIsReportedOnceAlthoughItsGuestMoves(t *testing.T) {
+	withEditedGuest(t, "cache", func(l *lab) {
+		defer l.startDriftController(driftcontrol.Options{})()
+		time.Sleep(5 * time.Minute)
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: 3 * time.Minute})
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm[0]"})
+		time.Sleep(5 * time.Minute)
+		if _, host := l.vm(0); host != 2 || l.hasNote("no longer so") {
+			t.Errorf("it is on host %d, and the history has %q", host, l.notes())
+		}
+		l.apply()
+		if time.Sleep(5 * time.Minute); len(l.reports()) > 0 || !l.hasNote("no longer so") {
+			t.Errorf("after the undo: %q, and the history has %q", l.reports(), l.notes())
+		}
+	})
+}

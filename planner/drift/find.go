@@ -125,13 +125,14 @@ func (f *finder) isStable(in *state.Instance) bool {
 	if in.Phase != state.Active {
 		return false
 	}
-	return f.isUntouched(in.Address)
+	return f.IsUntouched(in.Address)
 }
 
-func (f *finder) isUntouched(a spec.Address) bool {
-	then, _ := f.Before.Instances.Get(string(a))
-	now, _ := f.State.Instances.Get(string(a))
-	return then == now && f.Before.Busy(a) == nil && f.State.Busy(a) == nil
+// IsUntouched reports whether an instance has not been worked on during or since the observation.
+func (b Baseline) IsUntouched(a spec.Address) bool {
+	then, _ := b.Before.Instances.Get(string(a))
+	now, _ := b.State.Instances.Get(string(a))
+	return then == now && b.Before.Busy(a) == nil && b.State.Busy(a) == nil
 }
 
 // compareInstance compares a recorded instance with its domain, which is nil if it is missing.
@@ -318,7 +319,7 @@ func (f *finder) findUnexpectedDomains() {
 		switch {
 		case recorded && in.UUID == d.UUID:
 			f.reportWrongHost(in, d)
-		case recorded, !f.isUntouched(address):
+		case recorded, !f.IsUntouched(address):
 		case d.Cluster != "" && !(d.Power == planner.PowerOff && f.Ended(d.UUID)):
 			f.add(Unknown, address, d.Name,
 				fmt.Sprintf("domain %s is stamped as %s, which the record doesn't have", d.Name, address))

@@ -24,11 +24,13 @@ func (c *driftController) detectDrift(fresh []observation) {
 	for _, obs := range fresh {
 		h := c.hosts[obs.address]
 		o := c.seen.Hosts[obs.address]
-		found := drift.Baseline{
+		baseline := drift.Baseline{
 			State: st, Before: obs.before, Files: c.listingBasis(h), Shared: c.seen, Instance: c.addresses.lookup(st),
 			Ended: c.ended.lookup(st),
-		}.At(obs.address, o)
-		first, gone := c.ledger.replace(obs.address, found, now)
+		}
+		restore := c.ledger.keepUnseen(obs.address, baseline)
+		first, gone := c.ledger.replace(obs.address, baseline.At(obs.address, o), now)
+		restore()
 		for _, key := range c.ledger.byHost[obs.address] { // Schedule the observation that confirms them.
 			e := c.ledger.open[key]
 			if e == nil {

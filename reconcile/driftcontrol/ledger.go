@@ -32,6 +32,32 @@ func newLedger() *ledger {
 // forget drops the differences of a host that is no longer ours.
 func (l *ledger) forget(host spec.Address) { l.replace(host, nil, time.Time{}) }
 
+// lastingKinds are the kinds of difference that an operation on their guest usually leaves as they are.
+var lastingKinds = []drift.Kind{drift.Redefined, drift.Size, drift.Image}
+
+// keepUnseen keeps the reported differences of the guests that an observation of a host has skipped, because they were
+// worked on or have left. The next look at their hosts decides. It returns a function that must follow replace.
+func (l *ledger) keepUnseen(host spec.Address, b drift.Baseline) (restore func()) {
+	kept := map[drift.Key]spec.Address{}
+	l.byHost[host] = slices.DeleteFunc(l.byHost[host], func(key drift.Key) bool {
+		e := l.open[key]
+		in, ok := b.State.Instances.Get(string(key.Address))
+		if !ok || e == nil || !e.reported || e.finding.Host != host || !slices.Contains(lastingKinds, key.Kind) ||
+			in.Host == host && b.IsUntouched(in.Address) {
+			return false
+		}
+		kept[key], e.finding.Host = in.Host, in.Host
+		return true
+	})
+	return func() {
+		for key, on := range kept {
+			if !slices.Contains(l.byHost[on], key) {
+				l.byHost[on] = append(l.byHost[on], key)
+			}
+		}
+	}
+}
+
 // replace sets the findings of a host. It returns the differences that are new and those that have disappeared.
 func (l *ledger) replace(host spec.Address, found []drift.Finding, now time.Time) (fresh, gone []*difference) {
 	before := l.byHost[host]
