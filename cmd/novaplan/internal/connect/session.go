@@ -98,10 +98,14 @@ func OpenWriter(
 }
 
 func busyError(id wire.Identity) error {
+	advice := "Wait for it to end."
+	if id.Command == "watch" {
+		advice = "It applies what you save. To apply anything else, end it first."
+	}
 	return &wire.Error{
 		Code:    api.CodeBusy,
 		Message: fmt.Sprintf("another command is running here: novaplan %s (pid %d)", id.Command, id.PID),
-		Detail:  []string{"Wait for it to end. Meanwhile novaplan plan, status, explain and console work."},
+		Detail:  []string{advice + " Meanwhile novaplan plan, status, explain and console work."},
 	}
 }
 

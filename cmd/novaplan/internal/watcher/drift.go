@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
@@ -100,25 +101,32 @@ func (w *watcher) rememberShown(p *wire.Plan) {
 	}
 }
 
-// reportGaps prints the parts of the spec in force that have become unreachable without a save. An apply reports its
-// own failures.
+// reportGaps prints the parts of the spec in force that have become unreachable without a save, or reachable again. An
+// apply reports its own failures.
 func (w *watcher) reportGaps(gaps []drift.Gap) {
 	if w.active != nil {
 		return
 	}
-	known := w.gaps
-	w.gaps = map[spec.Address]bool{}
+	known, wasBlocked := w.gaps, w.blocked
+	w.gaps, w.blocked = map[spec.Address]bool{}, nil
 	var found []string
 	for _, g := range gaps {
-		if g.Class == drift.Undone && !g.Tries.Withdrawn {
+		if g.Class == drift.Undone && !g.Tries.Withdrawn || g.Code == planner.CodeHeld { // Any start holds its domain.
 			continue
 		}
 		if !known[g.Address] && !w.gaps[g.Address] {
 			found = append(found, strings.TrimPrefix(fmt.Sprintf("%s: %s", g.Address, g.Problem), ": "))
 		}
+		if g.Address != "" && (g.Class == drift.Refused || g.Class == drift.Unplaced) {
+			w.blocked = append(w.blocked, string(g.Address))
+		}
 		w.gaps[g.Address] = true
 	}
 	w.noteFolded("Not as the spec says: %s", found)
+	slices.Sort(wasBlocked)
+	w.noteFolded("No longer blocked: %s", slices.DeleteFunc(slices.Compact(wasBlocked), func(a string) bool {
+		return w.gaps[spec.Address(a)]
+	}))
 }
 
 // noteFolded prints one line for each cause among texts.

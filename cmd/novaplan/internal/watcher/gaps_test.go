@@ -39,6 +39,24 @@ func TestBlockedDrainGoesOn(t *testing.T) {
 	})
 }
 
+func TestDrainThatGoesOnByItselfIsReported(t *testing.T) {
+	t.Parallel()
+	s := loadFleet(t, true)
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t, s)
+		b.save()
+		b.advance(5 * time.Minute)
+		b.do("cut b")
+		s.Hosts[0].Mode, s.Hosts[2].Mode, s.Hosts[3].Mode = spec.ModeDrain, spec.ModeCordon, spec.ModeCordon
+		b.save()
+		b.advance(10 * time.Minute)
+		b.do("up b")
+		b.advance(time.Hour)
+		b.stop()
+		b.expectLog("No longer blocked: ")
+	})
+}
+
 // A refusal whose cause is on the hosts ends with that cause, and isn't repeated until then.
 func TestRefusalEndsWithItsCause(t *testing.T) {
 	t.Parallel()

@@ -144,7 +144,7 @@ func (f *finder) addDifference(d drift.Finding) {
 		f.add(keyOf(StorageMissing, d.Address, d.What), d.Message, adviseDoctor)
 	case d.Kind == drift.Disk && d.What == "other":
 		f.add(keyOf(Frozen, d.Address, ""), "frozen: its domain has other disks than recorded",
-			advise.Command("resolve %s", d.Address)+" shows them")
+			"`novaplan plan` shows them, and "+advise.Command("resolve %s", d.Address)+" its copies")
 	case d.Kind == drift.Elsewhere:
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, advise.Resolve(d.Address))
 	case d.Kind == drift.Disk:
