@@ -22,7 +22,7 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 	d.Edits = []HandEdit{titleEdit, sizeEdit}
 	p := w.plan(s, Options{})
 	want := []AttributeChange{
-		{Name: "title", Old: titlePatch.XML, New: "none"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
+		{Name: "title", Old: titlePatch.XML, New: "(absent)"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
 	}
 	if len(p.Operations) != 1 || !UndoesEdits(&p.Operations[0]) || !slices.Equal(p.Changes[0].Attributes, want) {
 		t.Fatalf("got %+v", p.Changes)

@@ -38,7 +38,8 @@ type Domain struct {
 
 	CPUSet hardware.CPUSet // where its vCPUs may run, now if it is active; nil: anywhere
 
-	Edits []HandEdit // what others have changed in a guest that novaplan built
+	Edits        []HandEdit // what others have changed in a guest that novaplan built
+	EditsGuessed bool       // there may be more, because an earlier version defined it
 
 	// These fields come from the stamp. They are zero if the domain is not novaplan's.
 	Cluster    string

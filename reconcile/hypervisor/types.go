@@ -136,8 +136,10 @@ type Domain struct {
 	PCI PCIAddresses `json:"pci,omitempty"`
 	// MostVolumes is how many volumes an active domain has room for, with those that it has. It is nil if unknown.
 	MostVolumes *int `json:"most_volumes,omitempty"`
-	// Edits are what others have changed in a guest that novaplan built.
-	Edits []HandEdit `json:"edits,omitempty"`
+	// Edits are what others have changed in a guest that novaplan built. With EditsGuessed there may be more, because an
+	// earlier version defined it.
+	Edits        []HandEdit `json:"edits,omitempty"`
+	EditsGuessed bool       `json:"edits_guessed,omitempty"`
 }
 
 // HotplugLimits holds the totals to which a running domain can grow. A value at or below the current amount allows no

@@ -27,6 +27,11 @@ func (u *Updater) undoEdits(inst *fleet.Instance) {
 	if len(edits) == 0 && u.given.Chooses(a) {
 		u.warnUndonePending(inst)
 	}
+	if len(edits) > 0 && u.isLeftByWatcher(a) {
+		u.draft.WarnUnreached(plan.Message{Code: plan.CodeHandEdit, Address: a, Source: inst.Source(),
+			Summary: fmt.Sprintf("%s was edited by hand on %s: %s", a, inst.Host.Name(), fleet.NameEdits(edits)),
+			Detail:  append(adviseKeeping(inst, edits), "A watcher doesn't undo that, but `novaplan apply` does.")})
+	}
 	if len(edits) == 0 || u.given.LeavesAt(a, plan.ReasonFoundChanged) || u.isLeftToOperator(inst) {
 		return
 	}
@@ -38,12 +43,18 @@ func (u *Updater) undoEdits(inst *fleet.Instance) {
 	}
 	for _, e := range edits {
 		j.Change.Attributes = append(j.Change.Attributes, plan.AttributeChange{
-			Name: fleet.NameEdit(e), Old: cmp.Or(e.Found, "none"), New: cmp.Or(e.Wanted, "none"),
+			Name: fleet.NameEdit(e), Old: cmp.Or(e.Found, "(absent)"), New: cmp.Or(e.Wanted, "(absent)"),
 		})
 	}
 	u.draft.Warn(plan.Message{Code: plan.CodeHandEdit, Address: a, Source: inst.Source(),
 		Summary: fmt.Sprintf("%s was edited by hand on %s, and an apply undoes that", a, inst.Host.Name()),
 		Detail:  adviseKeeping(inst, edits)})
+}
+
+// isLeftByWatcher reports whether the plan is a watcher's, which leaves the edits of a guest that are to be reported.
+func (u *Updater) isLeftByWatcher(a spec.Address) bool {
+	return u.given.Options.LeaveHalted && u.given.Leaves(plan.ReasonFoundChanged) && u.given.Chooses(a) &&
+		u.given.State.Settings.Drift["redefined"] != state.DriftIgnore
 }
 
 // isLeftToOperator reports whether a guest has edits, and the plan is one for API clients, which no person sees.
@@ -185,6 +196,9 @@ func announce(st state.State, j *draft.Job, d *observed.Domain, have *state.Inst
 	}
 	if len(kept) > 0 && (isBoot || definesAnew(&j.Op) || j.Op.Action == state.Migrate) {
 		add("keeps what was edited by hand: " + fleet.NameEdits(kept))
+	}
+	if d.EditsGuessed && (isBoot || definesAnew(&j.Op)) {
+		add("defined anew, so it loses any other edit by hand: not all can be seen in a guest of an earlier version")
 	}
 	// A definition from before baselines has no edits for these differences.
 	isListed := slices.ContainsFunc(d.Edits, func(e observed.HandEdit) bool {

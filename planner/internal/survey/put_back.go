@@ -95,7 +95,7 @@ func (m mender) decide() {
 		j := m.out.Act(m.inst, state.PutBack, plan.ActUpdate, state.Reason{
 			Code: plan.ReasonFoundNoFile, Message: "it couldn't start without " + phrase.List(remade, 4),
 		})
-		j.Change.Details = []string{"put back on " + m.inst.Host.Name() + "; no interruption"}
+		j.Change.Details = []string{"put back " + phrase.List(remade, 4) + "; no interruption"}
 	}
 }
 

@@ -163,7 +163,7 @@ func (h *host) describeDomain(
 		domain.Unstarted = domain.Digest != "" &&
 			golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
 		if !decoded.Live { // It may have started after its state was read.
-			domain.Edits = dump.Edits(h.libvirtVersion())
+			domain.Edits, domain.EditsGuessed = dump.Edits(h.libvirtVersion()), dump.IsGuessed()
 		}
 		return domain, nil
 	}
@@ -226,7 +226,7 @@ func (h *host) describeNext(
 	domain.Binding = domain.Binding.WithNext(decoded.Binding)
 	dump := domainxml.ParseDump(text)
 	saved := dump.Edits(h.libvirtVersion())
-	domain.Edits = append(saved, live.LiveEdits(dump, saved)...)
+	domain.Edits, domain.EditsGuessed = append(saved, live.LiveEdits(dump, saved)...), dump.IsGuessed()
 	if waiting, _ := dump.PCI(); domain.PCI != nil {
 		domain.PCI = domain.PCI.Plus(waiting)
 	}

@@ -47,7 +47,8 @@ func (h *host) defineBuilt(
 			return err
 		}
 	}
-	edits := def.EditsToKeep(domainxml.ParseDump(before).Edits(h.libvirtVersion()))
+	saved := domainxml.ParseDump(before).Edits(h.libvirtVersion())
+	edits := def.EditsToKeep(saved)
 	if len(edits) > 0 {
 		if text, err = (domainxml.Baseline{Pending: edits}).PutIn(text); err != nil {
 			return err
@@ -68,7 +69,7 @@ func (h *host) defineBuilt(
 	if err != nil || !exists {
 		return err
 	}
-	return h.followInRunning(ctx, dom, baseline, def.DropEdits)
+	return h.followInRunning(ctx, dom, baseline, def.DropEdits, saved)
 }
 
 // redoEdits defines text with the edits. If they don't fit it, the definition from before comes back.
@@ -98,12 +99,14 @@ func (h *host) redoEdits(
 }
 
 // followInRunning tells a running guest's baseline of its new definition.
-func (h *host) followInRunning(ctx context.Context, dom golibvirt.Domain, next domainxml.Baseline, undo bool) error {
+func (h *host) followInRunning(
+	ctx context.Context, dom golibvirt.Domain, next domainxml.Baseline, undo bool, saved []hypervisor.HandEdit,
+) error {
 	text, err := h.readListedXML(ctx, dom, 0)
 	if err != nil {
 		return err
 	}
-	live, ok := domainxml.ParseDump(text).LiveBaseline(next, undo)
+	live, ok := domainxml.ParseDump(text).LiveBaseline(next, undo, saved...)
 	if !ok {
 		return nil
 	}

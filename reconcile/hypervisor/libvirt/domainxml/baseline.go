@@ -40,6 +40,8 @@ type Baseline struct {
 	Until facts `json:"until,omitempty"`
 	// Undone has the edits of a running guest that were undone, by their paths.
 	Undone map[string]string `json:"undone,omitempty"`
+	// Lasting has the undone edits that a running guest was started with, and that nothing changes until its next start.
+	Lasting []hypervisor.HandEdit `json:"lasting,omitempty"`
 }
 
 // XML returns the baseline as an element without a namespace, as DomainSetMetadata requires.
@@ -109,6 +111,11 @@ func ParseDump(text string) Dump {
 // IsBuilt reports whether novaplan has built the domain.
 func (d Dump) IsBuilt() bool { return d.isBuilt }
 
+// IsGuessed reports whether an earlier version of novaplan has defined the domain, so that only some edits are seen.
+func (d Dump) IsGuessed() bool {
+	return d.isBuilt && d.baseline.Facts == nil && len(d.baseline.Pending) == 0
+}
+
 // AsBaseline returns the baseline of a persistent definition that nobody has edited.
 func (d Dump) AsBaseline(libvirt int) Baseline {
 	if d.root == nil {
@@ -118,26 +125,43 @@ func (d Dump) AsBaseline(libvirt int) Baseline {
 }
 
 // LiveBaseline returns the baseline of a running guest whose persistent definition has just become next. With undo,
-// its edits count as undone. It returns false if the guest has no baseline.
-func (d Dump) LiveBaseline(next Baseline, undo bool) (Baseline, bool) {
+// its edits count as undone, as do saved, those of its former definition. It returns false if the guest has no baseline.
+func (d Dump) LiveBaseline(next Baseline, undo bool, saved ...hypervisor.HandEdit) (Baseline, bool) {
 	if d.baseline.Facts == nil || d.root.Attr("id") == "" {
 		return Baseline{}, false
 	}
 	o := liveOutlineOf(d.root)
 	allowed, wanted := d.allowedLive(o, next.Facts), liveFacts(next.Facts)
-	next.Until, next.Undone = facts{}, d.baseline.Undone
+	next.Until, next.Undone, next.Lasting = facts{}, d.baseline.Undone, d.baseline.Lasting
 	for _, at := range differences(wanted, o.facts) {
 		if allowed[at] == o.facts[at] {
 			next.Until[at] = o.facts[at]
 		}
 	}
 	if undo {
+		next.Lasting = d.findLasting(next.Facts, saved)
 		d.baseline, next.Undone = next, map[string]string{}
 		for _, e := range o.editsSince(d.allowedLive(o, nil), nil) {
 			next.Undone[e.Path] = e.Found
 		}
 	}
 	return next, true
+}
+
+// findLasting returns Baseline.Lasting with those of saved that the running guest has, and can't lose while it runs.
+func (d Dump) findLasting(next facts, saved []hypervisor.HandEdit) []hypervisor.HandEdit {
+	all, has := slices.Clip(d.baseline.Lasting), outlineOf(d.root).facts
+	for _, e := range saved {
+		isThere := (has[e.Path] == "") == (e.Found == "")
+		if isAttribute(e.Path) {
+			isThere = describeFact(e.Path, has[e.Path]) == e.Found
+		}
+		isListed := slices.ContainsFunc(all, func(other hypervisor.HandEdit) bool { return other.Path == e.Path })
+		if isThere && !isListed && !changesLive(e.Path) && has[e.Path] != next[e.Path] {
+			all = append(all, e)
+		}
+	}
+	return all
 }
 
 // FollowChange returns after, a domain's XML that novaplan has changed, with the same change in its baseline. moves

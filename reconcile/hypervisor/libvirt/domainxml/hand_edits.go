@@ -20,7 +20,7 @@ func (d Dump) Edits(libvirt int) []hypervisor.HandEdit {
 	o := outlineOf(d.root)
 	wanted := d.baseline.Facts
 	if wanted == nil {
-		wanted = guessBaseline(o.facts, findStamp(d.root).Attr("record"))
+		wanted = guessBaseline(o, findStamp(d.root).Attr("record"))
 	}
 	isRewritten := d.baseline.Facts != nil && (d.baseline.Libvirt == 0 || d.baseline.Libvirt != libvirt)
 	edits := o.editsSince(wanted, func(at string) bool {
@@ -50,6 +50,12 @@ func (d Dump) LiveEdits(next Dump, saved []hypervisor.HandEdit) (edits []hypervi
 		if !slices.ContainsFunc(saved, isSaved) {
 			undone, wasUndone := d.baseline.Undone[e.Path]
 			e.Live, e.Undone = true, wasUndone && undone == e.Found
+			edits = append(edits, e)
+		}
+	}
+	for _, e := range d.baseline.Lasting {
+		if next.baseline.Facts[e.Path] != outlineOf(d.root).facts[e.Path] { // Otherwise it is wanted by now.
+			e.Live, e.Undone = true, true
 			edits = append(edits, e)
 		}
 	}

@@ -1,10 +1,13 @@
 package domainxml
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 )
 
 // foreignParts lists what neither libvirt nor any version of novaplan has put into a definition unasked. The values
@@ -27,7 +30,8 @@ var fixedFacts = facts{
 // guessBaseline returns the baseline of a definition from before novaplan kept one: its facts without those that can
 // only be somebody's edits. The record of its stamp is searched for names, since whatever an xml_patch, a flavor or a
 // host has asked for is named there. A name that is there by chance only hides an edit.
-func guessBaseline(has facts, record string) facts {
+func guessBaseline(o outline, record string) facts {
+	has := o.facts
 	_, patch, _ := strings.Cut(record, `"patch":`)
 	isPatched := func(shape string) bool {
 		return strings.Contains(patch, shape[strings.LastIndexAny(shape, "/@:")+1:])
@@ -35,7 +39,7 @@ func guessBaseline(has facts, record string) facts {
 	wanted := has.without(func(at string) bool {
 		shape := shapeOf(at)
 		words, isForeign := foreignParts[shape]
-		isUsual := has[at] == "=none" || shape == "devices/watchdog" && has[at+"/@model"] == "=i6300esb"
+		isUsual := has[at] == "=none" || shape == "devices/watchdog" && o.mayBeOurWatchdog(at)
 		return (isForeign || parentOf(at) == "/domain/metadata") && !isUsual && !isPatched(shape) &&
 			!slices.ContainsFunc(words, func(word string) bool { return strings.Contains(record, word) })
 	})
@@ -46,6 +50,18 @@ func guessBaseline(has facts, record string) facts {
 		}
 	}
 	return wanted
+}
+
+// mayBeOurWatchdog reports whether a watchdog may come from a property of the image, which no stamp has. In a guest
+// whose random number generator shows that Place has laid it out, ours has a slot of its own.
+func (o outline) mayBeOurWatchdog(at string) bool {
+	isIn := func(device *xmlpatch.Element, key string) bool {
+		return device.Child("address").Attr("slot") == fmt.Sprintf("0x%02x", onBoard[key])
+	}
+	isLaidOut := slices.ContainsFunc(o.nodes[devicesPath].All("rng"), func(rng *xmlpatch.Element) bool {
+		return isIn(rng, "rng/virtio")
+	})
+	return o.nodes[at].Attr("model") == "i6300esb" && (!isLaidOut || isIn(o.nodes[at].Element, "watchdog/i6300esb"))
 }
 
 var (

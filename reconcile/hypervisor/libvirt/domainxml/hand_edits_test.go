@@ -196,3 +196,28 @@ func TestEditsOfARunningGuest(t *testing.T) {
 	define(changed(t, printed, "</interface>", "<link state='down'/></interface>"), false)
 	check("taken over by a patch", "", false)
 }
+
+func TestWatchdogOfAnEarlierVersionIsToldByItsSlot(t *testing.T) {
+	for slot, want := range map[string]string{"0x15": "", "0x03": "watchdog[@model='i6300esb']"} {
+		d := domainxml.ParseDump(changed(t, printed, "</rng>", "<address type='pci' slot='0x14'/></rng>"+
+			"<watchdog model='i6300esb' action='reset'><address type='pci' slot='"+slot+"'/></watchdog>"))
+		if got := editedPaths(d.Edits(libvirt9)); got != want || !d.IsGuessed() {
+			t.Errorf("in slot %s: got %q", slot, got)
+		}
+	}
+}
+
+// A guest that was started with an edit of its cache mode has that until its next start.
+func TestUndoneEditLastsWhileTheGuestRuns(t *testing.T) {
+	next := domainxml.ParseDump(withBaseline(t, printed))
+	edited := changed(t, withBaseline(t, printed), "type='qcow2'", "type='qcow2' cache='unsafe'")
+	saved := domainxml.ParseDump(edited).Edits(libvirt9)
+	for started, want := range map[string]int{edited: 1, withBaseline(t, printed): 0} {
+		live := changed(t, started, "<domain ", "<domain id='1' ")
+		baseline, _ := domainxml.ParseDump(live).LiveBaseline(next.AsBaseline(libvirt9), true, saved...)
+		live, _ = baseline.PutIn(live)
+		if got := domainxml.ParseDump(live).LiveEdits(next, nil); len(got) != want || want > 0 && !got[0].Undone {
+			t.Errorf("got %+v, want %d", got, want)
+		}
+	}
+}
