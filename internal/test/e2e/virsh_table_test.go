@@ -54,7 +54,7 @@ var handEdits = []handEdit{
 	{do: `virsh emulatorpin $D 0 --config`},
 	{do: `virsh undefine $D`},
 	{do: `virsh dumpxml $D >$TMP/d; virsh destroy $D; virsh undefine $D; virsh create $TMP/d`},
-	{do: `virsh domrename $D other`, isOff: true, byStatus: true},
+	{do: `virsh domrename $D other`, undo: `virsh domrename other $D`, isOff: true, byStatus: true},
 
 	// Power and place.
 	{do: `virsh destroy $D`},
@@ -134,7 +134,8 @@ var handEdits = []handEdit{
 	{do: `p() { echo "<pool type='dir'><name>$1</name><target><path>/var/lib/libvirt/$1</path></target></pool>"; }
 		virsh pool-create <(p a) --build; virsh pool-define <(p b); virsh pool-define-as c dir --target /var/lib/libvirt/c
 		virsh pool-create-as d dir --target /var/lib/libvirt/d --build; virsh pool-build b; virsh pool-delete b`,
-		undo: `virsh pool-destroy a; virsh pool-destroy d; virsh pool-undefine b; virsh pool-undefine c`, harmless: isForeign},
+		undo:     `virsh pool-destroy a; virsh pool-destroy d; virsh pool-undefine b; virsh pool-undefine c`,
+		harmless: isForeign},
 
 	// Networks and filters.
 	{do: `virsh net-autostart own --disable`, undo: `virsh net-autostart own`},

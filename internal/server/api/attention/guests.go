@@ -155,7 +155,8 @@ func (f *finder) addDifference(d drift.Finding) {
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message,
 			"if it was reinstalled, `novaplan apply` claims it again")
 	case d.Kind == drift.Renamed:
-		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, "`novaplan apply` records the new name")
+		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message,
+			"rename it back with virsh domrename, or let a server or `novaplan watch` record the new name")
 	case d.Kind == drift.Size:
 		f.add(keyOf(Drift, d.Address, d.What), d.Message, advisePlan)
 	case d.Kind == drift.Network, d.Kind == drift.Boot:
