@@ -18,6 +18,8 @@ const (
 	FenceOnTimeout = planted == "fence_on_timeout"
 	// ForgetInFlight counts a moving instance only on its current host, not on its destination.
 	ForgetInFlight = planted == "forget_in_flight"
+	// HideGaps lists nothing that a plan finds unreached as needing attention.
+	HideGaps = planted == "hide_gaps"
 	// IgnoreHigher plans and acts on a domain even though its generation is ahead of the record.
 	IgnoreHigher = planted == "ignore_higher"
 	// IgnoreReturn keeps a host fenced although it gives signs of life.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
@@ -19,7 +20,9 @@ func (f *finder) addGaps() {
 	for _, item := range f.Items {
 		listed[spec.Address(item.Subject)] = append(listed[spec.Address(item.Subject)], item)
 	}
-	gaps := slices.DeleteFunc(slices.Clone(f.Gaps), func(g drift.Gap) bool { return f.isUnderWay(g.Address) })
+	gaps := slices.DeleteFunc(slices.Clone(f.Gaps), func(g drift.Gap) bool {
+		return mutant.HideGaps || f.isUnderWay(g.Address)
+	})
 	staying := map[spec.Address][]drift.Gap{}
 	for _, g := range gaps {
 		if g.Drains != "" {
