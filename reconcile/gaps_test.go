@@ -200,3 +200,30 @@ func TestGapOutlastsItsGuestsBackup(t *testing.T) {
 		}
 	})
 }
+
+// No finding shows a guest that runs although it should be paused or suspended.
+func TestGuestThatIsResumedByHandIsNoticed(t *testing.T) {
+	for _, power := range []spec.Power{spec.Paused, spec.Suspended} {
+		synctest.Test(t, func(t *testing.T) {
+			l, save := watchedLab(t)
+			l.setSettings(state.Settings{AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{
+				"unfinished": state.DriftReport,
+			}})
+			l.spec.Instances[0].State = power
+			l.apply()
+			save()
+			time.Sleep(time.Hour)
+			l.expectAttention()
+			in, host := l.vm(0)
+			if h := l.openHost(host); power == spec.Paused {
+				l.must(h.ResumeDomain(t.Context(), in.UUID))
+			} else {
+				l.must(h.StartDomain(t.Context(), in.UUID))
+			}
+			time.Sleep(2 * time.Minute)
+			if status, _ := l.c.DriftStatus(); len(status.Gaps) != 1 {
+				t.Errorf("%s: the gaps are %+v", power, status.Gaps)
+			}
+		})
+	}
+}

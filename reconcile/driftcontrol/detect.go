@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // isConfirmed reports whether a difference was found at least twice and has lasted for Options.Confirm.
@@ -51,6 +53,9 @@ func (c *driftController) detectDrift(fresh []observation) {
 		if len(first)+len(gone) > 0 {
 			c.needsRound, c.last.statusDirty = true, true
 		}
+		if parked := describeParked(st, o); parked != h.parked {
+			h.parked, c.needsRound = parked, true
+		}
 		c.reportResolved(gone)
 		c.noteLeftDomains(st, obs.address, o)
 	}
@@ -58,6 +63,20 @@ func (c *driftController) detectDrift(fresh []observation) {
 	if c.detectInventoryChange(st, fresh) || len(c.ledger.notes) > 0 {
 		c.needsRound = true
 	}
+}
+
+// describeParked returns the power of a host's guests that the spec doesn't want running. No finding tells that one
+// which should be paused or suspended has been resumed, and only a plan does.
+func describeParked(st state.State, o *planner.HostObservation) string {
+	var lines []string
+	for i := 0; st.Desired != nil && i < len(o.Domains); i++ {
+		d := &o.Domains[i]
+		if want := st.Desired.Index.Instances[d.Address]; want != nil && want.State != "" && want.State != spec.Running {
+			lines = append(lines, d.UUID+" "+string(d.Power))
+		}
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
 }
 
 // listingBasis returns a function that gives the record as it was when one of the host's pools was listed.

@@ -31,6 +31,7 @@ type watchedHost struct {
 	flaps     int       // how often it came back recently
 	backAt    time.Time // when it last came back
 
+	parked     string             // see describeParked
 	filesBasis state.State        // the record with which its files were last compared
 	stopEvents context.CancelFunc // stops the event listener
 }
