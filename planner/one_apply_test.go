@@ -225,3 +225,20 @@ func TestPausedGuestIsRedefinedBeforeItIsResumed(t *testing.T) {
 		t.Errorf("%+v", ops)
 	}
 }
+
+// A restored record can have a volume twice: for a guest that is gone, and for its successor that a takeover has found.
+func TestGuestIsTerminatedIfItsHeirHasTheVolumeAlready(t *testing.T) {
+	before, after := sized(1, "b:2 a:4"), sized(1, "b:2")
+	withVolumes(before, 100, "", "v")
+	withVolumes(after, 100, "v")
+	w := newTestFleet(t, before)
+	w.converge(before)
+	a, _ := w.st.Instances.Get("instance.a")
+	b, _ := w.st.Instances.Get("instance.b")
+	heir := *b
+	heir.Disks = append(slices.Clip(b.Disks), a.AttachedVolumes()...)
+	w.st.Instances = w.st.Instances.With("instance.b", &heir)
+	if p := w.plan(after, Options{}); messageText(p.Errors, CodeVolume) != "" || p.Summary.Terminate != 1 {
+		t.Errorf("errors %+v, changes %+v", p.Errors, p.Changes)
+	}
+}

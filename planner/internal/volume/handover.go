@@ -86,7 +86,11 @@ func (l *Ledger) heirs(s *spec.Spec, orphans map[spec.Address]*draft.Job) iter.S
 	return func(yield func(*spec.Instance, spec.Address) bool) {
 		for i := 0; s != nil && i < len(s.Instances); i++ {
 			in := &s.Instances[i]
+			have, exists := l.given.State.Instances.Get(string(in.Address))
 			for _, at := range in.Attach {
+				if exists && have.HasVolume(at.Volume) { // After a takeover, a guest that is gone may have it too.
+					continue
+				}
 				j := orphans[at.Volume]
 				if j != nil && j.Op.Instance != in.Address && in.State != spec.Shelved && !in.Ignores("attach") &&
 					!yield(in, at.Volume) {
