@@ -106,7 +106,7 @@ func (c *driftController) run(ctx context.Context) error {
 		if err := c.readRecord(ctx); err != nil {
 			return err
 		}
-		c.opts.Offers.checkSubmission(c.env.Record.State(), conditions{c.opts.Policy(), c.gapsAt})
+		c.opts.Offers.checkSubmission(c.env.Record.State(), conditions{c.opts.Policy(), c.cutOff, c.gapsAt})
 		c.mergeObservations()
 		c.startObservations(ctx)
 		c.startDueRound(ctx)

@@ -64,7 +64,7 @@ func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 	policy, cutOff, version := c.opts.Policy(), c.cutOff, c.recordVersion()
 	c.startRound(ctx, func() roundResult {
 		out, err := c.env.Actions.DecideOffer(ctx, offer, policy, cutOff, c.opts.Meter)
-		as := submission{plan: out.Waiting, revision: out.Revision, conditions: conditions{policy, version.gapsAt}}
+		as := submission{out.Waiting, out.Revision, conditions{policy, cutOff, version.gapsAt}}
 		switch {
 		case err != nil:
 			c.opts.Offers.requeueFailed(offer, time.Now())

@@ -32,6 +32,7 @@ type submission struct {
 // conditions holds what may change the decision about an offer that is pending or in force.
 type conditions struct {
 	policy planner.Policy
+	cutOff string
 	gapsAt time.Time // when the gaps or the cut-off last changed
 }
 
@@ -159,6 +160,9 @@ func (q *SpecQueue) updateSubmission(st state.State, now conditions) (offer Offe
 	}
 	was := *q.submitted
 	_, waits := st.Plans.Get(was.plan)
+	if !q.next.WasInForce { // The gaps are those of another spec, and somebody may be reading this plan.
+		now.gapsAt = was.gapsAt
+	}
 	if (waits || q.next.WasInForce) && was.conditions == now {
 		return Offer{}, ""
 	}

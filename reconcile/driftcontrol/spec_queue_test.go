@@ -3,6 +3,8 @@ package driftcontrol
 import (
 	"testing"
 	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 func TestSpecQueueBacksOffUntilANewOffer(t *testing.T) {
@@ -34,5 +36,19 @@ func TestRefusedOfferWaitsForAChange(t *testing.T) {
 	}
 	if _, ok := q.take(now, recordVersion{revision: 2}); !ok {
 		t.Error("the offer is not due under a new revision")
+	}
+}
+
+// A gap that comes and goes must not replace a plan that somebody is about to approve.
+func TestPendingPlanOutlastsChangingGaps(t *testing.T) {
+	q, now := NewSpecQueue(), time.Unix(1000, 0)
+	var st state.State
+	st.Plans = st.Plans.With("p", &state.PendingPlan{})
+	q.requeueSubmitted(Offer{}, submission{plan: "p"})
+	if q.checkSubmission(st, conditions{gapsAt: now}); !q.due(now, recordVersion{}).IsZero() {
+		t.Error("it is judged again for other gaps")
+	}
+	if q.checkSubmission(st, conditions{cutOff: "no host answers"}); q.due(now, recordVersion{}).IsZero() {
+		t.Error("it isn't judged again although the cut-off has changed")
 	}
 }
