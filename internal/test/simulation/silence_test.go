@@ -89,10 +89,14 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 	if st.Desired == nil || st.Roll != nil {
 		return nil
 	}
-	kinds := map[spec.Address][]attention.Kind{}
+	kinds, halted := map[spec.Address][]attention.Kind{}, map[spec.Address]bool{}
 	for _, item := range attention.Find(in).Items {
 		if slices.Contains(showingKinds, item.Kind) {
 			kinds[spec.Address(item.Subject)] = append(kinds[spec.Address(item.Subject)], item.Kind)
+		}
+		want := st.Desired.Index.Instances[spec.Address(item.Subject)]
+		if want != nil && item.Kind == attention.RolloutHalted {
+			halted[st.UpdateScope(want)] = true
 		}
 	}
 	mismatches := s.findMismatches(truth, st)
@@ -100,6 +104,9 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 		shown := slices.Concat(kinds[a], kinds["fleet"])
 		if have, ok := st.Instances.Get(string(a)); ok {
 			shown = append(shown, kinds[have.Host]...)
+		}
+		if want := st.Desired.Index.Instances[a]; want != nil && halted[st.UpdateScope(want)] {
+			shown = append(shown, attention.RolloutHalted) // The item names the guest that failed, and the whole rollout.
 		}
 		if slices.Equal(slices.Compact(shown), []attention.Kind{attention.Unreached}) {
 			s.counts.Unreached++

@@ -235,15 +235,17 @@ func (w *witness) judgeStep(st state.State, c *state.SetFencing) {
 		return
 	}
 	p, truth := w.hosts[h.Name], s.world.HostTruth(h.Name)
+	isDeceived := p.lied.After(p.intent) && time.Since(p.silent[w.member.id]) < 2*viewTime
+	wasDead := truth.LastDead.Equal(time.Now()) || !p.intent.IsZero() && !truth.LastDead.Before(p.intent)
 	switch {
 	case c.Stage == state.HostFencing && c.By != byOperator:
 		if why := w.findReasonToSpare(st, h); why != "" {
 			s.failf("fencing: %s would switch %s off, although %s", w.member.id, h.Name, why)
 		}
 	case c.Stage != state.HostFenced:
-	case truth.LastDead.Equal(time.Now()), !p.intent.IsZero() && !truth.LastDead.Before(p.intent):
+	case wasDead && (!isDeceived || len(truth.Guests) == 0): // Guests in Ceph outlive the end of a lease.
 		s.count("fenced by " + describeProof(st, h, c.Proof))
-	case p.lied.After(p.intent) && time.Since(p.silent[w.member.id]) < 2*viewTime:
+	case isDeceived:
 		// Nothing could have shown this lie, and from here on only locks protect. TestLockStopsWhatALieBegins goes on
 		// with that. Any other run makes the lie true, to keep its other checks.
 		if s.count("deceived by a switch"); !s.keepsLies {
