@@ -128,7 +128,7 @@ var handEdits = []handEdit{
 	{do: `virsh pool-destroy $POOL`, undo: `virsh pool-start $POOL`,
 		harmless: "novaplan starts the pool of a folder when it needs it"},
 	{do: `virsh pool-dumpxml $POOL >$TMP/p; virsh pool-destroy $POOL; virsh pool-undefine $POOL`,
-		undo:     `virsh pool-define $TMP/p; virsh pool-autostart $POOL`,
+		undo:     `virsh pool-define $TMP/p; virsh pool-autostart $POOL; virsh pool-start $POOL`,
 		harmless: "the files stay, and novaplan defines the pool of a folder again"},
 	{do: `edit "s/<source>/<source> /" pool-edit $POOL`, harmless: "novaplan knows a pool by its path"},
 	{do: `p() { echo "<pool type='dir'><name>$1</name><target><path>/var/lib/libvirt/$1</path></target></pool>"; }
