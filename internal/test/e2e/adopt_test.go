@@ -37,7 +37,7 @@ func TestAdoptFleet(t *testing.T) {
 	}
 	counters := f.strangerTicks("web", "db")
 	f.apply()
-	f.settled()
+	f.run("plan", "-detailed-exitcode").ok().says("No changes, but", "needs the device eth0") // No host has that.
 	f.ranOn(counters)
 	f.definitionsDiffer("after the adoption", before, nil)
 	if now := f.qemuProcesses(); !maps.Equal(now, processes) {
