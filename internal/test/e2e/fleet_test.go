@@ -215,7 +215,7 @@ func (f *fleet) apply(flags ...string) result {
 func (f *fleet) settled() {
 	f.t.Helper()
 	r := f.run("plan", "-detailed-exitcode")
-	if r.code != 0 || !strings.Contains(r.stdout, "No changes.") {
+	if r.code != 0 || !strings.Contains(r.stdout, "No changes") { // It may warn of what stays as it is.
 		f.t.Errorf("a plan after apply is not empty: exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 }
