@@ -153,7 +153,7 @@ func TestServiceRunsWhatIsPackaged(t *testing.T) {
 		"Type": "notify", "ExecStart": "/usr/bin/novaplan server -config /etc/novaplan/server.hcl", "User": "novaplan",
 		"StateDirectory": "novaplan",
 		"LoadCredential": "novaplan:/etc/novaplan/credentials", "WatchdogSec": "30", "Restart": "on-failure",
-		"StartLimitIntervalSec": "0", "ProtectSystem": "strict", "NoNewPrivileges": "true",
+		"StartLimitIntervalSec": "0", "ProtectSystem": "strict", "NoNewPrivileges": "true", "KillMode": "mixed",
 	}
 	for name := range want {
 		got[name] = set[name]

@@ -67,6 +67,10 @@ func Shell(line string, held *os.File) *exec.Cmd {
 	return cmd
 }
 
+// Detach keeps Ctrl-C, a hangup and other signals to this process's group from reaching a command, so that this
+// process can finish the work that depends on it. The command has no terminal to prompt on.
+func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+
 // KillWithChildren makes the end of a command's context kill the processes that it has started, too.
 func KillWithChildren(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -103,5 +103,10 @@ func Shell(line string, _ *os.File) *exec.Cmd {
 	return cmd
 }
 
+// Detach keeps Ctrl-C from reaching a command, so that this process can finish the work that depends on it.
+func Detach(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
+}
+
 // KillWithChildren does nothing on Windows, where the end of a command's context kills only its own process.
 func KillWithChildren(*exec.Cmd) {}

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // FindConverter returns the path of qemu-img, or an error that says how to get it.
@@ -72,6 +74,7 @@ func (s *Store) toQcow2(ctx context.Context, l layer, virtual int64, work string
 	var said bytes.Buffer
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = work, &said, time.Second
 	cmd.Env = []string{"SystemRoot=" + os.Getenv("SystemRoot")} // It reads users' files, so it gets no secrets.
+	platform.Detach(cmd)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Run() }()
 	var tooMuch error

@@ -42,6 +42,14 @@ func (n notifier) send(format string, args ...any) {
 	_, _ = fmt.Fprintf(conn, format, args...)
 }
 
+// closeAllowance is how long a server may take to end once its grace is over.
+const closeAllowance = time.Minute
+
+// extendStop keeps systemd from killing the service during a grace that is longer than the unit's TimeoutStopSec.
+func (n notifier) extendStop(grace time.Duration) {
+	n.send("EXTEND_TIMEOUT_USEC=%d", (grace + closeAllowance).Microseconds())
+}
+
 // feedWatchdog notifies the watchdog twice per interval while alive returns true, until ctx ends.
 func (n notifier) feedWatchdog(ctx context.Context, alive func() bool) {
 	if n.watchdog == 0 {
