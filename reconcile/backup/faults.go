@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Faults returns the problem and its remedy for each instance whose next backup to a folder would fail. It writes
-// nothing.
+// Faults returns the problem and its remedy for each instance whose next backup to a folder would fail, or whose
+// newest one can't be read. It writes nothing.
 func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Address]string {
 	type key struct{ folder, tenant, uuid string }
 	newest := map[key]*state.Backup{} // of an instance, and without a UUID of its stack
@@ -36,8 +36,8 @@ func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Add
 		if have, ok := st.BackupSubject(in.Address); ok && newest[key{k.folder, k.tenant, have.UUID}] != nil {
 			last = newest[key{k.folder, k.tenant, have.UUID}]
 		}
-		if err == nil && last != nil && last.Damage == "" && f.lacks(last) {
-			err = Unmounted(last)
+		if err == nil && last != nil && last.Damage == "" {
+			err = f.checkReadable(last)
 		}
 		if err != nil {
 			faults[in.Address] = err.Error()
@@ -74,17 +74,22 @@ func (f Folders) checkWritable(folder string) error {
 	return nil
 }
 
-// lacks reports whether the folder of a backup has none of its files.
-func (f Folders) lacks(b *state.Backup) bool {
+// checkReadable returns an error if the folder of a backup has none of its files, or this user can't read them.
+func (f Folders) checkReadable(b *state.Backup) error {
 	dir, _, _ := f.locate(b.Store.Folder) // checkWritable has located it.
 	names := []string{manifestFile(b.ID)}
 	for n := range b.Disks {
 		names = append(names, FileOf(b, n))
 	}
 	for _, name := range names {
-		if _, err := os.Stat(filepath.Join(dir, name+suffixOf(b.Store))); err == nil {
-			return false
+		switch file, err := os.Open(filepath.Join(dir, name+suffixOf(b.Store))); {
+		case err == nil:
+			return file.Close()
+		case errors.Is(err, fs.ErrPermission):
+			return fmt.Errorf("the controller's user (uid %d) can't read the backups in %s: give the servers' "+
+				"users one uid, or one group and then run chgrp -R GROUP and chmod -R g+rwX on backup_dir",
+				os.Getuid(), dir)
 		}
 	}
-	return true
+	return Unmounted(b)
 }

@@ -55,7 +55,7 @@ func (f Folders) Open(folder string, create bool) (Store, error) {
 		return nil, err
 	}
 	if create && creatable {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := makeFolder(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -102,6 +102,7 @@ func (s folderStore) Put(_ context.Context, name string, write func(io.Writer) e
 	if err != nil {
 		return err
 	}
+	shareWithGroup(f, 0o640)
 	if err = write(f); err == nil {
 		err = durable.Install(f, path)
 	}

@@ -152,5 +152,6 @@ func (t target) describe(members string, f finding) (subject spec.Address, name,
 			"same secrets_key as the other servers", members)
 	}
 	return "controller", "backup folder", fmt.Sprintf("on %s, mount the storage that all servers share, name it "+
-		"as backup_dir in server.hcl,\nand let the server's user write to it (ReadWritePaths in its systemd unit)", members)
+		"as backup_dir in server.hcl,\nand let the server's user read and write it "+
+		"(ReadWritePaths in its systemd unit)", members)
 }
