@@ -95,7 +95,7 @@ func (m *member) fillMemberInfo(info *MemberInfo) {
 		m.mu.Unlock()
 	}
 	info.Applied, info.Version, info.Level, info.Keys = st.Applied, st.Version, st.Level, st.Keys
-	info.CertificateEnds = st.CertificateEnds
+	info.CertificateEnds, info.Report = st.CertificateEnds, st.Report
 	switch behind := m.node.raft.LastIndex() - min(st.LastIndex, m.node.raft.LastIndex()); {
 	case !info.Healthy:
 	case st.Contact < 0 || st.Contact > m.unhealthyAfter:

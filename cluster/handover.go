@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// TransferLeadership makes the voter id the leader, or the first up-to-date voter that answers if id is "". A nil
-// result means that the target has started an election that it will win.
+// TransferLeadership makes the voter id the leader, or if id is "" an up-to-date voter that answers; see
+// Membership.Prefer. A nil result means that the target has started an election that it will win.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	if err := n.checkLeader(); err != nil || id == string(n.self.ID) {
 		return err
@@ -34,7 +34,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	default:
 		return &state.Refusal{Code: state.WrongPhase, Message: "there is no other member that votes"}
 	}
-	successor, err := n.member.findSuccessor(ctx, voters)
+	successor, err := n.member.chooseSuccessor(ctx, voters)
 	if err != nil {
 		return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf(
 			"%s stays the leader, because %v; `novaplan operator raft list` shows the members", n.self.ID, err)}
@@ -56,6 +56,24 @@ func (n *Node) transferTo(ctx context.Context, s server) error {
 		}
 	}
 	return err
+}
+
+// chooseSuccessor is findSuccessor, first among the preferred voters.
+func (m *member) chooseSuccessor(ctx context.Context, voters []server) (server, error) {
+	if m.Prefer == nil {
+		return m.findSuccessor(ctx, voters)
+	}
+	known, _ := m.node.Members(ctx) // It fails only if the node is down.
+	ids := m.Prefer(known)
+	preferred := slices.DeleteFunc(slices.Clone(voters), func(s server) bool { return !slices.Contains(ids, s.ID) })
+	if len(preferred) > 0 && len(preferred) < len(voters) {
+		ctx, cancel := context.WithTimeout(ctx, m.pollInterval/2) // The others need time too.
+		defer cancel()
+		if s, err := m.findSuccessor(ctx, preferred); err == nil {
+			return s, nil
+		}
+	}
+	return m.findSuccessor(ctx, voters)
 }
 
 // findSuccessor returns the first of the voters that answers and isn't far behind. The last poll may be too old for

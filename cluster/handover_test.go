@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"reflect"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -95,4 +96,40 @@ func TestMemberThatIsElectedAndCannotWriteStops(t *testing.T) {
 func setHandoverInProgress(n *Node) {
 	flag := reflect.ValueOf(n.raft).Elem().FieldByName("leaderState").FieldByName("leadershipTransferInProgress")
 	atomic.StoreInt32((*int32)(flag.Addr().UnsafePointer()), 1)
+}
+
+func TestHandoverPrefersMembersByTheirReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		var fit atomic.Value
+		fit.Store("")
+		g.options = func(o *Options) {
+			self := o.Membership.ID
+			o.Membership.Report = func() []byte { return []byte(strconv.FormatBool(fit.Load() == self)) }
+			o.Membership.Prefer = func(known []MemberInfo) (ids []string) {
+				for _, m := range known {
+					if string(m.Report) == "true" {
+						ids = append(ids, m.ID)
+					}
+				}
+				return ids
+			}
+		}
+		g.bootstrap("a", "b", "c")
+		for round := range 7 {
+			leader := g.leader()
+			others := g.others(id(leader))
+			next := others[round%2]
+			fit.Store(next)
+			time.Sleep(5 * time.Second)
+			if round == 6 { // A preferred member that has just fallen silent must not hold the handover up.
+				g.network.Isolate(g.members[next].address)
+				next = others[1]
+			}
+			if err := leader.TransferLeadership(t.Context(), ""); err != nil {
+				t.Fatal(err)
+			}
+			g.waitUntil(next+" leads", func() bool { return g.node(next).Term() != 0 })
+		}
+	})
 }

@@ -212,6 +212,11 @@ func (m *member) status() status {
 	if m.Keys != nil {
 		s.Keys = m.Keys()
 	}
+	if m.Report != nil {
+		if report := m.Report(); len(report) <= MaxReportBytes {
+			s.Report = report
+		}
+	}
 	if !s.Begun {
 		s.Sees = m.bootstrapCandidates()
 	}

@@ -29,6 +29,9 @@ const (
 	WAN Profile = "wan" // round trips up to 150 ms: within about five seconds
 )
 
+// MaxReportBytes limits Membership.Report, which travels with every message between members.
+const MaxReportBytes = 12 << 10
+
 // Membership configures a Node as a member of a cluster.
 type Membership struct {
 	ID      string // of this member; its certificate is bound to it
@@ -48,6 +51,11 @@ type Membership struct {
 	// Keys returns the names of this member's keys for secrets, the sealing key first, for MemberInfo. It must not
 	// block, and may be nil.
 	Keys func() []string
+	// Report returns JSON of at most MaxReportBytes that this member tells the others, for MemberInfo. It must not
+	// block, and may be nil.
+	Report func() []byte
+	// Prefer returns the ids of the members that a handover without a target tries first. It may be nil.
+	Prefer func([]MemberInfo) []string
 	// Answer answers another member's AskMembers; see reconcile.Controller.AnswerMember. It may be nil.
 	Answer func(ctx context.Context, question []byte) []byte
 
@@ -102,4 +110,5 @@ type MemberInfo struct {
 	Keys        []string // names of its keys for secrets, the sealing key first; empty if none or unknown
 	// CertificateEnds is zero without TLS, or if it is not known.
 	CertificateEnds time.Time
+	Report          []byte // its Membership.Report; empty if it has none
 }

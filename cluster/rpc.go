@@ -72,7 +72,8 @@ type status struct {
 	Contact   time.Duration `json:"contact"` // since it heard from the leader; -1: never
 	Servers   []server      `json:"servers"` // the configuration as it knows it
 
-	CertificateEnds time.Time `json:"certificate_ends,omitzero"`
+	CertificateEnds time.Time       `json:"certificate_ends,omitzero"`
+	Report          json.RawMessage `json:"report,omitempty"`
 }
 
 // server is one entry of a raft configuration.
