@@ -50,6 +50,21 @@ func ParseSourceRule(text string) (rule SourceRule, err error) {
 	return rule, nil
 }
 
+// String returns the rule in one spelling for all that ParseSourceRule accepts.
+func (r SourceRule) String() string {
+	text := r.name
+	if text == "" {
+		text = r.prefix.String()
+	}
+	if r.port != 0 {
+		text = net.JoinHostPort(text, strconv.Itoa(int(r.port)))
+	}
+	if r.deny {
+		return "!" + text
+	}
+	return text
+}
+
 // parsePort returns 0 for an invalid port.
 func parsePort(text string) uint16 {
 	n, err := strconv.ParseUint(text, 10, 16)

@@ -119,6 +119,13 @@ func findEntry(
 	return entry, until, err
 }
 
+// FindCeph fails unless this machine has the programs that Ceph runs.
+func FindCeph() error {
+	_, noCeph := find("ceph")
+	_, noRBD := find("rbd")
+	return errors.Join(noCeph, noRBD)
+}
+
 // runCeph runs a program without this machine's configuration, and decodes the first value that it prints into answer,
 // unless that is nil. The key is in its environment, which other users can't read.
 func runCeph(ctx context.Context, login hypervisor.CephLogin, answer any, program string, args ...string) error {

@@ -249,6 +249,8 @@ type Member struct {
 	Level       uint32 `json:"level,omitempty"`
 	// Keys names the keys with which the member opens secrets, as novaplan server key show does.
 	Keys []string `json:"keys,omitempty" doc:"names of its keys of secrets, the one that it seals with first"`
+	// Lacks is empty too if that is unknown, as for a member of an older release.
+	Lacks []string `json:"lacks,omitempty" doc:"why it could not lead as well as the others"`
 }
 
 // Snapshot is the metadata of an archive of the record.

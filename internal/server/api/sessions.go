@@ -39,6 +39,13 @@ const (
 	viewerLoginEvery = time.Minute
 )
 
+// WithDefaults returns p with the lifetimes that apply.
+func (p Page) WithDefaults() Page {
+	p.LinkLifetime = cmp.Or(p.LinkLifetime, defaultLinkLifetime)
+	p.SessionLifetime = cmp.Or(p.SessionLifetime, defaultSessionLifetime)
+	return p
+}
+
 // lifetimeOf returns how long a session for a console lasts or, without one, a login.
 func (p Page) lifetimeOf(console state.ConsoleScope) time.Duration {
 	lifetime := cmp.Or(p.SessionLifetime, defaultSessionLifetime)

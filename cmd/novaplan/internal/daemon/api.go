@@ -27,6 +27,8 @@ type apiBackend struct {
 	controllers *controllerSlot
 	meter       driftcontrol.Meter // records the duration of plans
 	uploads     *uploads.Store
+	// checkServers adds to Doctor. It may be nil.
+	checkServers func(context.Context) []planner.Check
 }
 
 // unavailable returns an error that asks the client to retry, because another member may answer shortly.
@@ -267,6 +269,9 @@ func (b *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []p
 	})
 	if err != nil {
 		return nil, err
+	}
+	if b.checkServers != nil {
+		checks = append(checks, b.checkServers(ctx)...)
 	}
 	return slices.Concat(checks, checkUploads(ctx, b.uploads), checkImageFiles(ctx, b.uploads)), nil
 }

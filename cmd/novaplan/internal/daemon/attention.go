@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
@@ -30,7 +29,7 @@ func (s *server) describeServers() (members []attention.Member, outlook *attenti
 	if s.node.State().Whole().Fencing.Enabled {
 		outlook = s.outlook()
 	}
-	return notify.ConvertMembers(known), outlook
+	return s.convertMembers(known), outlook
 }
 
 // outlook returns nil unless this member leads and has observed every host.

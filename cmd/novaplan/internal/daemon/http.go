@@ -232,8 +232,9 @@ func (s *server) serveAPI() {
 	clients := s.newCloud()
 	h := api.New(api.Ports{
 		Planner: s.backend, Executor: s.backend, Inspector: s.backend, Consoles: s.backend,
-		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
-		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
+		Record: s.node, Sealer: s.sealer,
+		Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer, judge: s.judgeMembers},
+		Keys:    secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
 		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
 		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers, EvaluateUpload: s.evaluateUpload,
 		CheckEvaluated: specdir.CheckEvaluated, UsageHistory: s.usageHistory, SetPower: clients.SetPower,

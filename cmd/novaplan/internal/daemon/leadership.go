@@ -42,6 +42,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	tasks.Go(func() { s.keepKnownHosts(taskCtx) })
 	tasks.Go(func() { s.runArchiver(taskCtx) })
 	tasks.Go(func() { s.logBackupProblems(taskCtx) })
+	tasks.Go(func() { s.checkSelf(taskCtx) })
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {
@@ -181,6 +182,7 @@ func (s *server) finishOperations(ctx context.Context) {
 		return
 	}
 	s.log.Info("waiting for operations", "operations", len(ids), "grace", s.conf.Grace.String())
+	s.notify.extendStop(s.conf.Grace)
 	ctx, cancel := context.WithTimeout(ctx, s.conf.Grace)
 	defer cancel()
 	if err := active.AwaitOperations(ctx, ids); err != nil {

@@ -8,6 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 // memberAPI implements the API's calls about members and archives.
@@ -15,6 +17,7 @@ type memberAPI struct {
 	node   *cluster.Node
 	self   string // the name of this member
 	sealer *sealer
+	judge  func([]cluster.MemberInfo) map[string][]attention.Lack
 }
 
 // Members lists the members.
@@ -23,15 +26,19 @@ func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]wire.Member, 0, len(known))
+	out, lacks := make([]wire.Member, 0, len(known)), m.judge(known)
 	for _, k := range known {
 		if k.ID == m.self { // The key file may have changed since the last poll.
 			k.Keys = m.sealer.keyIDs()
 		}
+		var problems []string
+		for _, lack := range lacks[k.ID] {
+			problems = append(problems, lack.Problem)
+		}
 		out = append(out, wire.Member{
 			ID: k.ID, Address: k.Address, Voter: k.Voter, Leader: k.Leader, Healthy: k.Healthy, Problem: k.Problem,
 			LastContact: k.LastContact.Milliseconds(), Applied: k.Applied, Version: k.Version,
-			Level: k.Level, Keys: k.Keys,
+			Level: k.Level, Keys: k.Keys, Lacks: problems,
 		})
 	}
 	return out, nil
@@ -66,4 +73,16 @@ func (m *memberAPI) Restore(ctx context.Context, r io.Reader) error {
 		return &wire.Error{Code: wire.CodeRefused, Message: err.Error()}
 	}
 	return err
+}
+
+// convertMembers returns members as package attention takes them, with what they lack.
+func (s *server) convertMembers(known []cluster.MemberInfo) []attention.Member {
+	members, lacks := notify.ConvertMembers(known), s.judgeMembers(known)
+	for i, m := range members {
+		members[i].Lacks, members[i].IsChecked = lacks[m.ID]
+		if m.ID == s.conf.Name {
+			members[i].Expects = s.conf.Expect
+		}
+	}
+	return members
 }

@@ -55,6 +55,8 @@ type server struct {
 	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
 	keyNames atomic.Pointer[[]string]
 
+	report selfReport
+
 	tokenUses *tokenuse.Recorder
 	archiver  *archive.Scheduler     // nil: no archives are scheduled
 	receivers chan []notify.Receiver // the notify blocks, whenever they were read
@@ -106,6 +108,7 @@ func (s *server) open(ctx context.Context) error {
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
 			RetryJoin: s.conf.RetryJoin, CertificateEnds: s.certificateEnds,
 			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.answerMember,
+			Report: s.encodeReport, Prefer: s.listFit,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.exitOnDiskHang,
 	})
@@ -125,6 +128,7 @@ func (s *server) open(ctx context.Context) error {
 	}
 	s.metrics = metrics.New(s.metricSources())
 	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics, uploads: s.uploads}
+	s.backend.checkServers = s.checkServers
 	s.http, err = s.openHTTP()
 	return err
 }

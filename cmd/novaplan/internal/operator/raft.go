@@ -2,7 +2,9 @@ package operator
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -69,8 +71,12 @@ func memberTable(known *wire.Members, o render.Options) string {
 		} else if ago >= time.Second {
 			heard = ago.Truncate(time.Second).String() + " ago"
 		}
+		problem := m.Problem
+		if len(m.Lacks) > 0 {
+			problem = "falls short as a leader: " + strings.Join(m.Lacks, "; ")
+		}
 		t.Row(m.ID, m.Address, role, health, heard, strconv.FormatUint(m.Applied, 10), key,
-			cmp.Or(m.Version, "?"), m.Problem)
+			cmp.Or(m.Version, "?"), problem)
 	}
 	return t.String()
 }
@@ -97,10 +103,12 @@ folder.`,
 				return cli.UsageError(cmd, "delete wants the name of a member; `novaplan operator raft list` has them")
 			}
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+				before := listMembers(cmd.Context(), s)
 				if err := s.RemoveMember(cmd.Context(), id); err != nil {
 					return err
 				}
 				_, err := fmt.Fprintf(c.Out, "Member %s was removed.\n", id)
+				adviseAfterRemoval(c, before, id)
 				return err
 			})
 		},
@@ -108,6 +116,50 @@ folder.`,
 	cmd.Flags().StringVar(&id, "id", "", "the same as the argument `MEMBER`")
 	cli.HideFlags(cmd, "id")
 	return cmd
+}
+
+// listMembers returns the members for the sake of advice, so a failure only leaves that out.
+func listMembers(ctx context.Context, s *connect.Session) []wire.Member {
+	known, err := s.Members(ctx)
+	if err != nil {
+		return nil
+	}
+	return known.Members
+}
+
+// adviseAfterRemoval says what is left to do once the member id has gone.
+func adviseAfterRemoval(c *cli.Context, before []wire.Member, id string) {
+	var gone string
+	var left []string
+	for _, m := range before {
+		if m.ID == id {
+			gone = m.Address
+		} else {
+			left = append(left, m.Address)
+		}
+	}
+	if gone == "" {
+		return
+	}
+	if len(left) == 2 {
+		c.Notef("Two servers are left, which stop working if either fails. Join a third soon.")
+	}
+	c.Notef("If a folder's novaplan block names %s in servers, name the others there instead: %s.",
+		gone, strings.Join(left, ", "))
+}
+
+// warnOfUnfitSuccessor says what the member id lacks. Without an id, the leader prefers a member that lacks nothing.
+func warnOfUnfitSuccessor(c *cli.Context, before []wire.Member, id string) {
+	candidates := slices.DeleteFunc(before, func(m wire.Member) bool {
+		return m.ID != id && (id != "" || m.Leader || !m.Voter || !m.Healthy)
+	})
+	if slices.ContainsFunc(candidates, func(m wire.Member) bool { return len(m.Lacks) == 0 }) {
+		return
+	}
+	for _, m := range candidates {
+		c.Warnf("%s falls short as the leader: %s. `novaplan status` says what to do.",
+			m.ID, strings.Join(m.Lacks, "; "))
+	}
 }
 
 func newTransferLeader(c *cli.Context) *cobra.Command {
@@ -119,10 +171,12 @@ func newTransferLeader(c *cli.Context) *cobra.Command {
 		Args:    cli.MaxArgs(0, "no arguments: the member is -id"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+				before := listMembers(cmd.Context(), s)
 				if err := s.TransferLeadership(cmd.Context(), id); err != nil {
 					return err
 				}
 				_, err := fmt.Fprintf(c.Out, "Leadership was handed to %s.\n", cmp.Or(id, "another member"))
+				warnOfUnfitSuccessor(c, before, id)
 				return err
 			})
 		},

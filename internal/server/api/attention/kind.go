@@ -35,6 +35,8 @@ const (
 	Failover        Kind = "failover"
 	NPlusOne        Kind = "n_plus_one"
 	MemberUnhealthy Kind = "member_unhealthy"
+	MemberUnfit     Kind = "member_unfit"
+	TooFewServers   Kind = "too_few_servers"
 	Certificate     Kind = "certificate"
 	Repository      Kind = "repository"
 	Overridden      Kind = "overridden"
@@ -85,6 +87,8 @@ var kinds = []traits{
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
 	{NPlusOne, warning, longDelay, "N+1 holds again"},
 	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},
+	{TooFewServers, warning, longDelay, "it has as many servers as it needs"},
+	{MemberUnfit, warning, longDelay, "it no longer falls short in this, or was removed"},
 	{Certificate, warning, 0, "its certificate was renewed, or it was removed"},
 	{Repository, warning, shortDelay, "its branch is followed again, or no longer should be"},
 	{Overridden, warning, shortDelay, "no apply from elsewhere is known to override its source any more"},

@@ -18,6 +18,9 @@ type Member struct {
 	IsSilent          bool
 	Problem           string    // "" if it is healthy
 	CertificateEnds   time.Time // zero if unknown
+	Expects           int       // its bootstrap_expect; 0 if unknown
+	IsChecked         bool      // its Lacks are known
+	Lacks             []Lack
 }
 
 func (f *finder) addServers() {
@@ -34,8 +37,10 @@ func (f *finder) addServers() {
 			}
 		}
 	}
+	f.addMargin()
 	for _, m := range f.Members {
 		f.addCertificate(m)
+		f.addLacks(m)
 		if m.Problem == "" || !hasLeader && !m.IsSilent {
 			continue
 		}

@@ -41,11 +41,14 @@ const titles = {
   certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
   unreached: '% isn’t as the spec says', not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
   site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % is held',
+  member_unfit: 'Not fit to lead: %', too_few_servers: 'No server can be spared',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
 };
 
 /** The views of the kinds whose subject has none of its own. @type {Record<string, string | undefined>} */
-const views = { spec_refused: '#/spec', member_unhealthy: '#/servers', n_plus_one: '#/capacity' };
+const views = {
+  spec_refused: '#/spec', member_unhealthy: '#/servers', too_few_servers: '#/servers', n_plus_one: '#/capacity',
+};
 
 /** @param {wire.Attention} item */
 function titleOf({ kind, subject }) {

@@ -1,0 +1,78 @@
+package reconcile
+
+import (
+	"context"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// installedAgents has only fence_apc.
+type installedAgents struct{ hypervisor.Switches }
+
+func (installedAgents) CheckSwitch(_ context.Context, s hypervisor.Switch) error {
+	if s.Agent != "fence_apc" {
+		return hypervisor.ErrNoAgent
+	}
+	return nil
+}
+
+func newFollower(s *spec.Spec, drv hypervisor.Driver) *Controller {
+	return New(&fixedRecord{st: state.State{Desired: state.NewDesired(s)}}, drv, Options{Switches: installedAgents{}})
+}
+
+func TestAMemberChecksItsAgentsAndFolders(t *testing.T) {
+	key := map[string]spec.Secret{"identity-file": spec.NewSecret("/no/such/key")}
+	s := &spec.Spec{Fencing: spec.Fencing{Enabled: true}, Hosts: []spec.Host{
+		{Address: "host.a", Fence: &spec.Fence{Agent: "fence_apc"}},
+		{Address: "host.b", Fence: &spec.Fence{Agent: "fence_redfish"}},
+		{Address: "host.c", Fence: &spec.Fence{Agent: "fence_redfish"}},
+		{Address: "host.d", Fence: &spec.Fence{Agent: "fence_apc", Options: key}},
+	}, Instances: []spec.Instance{
+		{Address: "instance.a", Backup: &spec.Backup{Folder: "daily"}},
+		{Address: "instance.b", Backup: &spec.Backup{Folder: "weekly"}},
+	}}
+	c := newFollower(s, nil)
+	if got := c.CheckOwnAgents(t.Context()); len(got) != 2 || !strings.Contains(got[0], "not installed") ||
+		!strings.Contains(got[1], "host.d") || strings.Contains(got[1], "/no/such") {
+		t.Errorf("agents: %q", got)
+	}
+	if got := c.CheckOwnFolders(t.Context()); len(got) != 1 || !strings.Contains(got[0], "set backup_dir") {
+		t.Errorf("folders: %q", got)
+	}
+}
+
+func TestAMemberChecksItsRouteToTheScheduler(t *testing.T) {
+	scheduler, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newFollower(&spec.Spec{Scheduler: spec.Scheduler{External: "http://" + scheduler.Addr().String()}}, nil)
+	up := c.CheckOwnScheduler(t.Context())
+	scheduler.Close()
+	if down := c.CheckOwnScheduler(t.Context()); len(up) != 0 || len(down) != 1 {
+		t.Errorf("up: %q; down: %q", up, down)
+	}
+}
+
+func (h *trackedHost) GetClaim(context.Context) (hypervisor.Claim, error) {
+	if h.uri == "refusing" {
+		return hypervisor.Claim{}, hypervisor.ErrUnreachable
+	}
+	return hypervisor.Claim{}, hypervisor.ErrNotFound
+}
+
+func TestTryLoginKeepsNoConnection(t *testing.T) {
+	drv := &trackingDriver{}
+	c := newFollower(&spec.Spec{}, drv)
+	for _, uri := range []string{"unclaimed", "refusing"} {
+		err := c.TryLogin(t.Context(), &spec.Host{URI: uri})
+		if (err != nil) != (uri == "refusing") || len(drv.open) > 0 {
+			t.Errorf("%s: %v, and open connections to %q", uri, err, drv.open)
+		}
+	}
+}
