@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -59,6 +60,7 @@ func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
 		if err == nil && all.Why != "" {
 			s.noteRemedy(remedy{in.UUID, req.Address, all.Why, "resolve"})
 			req.Keep, req.Digest = s.chooseCopy(in, all), all.Digest
+			s.ledger.busy[req.Address] = time.Now() // Resolving may stop the guest, and has no operation.
 			_, err = c.Resolve(context.Background(), req)
 		}
 		s.log("the operator keeps %q of %+v: %v", req.Keep, all, err)
