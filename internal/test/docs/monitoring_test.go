@@ -177,7 +177,7 @@ func TestMonitoringGuide(t *testing.T) {
 		`sum(novaplan_pool_promised_bytes{pool="/srv/shared"}) == 3 * 5 * 2^30`,
 		`novaplan_instances_by_state{state="stopped", wanted="stopped"} == 1`,
 		`novaplan_instances_differing == 1`,
-		`novaplan_attention{kind="host_silent", severity="critical"} == 1`,
+		`sum(novaplan_attention{kind="host_silent"}) == 1`,
 		`novaplan_instance_differs{address="instance.web[2]", host="kvm2", state="unknown"}`,
 		`count(novaplan_instance_info) == 3`,
 		`novaplan_tokens{note="endless"} == 1`,

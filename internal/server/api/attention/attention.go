@@ -98,6 +98,7 @@ type finder struct {
 	byKey  map[Key]*Item
 	active map[string][]activeDomain  // by UUID
 	worked map[spec.Address]time.Time // see findLastWork
+	paused PausedPools
 }
 
 // Find returns what needs attention under the spec in force.
@@ -115,6 +116,7 @@ func Find(in Input) List {
 	f.addSource()
 	f.addOverrides()
 	if in.State.Desired != nil {
+		f.paused = FindPausedPools(in.State, in.Seen)
 		f.addHosts()
 		f.addPools()
 		f.addMisplaced()
@@ -126,6 +128,11 @@ func Find(in Input) List {
 		f.addBackups()
 		f.addFailover()
 		f.addGaps()
+	}
+	for _, item := range f.Items {
+		if item.Severity == critical {
+			item.Delay = min(item.Delay, CriticalDelay)
+		}
 	}
 	severities, order := Severities(), Kinds()
 	slices.SortStableFunc(f.Items, func(a, b *Item) int {

@@ -2,6 +2,7 @@ package attention_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -77,6 +79,10 @@ func (f *fleet) stopForRoll(stage state.RollStage) {
 	}
 }
 
+func (f *fleet) pauseByIOError() {
+	f.host.Domains[0].Power, f.host.Domains[0].PauseReason = planner.PowerPaused, planner.PausedByIOError
+}
+
 func (f *fleet) strand(outcome string) {
 	f.Outlook = &attention.Outlook{
 		Failover: []planner.Failover{{Host: "host.a", Guests: []planner.GuestFailover{{Address: db, Outcome: outcome}}}},
@@ -112,6 +118,9 @@ func TestFind(t *testing.T) {
 		"disk not in an old listing": {func(f *fleet) { f.Seen.Written, f.IsFresh = nil, false }, ""},
 		"frozen":                     {func(f *fleet) { f.db.Phase = state.Frozen }, "critical frozen instance.db"},
 		"shared pool":                {func(f *fleet) { f.host.Inventory.Pools[0].AvailableMiB = 50 }, "warning pool_filling pool /nas"},
+		"paused on a small pool": {func(f *fleet) { f.host.Inventory.Pools[0].AvailableMiB = 20; f.pauseByIOError() },
+			"critical pool_full pool /nas, " + down},
+		"paused on a pool with room": {func(f *fleet) { f.pauseByIOError() }, down},
 		"unmounted": {func(f *fleet) {
 			f.host.Inventory.Pools[0].AvailableMiB, f.host.Idle = 0, []planner.IdlePool{{Path: "/nas", Why: "empty"}}
 		}, "critical storage_missing host.a"},
@@ -194,6 +203,24 @@ func TestATenantSeesTheEffectAndAnOperatorTheCause(t *testing.T) {
 	} {
 		if got := f.shownTo(s); got != want {
 			t.Errorf("%+v: got %q, want %q", s, got, want)
+		}
+	}
+}
+
+func TestASilentHostIsCriticalOnceItWouldBeNotified(t *testing.T) {
+	for silent, want := range map[time.Duration]string{
+		0: "warning", 59 * time.Second: "warning", time.Minute: "critical",
+	} {
+		f := newFleet()
+		*f.host, f.Drift = planner.HostObservation{}, &drift.Status{}
+		if silent > 0 {
+			f.Drift.Reports = []drift.Report{{Since: f.Now.Add(-silent)}}
+			f.Drift.Reports[0].Kind, f.Drift.Reports[0].Address = drift.Host, "host.a"
+		}
+		items := attention.Find(f.Input).Items
+		host := items[slices.IndexFunc(items, func(i *attention.Item) bool { return i.Kind == attention.HostSilent })]
+		if host.Severity != want || (host.Delay <= silent) != (want == "critical") {
+			t.Errorf("after %s it is %s, and is notified after %s", silent, host.Severity, host.Delay)
 		}
 	}
 }

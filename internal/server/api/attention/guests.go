@@ -193,7 +193,7 @@ func (f *finder) addGuestDown(d drift.Finding) {
 	default: // Somebody may have meant it.
 		item.Severity = warning
 	}
-	if obstacle := f.Seen.WriteObstacle(f.State, in); obstacle != "" {
+	if obstacle := f.describeWriteObstacle(in); obstacle != "" {
 		item.Problem, item.Remedy = item.Problem+", and "+obstacle, "once that is mended, "+item.Remedy
 		if f.Drift != nil && policy == state.DriftMend {
 			item.Remedy += ", or wait for the automatic repair"

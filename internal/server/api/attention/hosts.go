@@ -1,11 +1,14 @@
 package attention
 
 import (
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -57,6 +60,9 @@ func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 	if !policy.Enabled {
 		item.Problem += "; fencing is not enabled, so its guests stay there"
 	}
+	if len(f.State.Residents(h.Address)) > 0 && f.mayBeRebooting(h, policy.Patience) {
+		item.Severity, item.Delay = warning, policy.Patience+shortDelay // It is critical before that.
+	}
 	switch {
 	case len(f.State.Residents(h.Address)) == 0:
 		item.Severity = warning
@@ -69,6 +75,18 @@ func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 	default:
 		item.Remedy += "; once you have made sure that it is off, " + advise.Command("fence %s -by-hand", h.Name)
 	}
+}
+
+// mayBeRebooting reports whether a leader has found a host silent for less than patience. Nobody else knows how long it
+// has been silent, or wakes anybody.
+func (f *finder) mayBeRebooting(h *spec.Host, patience time.Duration) bool {
+	if len(f.Members) == 0 || f.Drift == nil || f.State.FencingOf(h).Stage != state.HostUp ||
+		drift.PolicyFor(f.State, drift.Host, h.Address) == state.DriftIgnore {
+		return false
+	}
+	return !slices.ContainsFunc(f.Drift.Reports, func(r drift.Report) bool {
+		return r.Kind == drift.Host && r.Address == h.Address && f.Now.Sub(r.Since) >= patience
+	})
 }
 
 func adviseUnfence(h *spec.Host) string {

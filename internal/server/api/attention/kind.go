@@ -53,6 +53,10 @@ const (
 	longDelay  = 5 * time.Minute // for those that maintenance causes in passing
 )
 
+// CriticalDelay is the longest that a critical item must last before it is notified, whatever its kind's delay. An item
+// that needs a longer confirmation is a warning until then.
+const CriticalDelay = 15 * time.Second
+
 const critical, warning, info = wire.SeverityCritical, wire.SeverityWarning, wire.SeverityInfo
 
 type traits struct {
@@ -62,19 +66,20 @@ type traits struct {
 	ended    string // says no more than follows from an item's absence
 }
 
-// kinds has the gravest first, and causes before their effects.
+// kinds has the gravest first, and causes before their effects. It is the one table of severities: doctor asks
+// SeverityOf, and a test holds the alert rules to it.
 var kinds = []traits{
-	{NoLeader, critical, shortDelay, "it knows a leader again"},
+	{NoLeader, critical, CriticalDelay, "it knows a leader again"},
 	{Site, warning, 0, "the site is no longer held"},
 	{Fencing, warning, 0, "it is up again"},
 	{HostSilent, critical, shortDelay, "it answers again"},
-	{Evacuation, critical, shortDelay, "no guest waits to be evacuated any more"},
-	{CutOff, critical, longDelay, "repairs go on"},
+	{Evacuation, critical, CriticalDelay, "no guest waits to be evacuated any more"},
+	{CutOff, critical, CriticalDelay, "repairs go on"},
 	{PoolFull, critical, 0, "the pool is no longer full"},
 	{StorageMissing, critical, briefDelay, "the pool is usable again, or was removed"},
-	{DiskLost, critical, briefDelay, "no disk is missing any more"},
+	{DiskLost, critical, CriticalDelay, "no disk is missing any more"},
 	{GuestDown, critical, briefDelay, "it runs again, or no longer should"},
-	{Frozen, critical, shortDelay, "no longer frozen"},
+	{Frozen, critical, CriticalDelay, "no longer frozen"},
 	{NotReady, critical, 0, "it is ready, or no longer has to be"},
 	{RolloutHalted, warning, 0, "the rollout is no longer halted"},
 	{Unreached, warning, shortDelay, "it is as the spec says, or the spec has changed"},
@@ -108,6 +113,9 @@ func Kinds() []Kind {
 
 // Severities returns all severities, the gravest first.
 func Severities() []string { return []string{critical, warning, info} }
+
+// SeverityOf returns the severity of a kind. An item has another if it is milder or graver than is usual for its kind.
+func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
 
 func traitsOf(kind Kind) traits {
 	for _, t := range kinds {

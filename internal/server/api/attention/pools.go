@@ -44,7 +44,7 @@ func (f *finder) addPools() {
 			if trash[[2]string{string(h.Address), p.Path}] {
 				list = advise.Command("trash list -host %s", h.Name)
 			}
-			f.addPool(keyOf(PoolFull, h.Address, p.Path), p.Path, space, list)
+			f.addPool(keyOf(PoolFull, h.Address, p.Path), h.Address, p.Path, space, list)
 		}
 	}
 	for _, p := range pools {
@@ -52,13 +52,60 @@ func (f *finder) addPools() {
 		if trash[[2]string{"", p.Dir()}] {
 			list = "`novaplan trash list`"
 		}
-		f.addPool(keyOf(PoolFull, "pool "+p.Dir(), ""), p.Dir(), shared[p.Dir()], list)
+		f.addPool(keyOf(PoolFull, "pool "+p.Dir(), ""), "", p.Dir(), shared[p.Dir()], list)
 	}
+}
+
+// PausedPools has the pools with a disk of a guest that an I/O error has paused, by host and path. The host of a shared
+// pool is "".
+type PausedPools map[[2]string]bool
+
+// FindPausedPools looks for such guests on the hosts that answer.
+func FindPausedPools(st state.State, seen *planner.Observed) PausedPools {
+	all := PausedPools{}
+	for host, o := range seen.Hosts {
+		for i := 0; o.Reachable && i < len(o.Domains); i++ {
+			if d := &o.Domains[i]; d.Power == planner.PowerPaused && d.PauseReason == planner.PausedByIOError {
+				all.addGuest(st, host, d)
+			}
+		}
+	}
+	return all
+}
+
+func (all PausedPools) addGuest(st state.State, host spec.Address, d *planner.Domain) {
+	in, ok := st.Instances.Get(string(d.Address))
+	for i := 0; ok && in.UUID == d.UUID && i < len(in.Disks); i++ {
+		switch pool := in.PoolOf(in.Disks[i]); {
+		case in.Disks[i].CDROM, in.Disks[i].Role == "config":
+		case pool.Shared:
+			all[[2]string{"", pool.Dir()}] = true
+		default:
+			all[[2]string{string(host), pool.Dir()}] = true
+		}
+	}
+}
+
+// scarceMiB is so little room that its lack explains an I/O error. libvirt doesn't say which error has paused a guest.
+const scarceMiB = 256
+
+// Judge returns PoolFull, PoolFilling or "" for a pool of a host.
+func (all PausedPools) Judge(host spec.Address, dir string, space observed.Space) Kind {
+	hasPaused := all[[2]string{string(host), dir}] || all[[2]string{"", dir}]
+	switch {
+	case !spec.PoolTypeAt(dir).Traits().Thin: // Its disks have all their room already.
+	case space.IsFull(), hasPaused && space.SizeMiB > 0 && space.FreeMiB <= scarceMiB:
+		return PoolFull
+	}
+	if space.IsFilling() {
+		return PoolFilling
+	}
+	return ""
 }
 
 // addPool judges one pool. listTrash is "" if that has no trash. An item ends only well below its threshold, so that a
 // pool which hovers there is notified once.
-func (f *finder) addPool(full Key, dir string, space observed.Space, listTrash string) {
+func (f *finder) addPool(full Key, host spec.Address, dir string, space observed.Space, listTrash string) {
 	filling, name, remedy := Key{PoolFilling, full.Subject, full.Detail}, "it", space.Remedy(dir)
 	if full.Detail != "" {
 		name = "pool " + dir
@@ -69,13 +116,25 @@ func (f *finder) addPool(full Key, dir string, space observed.Space, listTrash s
 	if space.FreeMiB*100 <= space.SizeMiB*12 {
 		f.undecided[filling], f.undecided[full] = true, space.FreeMiB*100 <= space.SizeMiB*2
 	}
-	switch {
-	case space.IsFull() && spec.PoolTypeAt(dir).Traits().Thin: // Other disks have all their room already.
+	switch f.paused.Judge(host, dir, space) {
+	case PoolFull:
 		f.add(full, fmt.Sprintf("%s is full (%s), so guests that write to it stand still", name, space), remedy)
-	case space.IsFilling():
-		f.add(filling, fmt.Sprintf("%s is %d%% full (%s)", name, 100*(space.SizeMiB-space.FreeMiB)/space.SizeMiB, space),
-			remedy)
+	case PoolFilling:
+		percent := 100 * (space.SizeMiB - space.FreeMiB) / space.SizeMiB
+		f.add(filling, fmt.Sprintf("%s is %d%% full (%s)", name, percent, space), remedy)
 	}
+}
+
+// describeWriteObstacle is Observed.WriteObstacle, but also knows of the small pool that has paused a guest.
+func (f *finder) describeWriteObstacle(in *state.Instance) string {
+	obstacle := f.Seen.WriteObstacle(f.State, in)
+	for i := 0; obstacle == "" && len(f.paused) > 0 && i < len(in.Disks); i++ {
+		dir := in.PoolOf(in.Disks[i]).Dir()
+		if f.paused.Judge(in.Host, dir, f.Seen.SpaceOf(f.Seen.Hosts[in.Host], dir)) == PoolFull {
+			obstacle = "pool " + dir + " is full"
+		}
+	}
+	return obstacle
 }
 
 const adviseDoctor = "`novaplan doctor` says how to mend it"
