@@ -1,6 +1,6 @@
 # Alert rules for novaplan's servers; see docs/servers/monitoring.md, which the package has in /usr/share/doc/novaplan.
 # Give each cluster a scrape job of its own whose name begins with "novaplan". Rules about the fleet drop the label
-# instance, so that an alert stays the same under a new leader.
+# instance, so that an alert stays the same under a new leader. Severities are those of novaplan status.
 groups:
   - name: novaplan-servers
     rules:
@@ -114,7 +114,7 @@ groups:
             novaplan_pool_free_bytes / (novaplan_pool_free_bytes + novaplan_pool_used_bytes)
           ) < 0.1
         for: 10m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "Pool {{ $labels.pool }} on {{ or $labels.host `shared storage` }} is over 90% full"
           description: Guests are paused when it is full. See novaplan trash list, or move instances.
@@ -136,6 +136,18 @@ groups:
           ) > 0
         for: 2m
         labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} of kind {{ $labels.kind }} need attention"
+          description: novaplan status -all names each, with the command that leads out.
+      - alert: NovaplanWarningLasts
+        expr: |
+          max by (job, kind) (
+            novaplan_attention{severity="warning",
+              kind!~"unreached|backup_failing|backup_overdue|failover|n_plus_one|drift|plan_waiting|spec_refused",
+              kind!~"host_silent|storage_missing|pool_filling|fencing|fence_device|member_unhealthy|certificate"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
         annotations:
           summary: "{{ $value }} of kind {{ $labels.kind }} need attention"
           description: novaplan status -all names each, with the command that leads out.
@@ -254,7 +266,7 @@ groups:
       - alert: NovaplanPlanWaiting
         expr: max by (job) (novaplan_plans_waiting) > 0
         for: 60m
-        labels: {severity: info}
+        labels: {severity: warning}
         annotations:
           summary: "A plan has waited for approval for an hour"
           description: novaplan approve shows it.

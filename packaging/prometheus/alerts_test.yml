@@ -246,7 +246,7 @@ tests:
       - alertname: NovaplanPoolNearlyFull
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {job: novaplan, pool: /srv, severity: critical}
+          - exp_labels: {job: novaplan, pool: /srv, severity: warning}
             exp_annotations:
               summary: Pool /srv on shared storage is over 90% full
               description: Guests are paused when it is full. See novaplan trash list, or move instances.
@@ -339,7 +339,7 @@ tests:
       - alertname: NovaplanPlanWaiting
         eval_time: 70m
         exp_alerts:
-          - exp_labels: {job: novaplan, severity: info}
+          - exp_labels: {job: novaplan, severity: warning}
             exp_annotations:
               summary: A plan has waited for approval for an hour
               description: novaplan approve shows it.
@@ -447,7 +447,17 @@ tests:
         values: 1x40
       - series: novaplan_attention{job="novaplan",kind="unreached",severity="warning"}
         values: 0x9 2x30
+      - series: novaplan_attention{job="novaplan",kind="copy_held",severity="warning"}
+        values: 0x9 1x30
     alert_rule_test:
+      - {alertname: NovaplanWarningLasts, eval_time: 24m, exp_alerts: []}
+      - alertname: NovaplanWarningLasts
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: novaplan, kind: copy_held, severity: warning}
+            exp_annotations:
+              summary: 1 of kind copy_held need attention
+              description: novaplan status -all names each, with the command that leads out.
       - {alertname: NovaplanSpecNotReached, eval_time: 14m, exp_alerts: []}
       - alertname: NovaplanSpecNotReached
         eval_time: 15m

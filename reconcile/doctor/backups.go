@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -34,7 +35,7 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 	for _, p := range append(problems, measured...) {
 		if p.Why != "" {
 			checks = append(checks, planner.Check{Host: cmp.Or(p.Host, "controller"), Name: "backup blocks",
-				Status: planner.CheckFailed, Detail: fmt.Sprintf("%s: %s", p.Instance, p.Why)})
+				Status: statusOf(attention.BackupFailing), Detail: fmt.Sprintf("%s: %s", p.Instance, p.Why)})
 		}
 	}
 	for _, p := range planner.RestoreProblems(c.State, c.Spec, c.Observed) {

@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -51,6 +53,9 @@ type Request struct {
 func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error) {
 	c := &checker{Request: req, hosts: hosts, infos: map[spec.Address]hypervisor.HostInfo{}}
 	c.deviceProblems = map[string]string{}
+	if req.Observed != nil {
+		c.paused = attention.FindPausedPools(req.State, req.Observed)
+	}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
 	c.forEach(len(perHost), func(i int) {
 		perHost[i] = append(c.checkHost(ctx, &req.Spec.Hosts[i]), c.checkFenceDevices(ctx, i)...)
@@ -77,7 +82,8 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 // checker holds the state of one Run.
 type checker struct {
 	Request
-	hosts Hosts
+	hosts  Hosts
+	paused attention.PausedPools
 
 	mu    sync.Mutex
 	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
@@ -122,6 +128,14 @@ func (c *checker) forEach(n int, f func(int)) {
 	}
 	close(next)
 	wait.Wait()
+}
+
+// statusOf returns the status of a finding that `novaplan status` lists too, so that both give it the same weight.
+func statusOf(kind attention.Kind) planner.CheckStatus {
+	if attention.SeverityOf(kind) == wire.SeverityCritical {
+		return planner.CheckFailed
+	}
+	return planner.CheckWarning
 }
 
 func newCheck(h *spec.Host, name string, status planner.CheckStatus, detail, fix string) planner.Check {

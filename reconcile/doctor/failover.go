@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 )
@@ -23,7 +24,7 @@ func (c *checker) checkFailover() (checks []planner.Check) {
 		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {
 			return g.Outcome != plan.WaitsLocal && g.Outcome != plan.WaitsTied && (g.To == "" || len(f.Obstacles) > 0)
 		}) {
-			check.Status, check.Fix = planner.CheckWarning,
+			check.Status, check.Fix = statusOf(attention.Failover),
 				advise.Command("capacity -host %s", c.hosts.Name(c.State, f.Host))+" lists each guest"
 		}
 		checks = append(checks, check)

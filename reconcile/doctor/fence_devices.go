@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -24,7 +25,7 @@ const installAgents = "on every controller, with Debian or Ubuntu: apt-get insta
 	"with RHEL or Fedora: dnf install fence-agents-all ipmitool\n" +
 	"if they are installed, compare the agent's name with: ls /usr/sbin/fence_*"
 
-// checkFenceDevices reads the switches and the lease of host i. Problems are warnings until fencing is enabled.
+// checkFenceDevices reads the switches and the lease of host i.
 func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planner.Check) {
 	if c.Devices == nil {
 		return nil
@@ -46,8 +47,8 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 		}
 	}
 	for i := range checks {
-		if checks[i].Status == planner.CheckFailed && !c.Spec.Fencing.Enabled {
-			checks[i].Status = planner.CheckWarning
+		if checks[i].Status == planner.CheckFailed {
+			checks[i].Status = statusOf(attention.FenceDevice)
 		}
 	}
 	return checks

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -32,7 +33,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	}
 	if err != nil {
 		return []planner.Check{
-			newCheck(s, "reachable", planner.CheckFailed, hypervisor.UnreachableReason(err),
+			newCheck(s, "reachable", statusOf(attention.HostSilent), hypervisor.UnreachableReason(err),
 				"virsh -c "+distro.Quote(s.URI)+" version"),
 		}
 	}

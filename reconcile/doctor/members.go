@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -55,7 +56,8 @@ func (c *checker) checkMembers(ctx context.Context) (checks []planner.Check) {
 		checks = append(checks, c.foldFindings(group, names, found)...)
 	}
 	for m, err := range failed {
-		check := planner.Check{Host: "controller", Name: "server " + names[m], Status: planner.CheckWarning}
+		check := planner.Check{Host: "controller", Name: "server " + names[m]}
+		check.Status = statusOf(attention.MemberUnhealthy)
 		switch {
 		case err == nil:
 			continue
@@ -151,8 +153,8 @@ func (c *checker) foldFindings(group targetGroup, names []string, found [][]find
 			check.Host, check.Name, check.Fix = t.describe(members, p)
 			check.Name += " from servers"
 			check.Detail = fmt.Sprintf("from %s: %s", members, strings.TrimPrefix(t.Device+": ", ": ")+p.Problem)
-			if t.Fence != nil && !c.Spec.Fencing.Enabled {
-				check.Status = planner.CheckWarning
+			if t.Fence != nil {
+				check.Status = statusOf(attention.FenceDevice)
 			}
 			if t.Fence != nil || t.Host == nil || c.info(t.Host).UUID != "" || members != answered {
 				checks = append(checks, check) // A host that nobody reaches has failed its own check.

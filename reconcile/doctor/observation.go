@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -20,7 +21,7 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 	var checks []planner.Check
 	for i := range seen.Idle {
 		p := &seen.Idle[i]
-		status, fix := planner.CheckFailed, p.Fix(s.URI)
+		status, fix := statusOf(attention.StorageMissing), p.Fix(s.URI)
 		if p.Why == "" {
 			status, fix = planner.CheckOK, ""
 		}
@@ -31,7 +32,7 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 	}
 	checks = append(checks, c.checkGuestFiles(s, seen)...)
 	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && c.State.ModeOf(s) == spec.ModeDrain {
-		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
+		checks = append(checks, newCheck(s, "drain", statusOf(attention.Unreached),
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "),
 			"virsh -c "+distro.Quote(s.URI)+" list --all"))
 	}
@@ -46,7 +47,7 @@ func (c *checker) checkGuestFiles(s *spec.Host, seen *planner.HostObservation) (
 			continue
 		}
 		if gone := c.Observed.GoneFiles(seen, in); len(gone) > 0 {
-			checks = append(checks, newCheck(s, "guests", planner.CheckFailed,
+			checks = append(checks, newCheck(s, "guests", statusOf(attention.DiskLost),
 				fmt.Sprintf("%s can't start without %s", a, strings.Join(gone, " and ")), "novaplan plan"))
 		}
 	}
@@ -64,7 +65,7 @@ func (c *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservati
 			continue
 		}
 		checks = append(checks,
-			newCheck(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
+			newCheck(s, "guests", statusOf(attention.Frozen), fmt.Sprintf("%s is %s here and recorded on %s",
 				in.Address, dom.Power, c.hosts.Name(c.State, in.Host)),
 				"novaplan resolve "+distro.Quote(string(in.Address))))
 	}

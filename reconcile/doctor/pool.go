@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -35,26 +36,36 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	} else if space.Quota != "" || isFromCeph && space.IsFilling() {
 		free = space.String()
 	}
+	unusable := statusOf(attention.StorageMissing)
 	refusal, refused := errors.AsType[*hypervisor.PoolError](err)
 	switch {
 	case refused && !p.Traits().Files:
-		return newCheck(s, name, planner.CheckFailed, fmt.Sprintf("%s: %v", refusal.Fault, refusal.Err),
+		return newCheck(s, name, unusable, fmt.Sprintf("%s: %v", refusal.Fault, refusal.Err),
 			c.advice(s).MendPool(p.Path, refusal.Fault))
 	case err != nil && !p.Traits().Files:
 		return c.unlessUnanswered(err,
-			newCheck(s, name, planner.CheckFailed, err.Error(), c.advice(s).MendPool(p.Path, hypervisor.PoolBroken)))
+			newCheck(s, name, unusable, err.Error(), c.advice(s).MendPool(p.Path, hypervisor.PoolBroken)))
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
-		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
+		return newCheck(s, name, unusable, "the directory is missing: is the share mounted?",
 			"mount "+distro.Quote(p.Path))
 	case err != nil:
 		return c.unlessUnanswered(err,
-			newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path)))
-	case isFromCeph && space.IsFull():
-		return newCheck(s, name, planner.CheckFailed, "it is full: "+free, space.Remedy(p.Path))
-	case isFromCeph && space.IsFilling():
-		return newCheck(s, name, planner.CheckWarning, free, space.Remedy(p.Path))
-	case space.IsFilling():
-		return newCheck(s, name, planner.CheckWarning, free, distro.ShowSpace(p.Path))
+			newCheck(s, name, unusable, err.Error(), "ls -ld "+distro.Quote(p.Path)))
 	}
-	return newCheck(s, name, planner.CheckOK, free, "")
+	return c.judgeSpace(s, p.Path, space, free)
+}
+
+// judgeSpace returns the check of a pool that can be used. free gives its figures.
+func (c *checker) judgeSpace(s *spec.Host, dir string, space observed.Space, free string) planner.Check {
+	kind, fix := c.paused.Judge(s.Address, dir, space), distro.ShowSpace(dir)
+	if _, isFromCeph := c.Observed.CephSpace[dir]; isFromCeph {
+		fix = space.Remedy(dir)
+	}
+	switch kind {
+	case "":
+		return newCheck(s, "pool "+dir, planner.CheckOK, free, "")
+	case attention.PoolFull:
+		free = "it is full: " + free
+	}
+	return newCheck(s, "pool "+dir, statusOf(kind), free, fix)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -45,5 +46,5 @@ func (c *checker) checkObserved(s *spec.Host) []planner.Check {
 	case seen.TimedOut != "":
 		fix += "\nif that works, " + advice
 	}
-	return []planner.Check{newCheck(s, "reachable", planner.CheckFailed, detail, fix)}
+	return []planner.Check{newCheck(s, "reachable", statusOf(attention.HostSilent), detail, fix)}
 }
