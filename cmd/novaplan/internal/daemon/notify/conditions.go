@@ -15,6 +15,7 @@ type condition struct {
 	text, severity string
 	delay          time.Duration
 	since          time.Time
+	isUrgent       bool // it is critical, or the shutdown of the site
 }
 
 func (c condition) isDue(now time.Time) bool { return c.text != "" && now.Sub(c.since) >= c.delay }
@@ -23,7 +24,9 @@ func (c condition) isDue(now time.Time) bool { return c.text != "" && now.Sub(c.
 type conditions map[string]condition
 
 // joinKey returns a key as the record stores it.
-func joinKey(k attention.Key) string { return string(k.Kind) + "\t" + k.Detail + "\t" + k.Subject }
+func joinKey(k attention.Key) string {
+	return strings.ToValidUTF8(string(k.Kind)+"\t"+k.Detail+"\t"+k.Subject, "?") // A stamp can have any bytes.
+}
 
 func splitKey(key string) attention.Key {
 	kind, rest, _ := strings.Cut(key, "\t")
@@ -31,9 +34,12 @@ func splitKey(key string) attention.Key {
 	return attention.Key{Kind: Kind(kind), Subject: subject, Detail: detail}
 }
 
+// inheritedWithin is how long a new leader takes what it finds for something that began before its term.
+const inheritedWithin = 30 * time.Second
+
 // next returns the conditions of a list. One that can't be judged now keeps its beginning but has no text, so that
-// attempts at a repair don't put its notification off for ever.
-func (last conditions) next(list attention.List, now time.Time) conditions {
+// attempts at a repair don't put its notification off for ever. led is when this member began to lead.
+func (last conditions) next(list attention.List, now, led time.Time) conditions {
 	all := conditions{}
 	for key, c := range last {
 		if list.IsUndecided(splitKey(key)) {
@@ -44,14 +50,20 @@ func (last conditions) next(list attention.List, now time.Time) conditions {
 		if item.Kind == fencing || item.Kind == noLeader || item.Audience == attention.TenantOnly {
 			continue // Events, tellOfLeader and the item about the cause tell of these.
 		}
-		if key := joinKey(item.Key); item.Severity == wire.SeverityInfo {
+		key := joinKey(item.Key)
+		if item.Severity == wire.SeverityInfo {
 			all[key] = condition{}
-		} else {
-			all[key] = condition{
-				text: shorten(item.Problem, maxNoticeText/2) + ". To do: " + item.Remedy, severity: item.Severity,
-				delay: item.Delay, since: cmp.Or(last[key].since, now),
-			}
+			continue
 		}
+		c := condition{
+			text: shorten(item.Problem, maxNoticeText/2) + ". To do: " + item.Remedy, severity: item.Severity,
+			delay: item.Delay, since: cmp.Or(last[key].since, now),
+			isUrgent: item.Severity == wire.SeverityCritical || key == siteKey,
+		}
+		if c.isUrgent && c.since.Sub(led) < inheritedWithin {
+			c.delay = 0
+		}
+		all[key] = c
 	}
 	return all
 }

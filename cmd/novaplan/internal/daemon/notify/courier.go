@@ -1,12 +1,9 @@
 package notify
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -14,17 +11,9 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
-// The pause after a message doubles for as long as there is more to tell.
-const (
-	firstPause   = 5 * time.Second
-	urgentPause  = 30 * time.Second // the longest before an urgent notice
-	longestPause = 15 * time.Minute
-)
-
 const (
 	commitTimeout = 5 * time.Second
-	maxSkipped    = 500  // events of no interest, after which a receiver's place is committed without a message
-	maxChanges    = 1000 // conditions that begin, and that end, in one command
+	maxSkipped    = 500 // events of no interest, after which a receiver's place is committed without a message
 )
 
 // errPartly marks a failure that isn't retried, because others have got the message.
@@ -34,78 +23,54 @@ var errPartly = errors.New("only some recipients got the message")
 type courier struct {
 	*Service
 	Receiver
+	pace
 	count func(error)
 
-	sent        time.Time
-	pause       time.Duration
+	followed    *view
+	owed        conditions // the urgent ones that are yet to be told
+	flaps       flaps
 	uncommitted *state.NoteDelivery
-	leaderless  time.Time // the beginning of the time without a leader that the receiver knows of, or zero
-	toldLevel   bool
+	gaveWay     bool // the last attempt was broken off for an urgent notice
+
+	leaderless     condition // a time without a leader whose end is yet to be told; since is zero if there is none
+	toldLeaderless bool      // its beginning was told
+	toldLevel      bool
+}
+
+func (s *Service) newCourier(name string) *courier {
+	return &courier{
+		Service: s, count: s.Meter(name), pace: pace{retry: loop.NewBackoff()}, owed: conditions{}, flaps: flaps{},
+	}
 }
 
 func (c *courier) run(ctx context.Context) {
-	retry := loop.NewBackoff()
-	defer retry.Reset()
-	for wait := time.Duration(0); loop.Sleep(ctx, wait) == nil; {
-		wait = lookInterval
-		err := c.tellOfLeader(ctx)
-		if err == nil {
-			err = c.tellOfFleet(ctx)
-		}
-		if err == nil {
-			retry.Reset()
-		} else if ctx.Err() == nil {
-			wait = retry.Schedule()
-			if refused, ok := errors.AsType[*refusal](err); ok {
-				wait = max(wait, refused.wait)
-			}
-			c.Log.Error("a notification wasn't delivered", "notify", c.Name, "error", err, "retry", wait.String())
+	c.retry.Reset() // The receiver's settings may have been mended.
+	c.retryAt, c.urgentAt = time.Time{}, time.Time{}
+	for ctx.Err() == nil {
+		c.tell(ctx)
+		select {
+		case <-c.followed.replaced:
+		case <-time.After(lookInterval):
+		case <-ctx.Done():
 		}
 	}
+	c.follow()
 }
 
-func (c *courier) deliver(ctx context.Context, m *Message) error {
-	err := c.send(ctx, m)
-	if err == nil || ctx.Err() == nil {
-		c.count(err)
-	}
-	switch {
-	case err == nil:
-		c.Log.Info("notified", "notify", c.Name, "id", m.ID, "title", m.title())
-	case errors.Is(err, errPartly):
-		c.Log.Error("a notification wasn't delivered", "notify", c.Name, "error", err)
-		return nil
-	}
-	return err
+// flush makes a last attempt with the urgent notices.
+func (c *courier) flush(ctx context.Context) {
+	c.urgentAt, c.ordinaryAt = time.Time{}, time.Now().Add(longestPause)
+	c.tell(ctx)
 }
 
-// tellOfLeader tells of the one condition that can't be committed.
-func (c *courier) tellOfLeader(ctx context.Context) error {
-	v, m := c.view.Load(), c.newMessage()
-	n := Notice{Kind: noLeader, Subject: "server " + c.Member}
-	switch {
-	case c.leaderless.IsZero() && c.wants(noLeader) && v.leaderless.isDue(v.at):
-		n.Status, n.Text, n.At = firing, v.leaderless.text, v.leaderless.since
-	case !c.leaderless.IsZero() && v.leaderless.since.IsZero():
-		n.Status, n.Text, n.At = resolved, "it knows a leader again", v.at
-	default:
-		return nil
-	}
-	m.add(n)
-	m.seal(c.Name, c.leaderless, v.leaderless.since)
-	err := c.deliver(ctx, m)
-	if err == nil {
-		c.leaderless = v.leaderless.since
-	}
-	return err
-}
-
-// tellOfFleet sends what the receiver doesn't know yet, if this member leads and the pause is over.
-func (c *courier) tellOfFleet(ctx context.Context) error {
+func (c *courier) tell(ctx context.Context) {
+	c.follow()
+	c.tellOfLeader(ctx)
 	term, st := c.Node.Term(), c.Node.State()
-	told, known := st.Receivers.Get(c.Name)
+	_, known := st.Receivers.Get(c.Name)
 	switch {
 	case term == 0 || st.Level == 0:
+		c.handOver(ctx, st)
 	case st.Level < state.LevelTeams:
 		if !c.toldLevel {
 			c.Log.Warn("notifications begin once all members are upgraded", "notify", c.Name)
@@ -116,38 +81,151 @@ func (c *courier) tellOfFleet(ctx context.Context) error {
 	case !known:
 		c.commit(ctx, &state.NoteDelivery{Receiver: c.Name, Event: st.LastEvent})
 		c.Log.Info("notifications begin", "notify", c.Name, "after_event", st.LastEvent)
-	case time.Since(c.sent) >= min(c.pause, urgentPause):
-		return c.tellNews(ctx, st, term, told)
+	default:
+		for c.tellNews(ctx, term) {
+			c.urgentAt = time.Time{}
+		}
 	}
-	return nil
 }
 
-func (c *courier) tellNews(ctx context.Context, st state.State, term uint64, told *state.Receiver) error {
-	m, note := c.newMessage(), &state.NoteDelivery{Receiver: c.Name, Version: told.Version, Event: st.LastEvent}
-	c.addEvents(m, st, told.Event)
-	if v := c.view.Load(); v.term == term {
-		note.Ended, note.Begun = c.addEnded(m, st, v, told.Open), c.addBegun(m, v, told.Open)
+// tellOfLeader tells of the one condition that can't be committed.
+func (c *courier) tellOfLeader(ctx context.Context) {
+	if c.leaderless.since.IsZero() || !c.allowsUrgent() {
+		return
 	}
-	if len(m.Notices) == 0 {
-		if len(note.Ended) > 0 || note.Event-told.Event >= maxSkipped {
-			c.commit(ctx, note)
+	v, m, subject := c.followed, c.newMessage(), "server "+c.Member
+	if !c.toldLeaderless {
+		m.add(Notice{
+			Kind: noLeader, Status: firing, Subject: subject, Text: c.leaderless.text, At: c.leaderless.since,
+			Severity: attention.SeverityOf(noLeader),
+		})
+	}
+	isOver := v.leaderless.since.IsZero() && c.flaps.mayEnd(string(noLeader))
+	if isOver {
+		m.add(Notice{Kind: noLeader, Status: resolved, Subject: subject, Text: "it knows a leader again", At: v.at})
+	}
+	m.seal(c.Name, c.leaderless.since)
+	if len(m.Notices) == 0 || !c.deliver(ctx, m, nil) {
+		return
+	}
+	if !c.toldLeaderless {
+		c.flaps.noteBeginning(string(noLeader))
+	}
+	if c.toldLeaderless = !isOver; isOver {
+		c.leaderless = condition{}
+	}
+}
+
+// handOver makes one attempt with what this member owed when it lost the lead, unless another leader has it.
+func (c *courier) handOver(ctx context.Context, st state.State) {
+	if told, known := st.Receivers.Get(c.Name); known && len(c.owed) > 0 {
+		leader, _ := c.Node.Leader()
+		for key := range owedEntries(told) {
+			if leader != "" && leader != c.Member && key != siteKey { // That leader may lose its power too.
+				delete(c.owed, key)
+			}
 		}
-		return nil
 	}
-	quiet := time.Since(c.sent)
-	if quiet < c.pause && !slices.ContainsFunc(m.Notices, Notice.isUrgent) {
-		return nil
+	if len(c.owed) == 0 {
+		return
 	}
-	m.seal(st.ClusterID, c.Name, told.Version, note.Begun, note.Ended)
-	if err := c.deliver(ctx, m); err != nil {
-		return err
+	if d := c.compose(st, 0); len(d.Notices) > 0 {
+		c.deliver(ctx, d.Message, d.paid)
 	}
-	if quiet > c.pause+longestPause {
-		c.pause = 0
+	if ctx.Err() == nil {
+		clear(c.owed)
 	}
-	c.sent, c.pause = time.Now(), min(max(2*c.pause, firstPause), longestPause)
-	c.commit(ctx, note)
-	return nil
+}
+
+// tellNews sends what the receiver doesn't know yet, if the pace allows it. It reports whether more is to follow at
+// once.
+func (c *courier) tellNews(ctx context.Context, term uint64) bool {
+	c.shareOwed(ctx)
+	if !c.allowsUrgent() && !c.allowsOrdinary() {
+		return false
+	}
+	st := c.Node.State()
+	d := c.compose(st, term)
+	if told, known := st.Receivers.Get(c.Name); known && len(d.Notices) == 0 &&
+		(len(d.note.Ended) > 0 || d.note.Event-told.Event >= maxSkipped) {
+		c.commit(ctx, d.note)
+	}
+	if !c.allows(d.Message) {
+		return false
+	}
+	if before := len(c.owed); d.hasUrgent() {
+		if c.owe(c.followed, time.Now().Add(attention.CriticalDelay)); len(c.owed) > before {
+			c.shareOwed(ctx)
+			d = c.compose(c.Node.State(), term)
+		}
+	}
+	if !c.deliver(ctx, d.Message, d.paid) {
+		return c.gaveWay
+	}
+	for _, key := range d.paid {
+		if delete(c.owed, key); key != siteKey {
+			c.flaps.noteBeginning(key)
+		}
+	}
+	c.commit(ctx, d.note)
+	return d.isCut && c.uncommitted == nil
+}
+
+// deliver makes one attempt, and reports whether the message has arrived. paid is as in draft.
+func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
+	start, wasHeld := time.Now(), c.followed.conditions[siteKey].text != ""
+	err := c.attempt(ctx, m, paid)
+	if err != nil && (ctx.Err() != nil || c.gaveWay) {
+		return false
+	}
+	c.count(err)
+	hasArrived := err == nil || errors.Is(err, errPartly)
+	switch {
+	case err == nil:
+		c.noteSuccess(m, start)
+		c.Log.Info("notified", "notify", c.Name, "id", m.ID, "title", m.title())
+	case hasArrived:
+		c.noteSuccess(m, start)
+		c.Log.Error("a notification wasn't delivered", "notify", c.Name, "error", err)
+	default:
+		wait := c.noteFailure(m, start, err)
+		c.Log.Error("a notification wasn't delivered", "notify", c.Name, "error", err, "retry", wait.String())
+	}
+	if !wasHeld && c.followed.conditions[siteKey].text != "" {
+		c.urgentAt = time.Time{}
+	}
+	return hasArrived
+}
+
+// attempt sends a message, and follows the views meanwhile. A slow attempt gives way to urgent notices that it lacks.
+// The next one doesn't, so that a slow receiver gets something in a storm.
+func (c *courier) attempt(ctx context.Context, m *Message, paid []string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	start, mayGiveWay, done := time.Now(), !c.gaveWay, make(chan error, 1)
+	c.gaveWay = false
+	go func() { done <- c.send(ctx, m) }()
+	for {
+		select {
+		case err := <-done:
+			c.gaveWay = c.gaveWay && err != nil && !errors.Is(err, errPartly)
+			return err
+		case <-c.followed.replaced:
+		case <-time.After(lookInterval):
+		}
+		c.follow()
+		for key := range c.owed {
+			patience := ordinaryPatience
+			if m.hasUrgent() && key != siteKey {
+				patience = urgentPause
+			}
+			if mayGiveWay && time.Since(start) >= patience && !slices.Contains(paid, key) {
+				c.gaveWay = true
+				cancel()
+				break
+			}
+		}
+	}
 }
 
 // commit records a delivery, even while the server stops, or keeps it for another attempt. A refusal means that the
@@ -159,71 +237,4 @@ func (c *courier) commit(ctx context.Context, note *state.NoteDelivery) {
 	if _, err := c.Node.Propose(ctx, state.Command{NoteDelivery: note}); err != nil {
 		c.uncommitted = note
 	}
-}
-
-var kindsOfOutcomes = map[state.EventOutcome]Kind{
-	state.OutcomeFailed: operationFailed, state.OutcomeBackupFailed: backupFailed, state.OutcomeEvacuated: evacuation,
-	state.OutcomeRestarted: guestRestarted,
-}
-
-func (c *courier) addEvents(m *Message, st state.State, after uint64) {
-	missing := st.LastEvent - after
-	for e := range st.EventsAfter(after) {
-		missing--
-		n := Notice{
-			Kind: kindsOfOutcomes[e.Outcome], Status: happened, Subject: string(e.Address), Text: e.Message, At: e.At,
-			Event: e.Seq,
-		}
-		if stage, _, _ := strings.Cut(e.Message, ":"); e.Kind == state.EventFencing && stage != "device" {
-			if n.Kind, n.Stage = fencing, stage; e.By != "" {
-				n.Text += " (by " + e.By + ")"
-			}
-		}
-		if n.Kind == guestRestarted {
-			n.Text = "it was found off or paused, and runs again: " + n.Text
-		}
-		if c.wants(n.Kind) {
-			m.add(n)
-		}
-	}
-	if missing > 0 {
-		m.add(Notice{Kind: gap, Status: happened, Subject: "history", At: m.Timestamp,
-			Text: fmt.Sprintf("%d events of unknown kinds were dropped before they could be told", missing)})
-	}
-}
-
-func (c *courier) addEnded(m *Message, st state.State, v *view, open []string) (keys []string) {
-	for _, key := range open {
-		k := splitKey(key)
-		_, lasts := v.conditions[key]
-		if (lasts || v.list.IsUndecided(k)) && c.wants(k.Kind) || len(keys) == maxChanges {
-			continue
-		}
-		if keys = append(keys, key); c.wants(k.Kind) {
-			m.add(Notice{Kind: k.Kind, Status: resolved, Subject: k.Subject, Text: attention.DescribeEnd(st, k), At: v.at})
-		}
-	}
-	return keys
-}
-
-func (c *courier) addBegun(m *Message, v *view, open []string) (keys []string) {
-	for key, found := range v.conditions {
-		kind := splitKey(key).Kind
-		if _, known := slices.BinarySearch(open, key); !known && found.isDue(v.at) && c.wants(kind) {
-			keys = append(keys, key)
-		}
-	}
-	kinds := Kinds()
-	slices.SortFunc(keys, func(a, b string) int { // The gravest go first if there are too many.
-		kindA, kindB := splitKey(a).Kind, splitKey(b).Kind
-		return cmp.Or(slices.Index(kinds, kindA)-slices.Index(kinds, kindB), cmp.Compare(a, b))
-	})
-	keys = keys[:min(len(keys), maxChanges)]
-	for _, key := range keys {
-		k, found := splitKey(key), v.conditions[key]
-		m.add(Notice{
-			Kind: k.Kind, Status: firing, Subject: k.Subject, Text: found.text, At: found.since, Severity: found.severity,
-		})
-	}
-	return keys
 }

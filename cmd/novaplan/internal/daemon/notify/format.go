@@ -133,9 +133,7 @@ func (f format) fit(m *Message) string {
 
 // isGrave reports whether a message should make a phone ring.
 func (m *Message) isGrave() bool {
-	return slices.ContainsFunc(m.Notices, func(n Notice) bool {
-		return n.Status != resolved && (n.isUrgent() || n.Severity == "critical")
-	})
+	return slices.ContainsFunc(m.Notices, func(n Notice) bool { return n.rank() == rankUrgent })
 }
 
 // headerTitle returns the title without anything that a reader would decode as an encoded word.

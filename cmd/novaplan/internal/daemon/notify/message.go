@@ -37,13 +37,6 @@ func Kinds() []Kind {
 	return slices.Insert(all, slices.Index(all, attention.PoolFilling), backupFailed, operationFailed, guestRestarted)
 }
 
-// isUrgent reports whether a notice cuts the pause between messages short. Guests that are down don't, because one that
-// keeps crashing would then flood the receivers.
-func (n Notice) isUrgent() bool {
-	return slices.Contains([]Kind{noLeader, fencing, attention.HostSilent, evacuation}, n.Kind) ||
-		n.Status == firing && (n.Kind == attention.PoolFull || n.Kind == attention.StorageMissing)
-}
-
 // The values of Notice.Status.
 const (
 	happened = "event"
@@ -62,6 +55,30 @@ type Notice struct {
 	Stage   string    `json:"stage,omitempty"` // of fencing
 
 	Severity string `json:"severity,omitempty"` // of a condition that begins
+
+	isOwed bool // it begins or ends an urgent condition, and is never omitted
+}
+
+// isUrgent reports whether a notice waits for urgentPause at most.
+func (n Notice) isUrgent() bool {
+	return n.isOwed || n.Kind == noLeader || n.Kind == fencing || n.Kind == evacuation
+}
+
+// The ranks of notices, in the order of a message.
+const (
+	rankUrgent = iota
+	rankOrdinary
+	rankResolved
+)
+
+func (n Notice) rank() int {
+	switch {
+	case n.Status == resolved:
+		return rankResolved
+	case n.isUrgent():
+		return rankUrgent
+	}
+	return rankOrdinary
 }
 
 func (n Notice) line() string {
@@ -82,6 +99,12 @@ type Message struct {
 	Omitted   map[Kind]int `json:"omitted,omitempty"` // counts the older notices that aren't listed
 }
 
+func (m *Message) hasUrgent() bool { return slices.ContainsFunc(m.Notices, Notice.isUrgent) }
+
+func (m *Message) hasOrdinary() bool {
+	return slices.ContainsFunc(m.Notices, func(n Notice) bool { return !n.isUrgent() })
+}
+
 // Limits on a message.
 const (
 	maxOfKind     = 20
@@ -91,13 +114,18 @@ const (
 	maxChatText   = 12_000
 )
 
-// add lists a notice, in place of the oldest one of its kind if there are many.
+// add lists a notice, in place of the oldest one of its kind if there are many. That limit spares those that are
+// owed.
 func (m *Message) add(n Notice) {
 	n.Subject, n.At = shorten(n.Subject, maxNoticeText), n.At.UTC()
 	n.Text = shorten(n.Text, maxNoticeText)
+	if n.isOwed {
+		m.Notices = append(m.Notices, n)
+		return
+	}
 	oldest, count := 0, 0
 	for i, old := range slices.Backward(m.Notices) {
-		if old.Kind == n.Kind {
+		if old.Kind == n.Kind && !old.isOwed {
 			if old.Event == n.Event && old.line() == n.line() {
 				return
 			}
@@ -118,7 +146,7 @@ func (m *Message) add(n Notice) {
 func (m *Message) seal(occasion ...any) {
 	kinds := append(Kinds(), gap)
 	slices.SortStableFunc(m.Notices, func(a, b Notice) int {
-		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
+		return cmp.Or(a.rank()-b.rank(), slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
 	})
 	sum := sha256.New()
 	fmt.Fprintln(sum, occasion...)
@@ -140,7 +168,7 @@ func shorten(text string, most int) string {
 func (m *Message) title() string {
 	first, more := m.Notices[0], len(m.Notices)-1
 	for _, n := range m.Notices {
-		if n.Status != resolved && (n.Kind == first.Kind || first.Status == resolved) {
+		if n.Status != resolved && n.Kind == first.Kind && n.rank() == first.rank() {
 			first = n
 		}
 	}
@@ -154,24 +182,54 @@ func (m *Message) title() string {
 	return title
 }
 
-// text lists the notices in about most bytes, and counts the rest.
+// text lists the notices in about most bytes, and counts the rest by kind.
 func (m *Message) text(most int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "novaplan, fleet %s:\n", m.Fleet)
-	cut := map[Kind]int{}
-	for _, n := range m.Notices {
-		if b.Len() < most {
-			fmt.Fprintf(&b, "%s %s\n", n.At.Format("Jan 2 15:04:05 MST"), n.line())
-		} else {
+	cut, ended := map[Kind]int{}, map[Kind]int{}
+	for i, line := range m.chooseLines(most - b.Len()) {
+		if n := m.Notices[i]; line == "" && n.Status == resolved {
+			ended[n.Kind]++
+		} else if line == "" {
 			cut[n.Kind]++
 		}
+		b.WriteString(line)
 	}
+	var counts []string
 	for _, kind := range append(Kinds(), gap) {
 		if n := cut[kind] + m.Omitted[kind]; n > 0 {
-			fmt.Fprintf(&b, "%d more of kind %s; see novaplan events and novaplan status\n", n, kind)
+			counts = append(counts, fmt.Sprintf("%d more of kind %s", n, kind))
+		}
+		if n := ended[kind]; n > 0 {
+			counts = append(counts, fmt.Sprintf("%d resolved of kind %s", n, kind))
 		}
 	}
+	if len(counts) > 0 {
+		fmt.Fprintf(&b, "%s; see novaplan events and novaplan status\n", strings.Join(counts, ", "))
+	}
 	return strings.TrimSpace(b.String() + m.URL)
+}
+
+// chooseLines returns the line of each notice, or "" for those beyond about room bytes. Within a rank the kinds take
+// turns, so that 500 guests that are down don't hide one that is frozen.
+func (m *Message) chooseLines(room int) []string {
+	order, turns, counts := make([]int, len(m.Notices)), make([]int, len(m.Notices)), map[[2]any]int{}
+	for i, n := range m.Notices {
+		group := [2]any{n.Kind, n.rank()}
+		order[i], turns[i] = i, counts[group]
+		counts[group]++
+	}
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Or(m.Notices[a].rank()-m.Notices[b].rank(), turns[a]-turns[b])
+	})
+	lines := make([]string, len(m.Notices))
+	for _, i := range order {
+		if n := m.Notices[i]; room > 0 {
+			lines[i] = n.At.Format("Jan 2 15:04:05 MST") + " " + n.line() + "\n"
+			room -= len(lines[i])
+		}
+	}
+	return lines
 }
 
 // chatMarkup keeps names and errors, which tenants can choose, from calling a whole channel or disguising a link.

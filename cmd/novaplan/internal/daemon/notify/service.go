@@ -14,7 +14,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
@@ -65,6 +64,7 @@ func (s Sender) newMessage() *Message {
 // Node is the part of cluster.Node that notifications need.
 type Node interface {
 	State() state.State
+	Changes() <-chan struct{}
 	Term() uint64
 	Leader() (id, address string)
 	Members(context.Context) ([]cluster.MemberInfo, error)
@@ -89,20 +89,25 @@ type Service struct {
 // view is what a member found at one look. It is immutable.
 type view struct {
 	at         time.Time
-	term       uint64 // 0 unless the member led, and then there are no conditions
+	term       uint64    // 0 unless the member led, and then there are no conditions
+	led        time.Time // the first look since it leads
 	conditions conditions
 	leaderless condition // since is zero if there is a leader
 	list       attention.List
+	replaced   chan struct{} // closed once there is a newer view
 }
 
 const (
 	lookInterval = 2 * time.Second
 	lookRest     = 20 // how many times its duration must pass between two looks at a large fleet
+	longestLook  = 5 * time.Second
+	flushTimeout = 10 * time.Second
 )
 
-// Run serves the newest list of receivers that it got from configured, until ctx ends.
+// Run serves the newest list of receivers that it got from configured, until ctx ends. What is urgent then gets
+// up to flushTimeout more.
 func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
-	s.view.Store(&view{})
+	s.publish(&view{})
 	var receivers []Receiver
 	couriers := map[string]*courier{}
 	for ctx.Err() == nil {
@@ -111,14 +116,17 @@ func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
 		before := couriers
 		couriers = map[string]*courier{}
 		for _, r := range receivers {
-			c := cmp.Or(before[r.Name], &courier{Service: s, count: s.Meter(r.Name)})
+			c := before[r.Name]
+			if c == nil {
+				c = s.newCourier(r.Name)
+			}
 			c.Receiver, couriers[r.Name] = r, c
 			running.Go(func() { c.run(round) })
 		}
 		if current := receivers; len(current) > 0 {
 			running.Go(func() { s.watch(round, current) })
 		} else {
-			s.view.Store(&view{})
+			s.publish(&view{})
 		}
 		select {
 		case receivers = <-configured:
@@ -127,35 +135,81 @@ func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
 		stop()
 		running.Wait()
 	}
+	s.flush(context.WithoutCancel(ctx), couriers)
 }
 
-// watch keeps the view up to date. It contacts no host.
+// flush looks once more, and makes a last attempt to deliver what is urgent.
+func (s *Service) flush(ctx context.Context, couriers map[string]*courier) {
+	if len(couriers) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	s.look(ctx, false)
+	var running sync.WaitGroup
+	for _, c := range couriers {
+		running.Go(func() { c.flush(ctx) })
+	}
+	running.Wait()
+}
+
+// watch keeps the view up to date.
 func (s *Service) watch(ctx context.Context, receivers []Receiver) {
 	wantsOutlook := slices.ContainsFunc(receivers, func(r Receiver) bool { return r.wants(attention.NPlusOne) })
-	for wait := time.Duration(0); loop.Sleep(ctx, wait) == nil; {
-		wait = lookInterval
-		members, err := s.Node.Members(ctx)
-		if err != nil {
-			continue // The server is about to end.
+	for ctx.Err() == nil {
+		isHeld := s.Node.State().Site.Holds()
+		s.rest(ctx, min(max(lookInterval, lookRest*s.look(ctx, wantsOutlook)), longestLook), isHeld)
+	}
+}
+
+// rest waits for d, or until the site is shut down or started.
+func (s *Service) rest(ctx context.Context, d time.Duration, isHeld bool) {
+	for over := time.After(d); ; {
+		changes := s.Node.Changes()
+		if s.Node.State().Site.Holds() != isHeld {
+			return
 		}
-		last, next := s.view.Load(), &view{at: time.Now(), term: s.Node.Term()}
-		if leader, _ := s.Node.Leader(); next.term != 0 {
-			in, known := s.Input()
-			if !known {
-				continue
-			}
-			if in.Outlook == nil && wantsOutlook {
-				in.Outlook = s.Outlook()
-			}
-			begun := time.Now()
-			next.list = attention.Find(in)
-			next.conditions, wait = last.conditions.next(next.list, next.at), max(wait, lookRest*time.Since(begun))
-		} else if leader == "" && len(members) > 0 {
-			next.leaderless = condition{
-				text: describeNoLeader(s.Member, members), delay: time.Minute,
-				since: cmp.Or(last.leaderless.since, next.at),
-			}
+		select {
+		case <-changes:
+		case <-over:
+			return
+		case <-ctx.Done():
+			return
 		}
-		s.view.Store(next)
+	}
+}
+
+// look replaces the view, and returns how long it took to find the conditions. It contacts no host.
+func (s *Service) look(ctx context.Context, wantsOutlook bool) (took time.Duration) {
+	members, err := s.Node.Members(ctx)
+	if err != nil {
+		return 0 // The server is about to end.
+	}
+	last, next := s.view.Load(), &view{at: time.Now(), term: s.Node.Term()}
+	if leader, _ := s.Node.Leader(); next.term != 0 {
+		in, known := s.Input()
+		if !known {
+			return 0
+		}
+		if in.Outlook == nil && wantsOutlook {
+			in.Outlook = s.Outlook()
+		}
+		begun := time.Now()
+		next.list, next.led = attention.Find(in), cmp.Or(last.led, next.at)
+		next.conditions, took = last.conditions.next(next.list, next.at, next.led), time.Since(begun)
+	} else if leader == "" && len(members) > 0 {
+		next.leaderless = condition{
+			text: describeNoLeader(s.Member, members), delay: attention.CriticalDelay,
+			since: cmp.Or(last.leaderless.since, next.at),
+		}
+	}
+	s.publish(next)
+	return took
+}
+
+func (s *Service) publish(v *view) {
+	v.replaced = make(chan struct{})
+	if last := s.view.Swap(v); last != nil {
+		close(last.replaced)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -34,6 +35,8 @@ type world struct {
 	noQuorum bool
 	failures int
 	configs  []chan []Receiver
+	stops    map[string]func() // each ends a member, and returns once it has
+	changes  chan struct{}
 	ops      *inbox
 }
 
@@ -49,6 +52,10 @@ func locked[T any](w *world, read func() T) T {
 }
 
 func (n node) State() state.State { return locked(n.world, func() state.State { return n.st }) }
+
+func (n node) Changes() <-chan struct{} {
+	return locked(n.world, func() chan struct{} { return n.changes })
+}
 
 func (n node) Leader() (id, address string) {
 	return locked(n.world, func() string { return n.leader }), ""
@@ -73,6 +80,8 @@ func (n node) Propose(_ context.Context, c state.Command) (state.Result, error) 
 
 func (w *world) apply(c state.Command) (r state.Result) {
 	w.st, r = state.Apply(w.st, state.Entry{Index: w.st.Index + 1, Term: w.term, At: time.Now(), Command: c})
+	close(w.changes)
+	w.changes = make(chan struct{})
 	return r
 }
 
@@ -81,11 +90,15 @@ type inbox struct {
 	down, hangs bool
 	tried       []string // IDs
 	got         []*Message
+	takes       time.Duration
 }
 
 func (in *inbox) Send(ctx context.Context, m *Message) error {
 	if locked(in.w, func() bool { return in.hangs }) {
 		<-ctx.Done()
+		return ctx.Err()
+	}
+	if takes := locked(in.w, func() time.Duration { return in.takes }); takes > 0 && loop.Sleep(ctx, takes) != nil {
 		return ctx.Err()
 	}
 	return locked(in.w, func() error {
@@ -160,6 +173,7 @@ func (w *world) fence(stage state.FenceStage, evidence, waits string) {
 func inWorld(t *testing.T, run func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, leader: "a", term: 1, st: state.State{Level: state.Level}}
+		w.stops, w.changes = map[string]func(){}, make(chan struct{})
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.st.Desired = state.NewDesired(&spec.Spec{Hosts: []spec.Host{
@@ -185,7 +199,11 @@ func inWorld(t *testing.T, run func(*world)) {
 			config := make(chan []Receiver, 1)
 			w.configs = append(w.configs, config)
 			w.members = append(w.members, cluster.MemberInfo{ID: id, Healthy: true})
-			go s.Run(t.Context(), config)
+			ctx, stop := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { s.Run(ctx, config) })
+			w.stops[id] = func() { stop(); running.Wait() }
+			t.Cleanup(running.Wait)
 		}
 		w.ops = &inbox{w: w}
 		w.configure(w.ops.as("ops", Kinds()...))
@@ -264,8 +282,9 @@ func TestConditionsBeginAndEnd(t *testing.T) {
 		w.failing = []string{"kvm2"}
 		w.members[2] = cluster.MemberInfo{ID: "c", Problem: "behind"}
 		w.members[2].CertificateEnds = time.Now().Add(day + 15*time.Minute)
-		w.ops.expect(10*time.Minute, "fence_device host.kvm1: fence_ipmilan fails its check: wrong password",
-			"certificate server c", "frozen instance.db: frozen: two copies", "plan_waiting stack shop: plan p",
+		w.ops.expect(10*time.Minute, "frozen instance.db: frozen: two copies",
+			"fence_device host.kvm1: fence_ipmilan fails its check: wrong password",
+			"certificate server c", "plan_waiting stack shop: plan p",
 			"n_plus_one fleet", "member_unhealthy server c: behind")
 		w.ops.expect(10*time.Minute, "certificate server c")
 		check("")
@@ -281,8 +300,8 @@ func TestOneMemberTellsThatNobodyLeads(t *testing.T) {
 		w.configs[0] <- nil
 		w.configs, w.members[0].LastContact = w.configs[1:], time.Hour
 		w.elect("")
-		w.ops.expect(50 * time.Second)
-		w.ops.expect(time.Minute, "no_leader server b: it knows no leader")
+		w.ops.expect(14 * time.Second)
+		w.ops.expect(16*time.Second, "no_leader server b: it knows no leader")
 		w.configure(w.ops.as("ops", noLeader))
 		w.elect("c")
 		w.ops.expect(time.Minute, "no_leader Resolved: server b")
