@@ -177,6 +177,9 @@ func (d offerDecider) approveOrSubmit(
 		if tried, err := d.c.approvePart(ctx, a, p.plan, p.proposed, d.policy); tried || err != nil {
 			return driftcontrol.Decision{}, tried, err
 		}
+		if tried, err := d.c.approveModes(ctx, a, p.plan, d.policy); tried || err != nil {
+			return driftcontrol.Decision{}, tried, err
+		}
 		if p.provenance.OrNone().Branch != "" && len(p.plan.Cancel) > 0 && d.policy.Auto != planner.AutoNone {
 			err := d.c.withdrawSuperseded(ctx, p)
 			return driftcontrol.Decision{}, err == nil, err
@@ -186,6 +189,7 @@ func (d offerDecider) approveOrSubmit(
 		reasons = append(reasons, fmt.Sprintf("it replaces revision %d, which %s applied from elsewhere", head.Number,
 			head.By))
 	}
+	reasons = append(reasons, planner.DescribeHeldModes(p.plan)...)
 	out = driftcontrol.Decision{Plan: p.plan, Revision: p.head(), WaitReasons: reasons}
 	id, err := planID(p.before, a)
 	if err != nil {

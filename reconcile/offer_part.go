@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // partialSuffix ends the message of a revision that applies only a part of an offer.
@@ -34,12 +35,32 @@ func (c *Controller) approvePart(
 	if part.Blocked() != nil || !hasNewWork(part) || !planner.Judge(part, policy).Auto {
 		return false, nil
 	}
+	return c.commitPart(ctx, a, part)
+}
+
+// approveModes is approvePart for the hosts whose modes an offer edits, whatever else it has.
+func (c *Controller) approveModes(
+	ctx context.Context, a planner.Approval, whole *planner.Plan, policy planner.Policy,
+) (tried bool, err error) {
+	var part *planner.Plan
+	if !planner.FindModesAhead(whole, policy, func(hosts []spec.Address) *planner.Plan {
+		a.Options.Target = hosts
+		part, _, _, err = c.computePlan(ctx, a.Spec, a.Options)
+		return part
+	}) {
+		return false, err
+	}
+	return c.commitPart(ctx, a, part)
+}
+
+// commitPart approves the plan for the targets or exclusions of a.
+func (c *Controller) commitPart(ctx context.Context, a planner.Approval, part *planner.Plan) (tried bool, _ error) {
 	a.Base, a.Digest, a.Request = part.Base, part.Digest, uuid.NewString()
 	a.Message += partialSuffix
 	approved, err := c.Approve(ctx, a)
 	if err == nil && !approved.Stale {
 		c.log.Info("a part of the offered spec is applied", "folder", a.Origin, "revision", approved.Revision,
-			"without", held)
+			"only", a.Options.Target, "without", a.Options.Exclude)
 	}
 	return err == nil, err
 }

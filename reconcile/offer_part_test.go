@@ -12,12 +12,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A termination waits for approval while an unrelated drain proceeds. Above the cap both wait.
+// A termination waits for approval while an unrelated drain proceeds, also above the cap.
 func TestOfferGoesAheadInPart(t *testing.T) {
-	for name, c := range map[string]struct {
-		less   int
-		drains bool
-	}{"below the cap": {1, true}, "above the cap": {3, false}} {
+	for name, less := range map[string]int{"below the cap": 1, "above the cap": 3} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, true)
@@ -25,21 +22,88 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 				defer l.kill()
 				l.wantInstances(9)
 				l.apply()
-				l.wantInstances(9 - c.less)
+				l.wantInstances(9 - less)
 				l.setMode(1, spec.ModeDrain)
 				out := l.offer(planner.Policy{})
 				if out.Waiting == "" || !strings.Contains(strings.Join(out.WaitReasons, "; "), "terminated") {
 					t.Errorf("the termination doesn't wait: %+v", out)
 				}
 				st := l.rec.State()
-				if drains := st.Desired.Spec.Hosts[0].Mode == spec.ModeDrain; drains != c.drains ||
+				if drains := st.Desired.Spec.Hosts[0].Mode == spec.ModeDrain; !drains ||
 					len(st.Desired.Spec.Instances) != 9 {
-					t.Errorf("drains: %v, want %v; %d instances are wanted, want 9",
-						drains, c.drains, len(st.Desired.Spec.Instances))
+					t.Errorf("drains: %v; %d instances are wanted, want 9", drains, len(st.Desired.Spec.Instances))
 				}
 			})
 		})
 	}
+}
+
+// A drain and its undo go ahead of a plan that is above the cap, which can be approved afterwards.
+func TestModesGoAheadOfWhatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, save := watchedLab(t)
+		l.setSettings(state.Settings{})
+		l.wantInstances(2)
+		for _, mode := range []spec.Mode{spec.ModeActive, spec.ModeDrain, spec.ModeActive} {
+			l.setMode(1, mode)
+			save()
+			time.Sleep(10 * time.Minute)
+			if got := l.rec.State().Desired.Spec.Hosts[0].Mode; got != mode {
+				t.Fatalf("the mode is %q, want %q", got, mode)
+			}
+			if on := l.runningByHost(); l.runningTotal() != 4 || mode == spec.ModeDrain && on["kvm1"] > 0 {
+				t.Fatalf("mode %s: guests on %v", mode, on)
+			}
+			l.expectAttention("2 of 4 instances would change, and the cap is 1")
+		}
+		l.approvePending()
+		time.Sleep(10 * time.Minute)
+		if l.expectAttention(); l.runningTotal() != 2 {
+			t.Errorf("%d guests after the approval\n%s", l.runningTotal(), l.dump())
+		}
+	})
+}
+
+func TestDrainThatWaitsNeedsAttention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, save := watchedLab(t)
+		l.setSettings(state.Settings{AutoApply: state.ApplyNone})
+		l.setMode(1, spec.ModeDrain)
+		save()
+		time.Sleep(time.Minute)
+		for id := range l.rec.State().Plans.All() {
+			l.expectAttention("host.kvm1: the drain of host kvm1 waits for approval of plan "+id, "plan "+id+" waits")
+		}
+		l.approvePending()
+		time.Sleep(10 * time.Minute)
+		l.expectDrained()
+	})
+}
+
+// An evacuation needs approval. It holds up the word that its host is off, but not the drain of another.
+func TestModeThatNeedsApprovalWaitsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(6)
+		l.apply()
+		l.killHost(1)
+		time.Sleep(10 * time.Minute)
+		l.setMode(2, spec.ModeDrain)
+		out := l.offer(planner.Policy{})
+		var held []planner.ModeChange
+		for _, clause := range out.WaitReasons {
+			if m, ok := planner.ParseHeldMode(clause); ok {
+				held = append(held, m)
+			}
+		}
+		hosts := l.rec.State().Desired.Spec.Hosts
+		if hosts[0].Mode == spec.ModeFenced || hosts[1].Mode != spec.ModeDrain || len(held) != 1 ||
+			held[0] != (planner.ModeChange{Host: "host.kvm1", Noun: "fencing"}) {
+			t.Errorf("modes %q and %q; it waits because %q", hosts[0].Mode, hosts[1].Mode, out.WaitReasons)
+		}
+	})
 }
 
 // A waiting offer is judged again when the policy is relaxed, and its sender is notified if it is dropped.

@@ -20,6 +20,7 @@ import (
 // requestApproval leaves a plan pending, to be approved on this terminal or with novaplan approve.
 func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict) {
 	w.pending = p
+	verdict.Why = append(verdict.Why, planner.DescribeHeldModes(new(toPlannerPlan(p.Plan)))...)
 	for _, reason := range verdict.Why {
 		w.c.Notef("This waits for an answer: %s.", reason)
 	}

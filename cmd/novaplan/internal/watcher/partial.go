@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/planner"
+	plans "github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -40,11 +41,36 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 		}
 		w.recordOnlyChanges = changes
 	}
-	w.c.Notef("The rest goes ahead; this waits until it is done, and then for an answer: %s.",
-		strings.Join(deferredChanges(p.Plan, part.Plan), ", "))
-	w.showPlan(&part) // Placements may differ without the capacity that the rest would free.
-	w.startApply(&part)
+	w.startPart(p, &part)
 	return true
+}
+
+// applyModes is applySafePart for the hosts whose modes a plan edits, whatever else it has.
+func (w *watcher) applyModes(p *planning.Proposal) bool {
+	part := *p
+	whole := toPlannerPlan(p.Plan)
+	found := planner.FindModesAhead(&whole, w.opts.policy(), func(hosts []spec.Address) *planner.Plan {
+		part.Request.Options.Target = nil
+		for _, a := range hosts {
+			part.Request.Options.Target = append(part.Request.Options.Target, string(a))
+		}
+		var err error
+		if part.Plan, err = w.session.Plan(w.base, part.Request); err != nil {
+			return nil // The user can still approve the whole plan.
+		}
+		return new(toPlannerPlan(part.Plan))
+	})
+	if found {
+		w.startPart(p, &part)
+	}
+	return found
+}
+
+func (w *watcher) startPart(whole, part *planning.Proposal) {
+	w.c.Notef("The rest goes ahead; this waits until it is done, and then for an answer: %s.",
+		strings.Join(deferredChanges(whole.Plan, part.Plan), ", "))
+	w.showPlan(part) // Placements may differ without the capacity that the rest would free.
+	w.startApply(part)
 }
 
 // appliedSpec returns the spec in force, or nil if this process does not know it.
@@ -84,7 +110,7 @@ func judge(p *wire.Plan, policy planner.Policy) planner.Verdict {
 	return planner.Judge(&plan, policy)
 }
 
-// toPlannerPlan converts the fields that planner.Judge reads.
+// toPlannerPlan converts the fields that planner.Judge and planner.FindModesAhead read.
 func toPlannerPlan(p *wire.Plan) planner.Plan {
 	plan := planner.Plan{Summary: planner.Summary(p.Summary), Cancel: p.Cancel}
 	for i := range p.Changes {
@@ -93,6 +119,10 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
 		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
+		change.From = spec.Address(c.From)
+		for _, a := range c.Attributes {
+			change.Attributes = append(change.Attributes, plans.AttributeChange(a))
+		}
 		plan.Changes = append(plan.Changes, change)
 		if change.Action == planner.ActDiscard {
 			plan.Discard = append(plan.Discard, change.Address)

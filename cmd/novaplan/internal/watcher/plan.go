@@ -230,7 +230,7 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 		w.requestApproval(p, planner.Verdict{Why: append(objections, verdict.Why...)})
 	case verdict.Auto:
 		w.startApply(p)
-	case w.applySafePart(p), w.withdrawSuperseded(p):
+	case w.applySafePart(p), w.applyModes(p), w.withdrawSuperseded(p):
 	default:
 		w.requestApproval(p, verdict)
 	}

@@ -88,6 +88,7 @@ func (f *finder) addController() {
 	}
 	for _, p := range f.State.Plans.All() {
 		text := fmt.Sprintf("plan %s waits for approval: %s. %s", p.ID, p.Summary, strings.Join(p.Why, " "))
+		f.addHeldModes(p)
 		f.add(keyOf(PlanWaiting, "stack "+p.Manifest.Stack, ""), strings.TrimRight(text, ". "),
 			advise.Command("approve %s", p.ID)+" shows it, and asks").Tenant = p.Manifest.TenantName()
 	}
