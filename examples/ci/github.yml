@@ -18,6 +18,8 @@ jobs:
     runs-on: [self-hosted, novaplan]
     steps:
       - uses: actions/checkout@v4
+        with:
+          submodules: recursive
       - run: novaplan fmt -check
       - run: novaplan validate
 
@@ -33,6 +35,8 @@ jobs:
       cancel-in-progress: true
     steps:
       - uses: actions/checkout@v4 # This is the result of the merge.
+        with:
+          submodules: recursive
       - name: Plan
         env:
           NOVAPLAN_TOKEN: ${{ secrets.NOVAPLAN_PLAN_TOKEN }}
@@ -70,6 +74,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # novaplan needs the history to recognise an older commit.
+          submodules: recursive
       - name: Apply
         env:
           NOVAPLAN_TOKEN: ${{ secrets.NOVAPLAN_APPLY_TOKEN }}

@@ -9,6 +9,7 @@ default:
 
 variables:
   GIT_DEPTH: "0" # novaplan needs the history to recognise an older commit, and git to merge.
+  GIT_SUBMODULE_STRATEGY: recursive
   NOVAPLAN_CACERT: ca.pem
   NOVAPLAN_VAR_db_password: $DB_PASSWORD
 

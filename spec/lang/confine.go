@@ -9,10 +9,55 @@ import (
 	"syscall"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/textfile"
 )
 
 // errOutside says that a path leads out of the folder that a spec is confined to.
 var errOutside = errors.New("outside of the folder, and files there can't be read here")
+
+// outsideCommitError is errOutside for a followed commit.
+type outsideCommitError struct{}
+
+func (outsideCommitError) Error() string {
+	return "outside of the repository, and a followed branch has only the files of its commit"
+}
+
+func (outsideCommitError) Is(err error) bool { return err == errOutside }
+
+// Touched returns the paths that the spec has read, tested or listed, and those of its images' files. They are relative
+// to Options.Commit, with slashes and with links resolved, and needn't exist. So a caller may provide only a part of a
+// commit: the result is that of the whole commit if the part has these paths, and the entries of those that
+// are folders.
+func (f *Folder) Touched() []string { return sortedKeys(f.ev.touched) }
+
+// checkInside fails if the spec is confined and path leads out of its boundary.
+func (s *session) checkInside(path string) error {
+	if !s.confined {
+		return nil
+	}
+	rel, err := resolveInside(cmp.Or(s.commit, s.dir), path)
+	switch {
+	case s.commit == "":
+	case err == nil:
+		s.touched[filepath.ToSlash(rel)] = true
+	case errors.Is(err, errOutside):
+		return outsideCommitError{}
+	}
+	return err
+}
+
+// readInside reads a file of a confined spec.
+func (s *session) readInside(path string, limit int) ([]byte, error) {
+	if err := s.checkInside(path); err != nil {
+		return nil, err
+	}
+	src, err := readConfined(cmp.Or(s.commit, s.dir), path, limit)
+	if _, isPlaceholder := errors.AsType[textfile.Placeholder](err); isPlaceholder && s.commit != "" {
+		err = errors.New("the commit has only what Git LFS, git-annex or git-crypt leaves in its place, and a " +
+			"followed branch runs none of them. Commit the file itself, or give a secret in a variable")
+	}
+	return src, err
+}
 
 // resolveInside resolves all links in path and returns it relative to dir, or errOutside. The target needn't exist, so
 // that the result doesn't reveal whether a file outside dir exists.

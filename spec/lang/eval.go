@@ -19,6 +19,7 @@ type session struct {
 	version    string // see Options.Version
 	lim        Limits
 	confined   bool     // see Options.Confined
+	commit     string   // see Options.Commit
 	offline    bool     // see Options.Offline
 	allowUnset bool     // see Options.AllowUnset
 	unset      []string // the variables that have no value for that reason
@@ -28,6 +29,10 @@ type session struct {
 	seen   map[string]bool   // diagnostics already emitted by errorOnce and warnOnce
 	budget int               // iterations left
 	reads  map[string][]byte // see Folder.Reads
+
+	touched    map[string]bool // see Folder.Touched
+	gitModules []spec.Source   // see Folder.GitModules
+
 	// filesWithBOM holds the names of the files with a byte-order mark that functions have read.
 	filesWithBOM map[string]bool
 	dataFiles    map[string]*dataFile // by their text

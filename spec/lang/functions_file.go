@@ -91,13 +91,11 @@ func (r *fileReader) trackPath(name, full string) (string, error) {
 	if _, known := r.ev.reads[full]; !known {
 		r.ev.reads[full] = nil
 	}
-	if r.ev.confined {
-		switch _, err := resolveInside(r.ev.dir, full); {
-		case errors.Is(err, errOutside):
-			return "", fmt.Errorf("%q is %w", name, errOutside)
-		case err != nil:
-			return "", fmt.Errorf("%q: %w", name, err)
-		}
+	switch err := r.ev.checkInside(full); {
+	case errors.Is(err, errOutside):
+		return "", fmt.Errorf("%q is %w", name, err)
+	case err != nil:
+		return "", fmt.Errorf("%q: %w", name, err)
 	}
 	if spelled := textfile.Spelled(full); spelled != full {
 		return r.trackPath(name, spelled)
@@ -119,6 +117,10 @@ func (r *fileReader) read(name string) ([]byte, error) {
 		if r.ev != r.ev.root {
 			owner = "module"
 		}
+		if r.ev.commit != "" {
+			return nil, fmt.Errorf("file %q isn't in the commit. Commit it; paths are relative to the folder of the %s",
+				name, owner)
+		}
 		return nil, fmt.Errorf("file %q: %w in %s; paths are relative to the folder of the %s",
 			name, err, r.ev.workDir, owner)
 	}
@@ -131,7 +133,7 @@ func (r *fileReader) read(name string) ([]byte, error) {
 
 func (r *fileReader) open(full string) ([]byte, error) {
 	if r.ev.confined {
-		return readConfined(r.ev.dir, full, r.ev.lim.FileBytes)
+		return r.ev.readInside(full, r.ev.lim.FileBytes)
 	}
 	return readLimited(full, r.ev.lim.FileBytes)
 }

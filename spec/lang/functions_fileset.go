@@ -170,17 +170,14 @@ func (g *globber) isOutsideFileLink(dir, name string) bool {
 	if !g.ev.confined || path.Ext(name) == "" || path.Ext(name) == ".d" {
 		return false
 	}
-	_, err := resolveInside(g.ev.dir, filepath.Join(dir, name))
-	return errors.Is(err, errOutside)
+	return errors.Is(g.ev.checkInside(filepath.Join(dir, name)), errOutside)
 }
 
 // visitMatch continues with an entry that matched the first remaining part of the pattern.
 func (g *globber) visitMatch(dir, rel, name string, parts []string) error {
 	full, rel := filepath.Join(dir, name), path.Join(rel, name)
-	if g.ev.confined {
-		if _, err := resolveInside(g.ev.dir, full); err != nil {
-			return fmt.Errorf("%q is %w", rel, err)
-		}
+	if err := g.ev.checkInside(full); err != nil {
+		return fmt.Errorf("%q is %w", rel, err)
 	}
 	info, err := os.Stat(full)
 	last := len(parts) == 1

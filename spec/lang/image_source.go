@@ -58,10 +58,26 @@ func (a *arg) readImageSource(i *spec.Image) {
 	if inside, err := filepath.Rel(a.ev.dir, i.Location); err == nil && filepath.IsLocal(inside) {
 		i.Written, i.Location = inside, textfile.Spelled(i.Location)
 	}
+	a.checkCommitImage(s, i.Location)
 	// The record is shared between operating systems, and a backslash would look like a changed source on the others.
 	i.Location, i.Written = filepath.ToSlash(i.Location), filepath.ToSlash(i.Written)
 	if i.Written == i.Location {
 		i.Written = ""
+	}
+}
+
+// checkCommitImage keeps the image of a followed commit from reaching other files by a relative path or a link. An
+// absolute path names a file on the servers, and one that leads to nothing may stand for an upload.
+func (a *arg) checkCommitImage(source, location string) {
+	if a.ev.commit == "" {
+		return
+	}
+	err := a.ev.checkInside(location)
+	// The commit's folder lies beside the repository that it was taken from.
+	rel, _ := filepath.Rel(filepath.Dir(a.ev.commit), location)
+	if _, missing := os.Stat(location); err != nil && missing == nil &&
+		(!platform.Rooted(source) || filepath.IsLocal(rel)) {
+		a.invalid("%q is %s. Make the image's source a URL with a checksum.", source, err)
 	}
 }
 
@@ -80,10 +96,8 @@ func (ev *evaluator) defaultImageFormat(i *spec.Image) {
 // isQcow2 reports whether a local file begins as qcow2 does. That was the default for every name at first, and specs
 // from then must go on working.
 func (ev *evaluator) isQcow2(file string) bool {
-	if ev.confined {
-		if _, err := resolveInside(ev.dir, file); err != nil {
-			return false
-		}
+	if ev.checkInside(file) != nil {
+		return false
 	}
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return false

@@ -37,6 +37,9 @@ type Options struct {
 	Version  string            // the binary's version, for required_version; "" is never refused
 	Limits   Limits
 	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
+	// Commit names the folder with the files of a followed commit, which has the spec's folder or is that folder. With
+	// Confined, it is the boundary in place of the spec's folder.
+	Commit string
 	// Overlay replaces the content of spec and variable files that are in the folder, by name. It may also add
 	// such files to the folder itself.
 	Overlay map[string][]byte
@@ -151,7 +154,7 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 	s := &session{
 		ctx: ctx, dir: dir, version: opts.Version, lim: opts.Limits.withDefaults(), confined: opts.Confined,
-		allowUnset: opts.AllowUnset, offline: opts.Offline,
+		commit: opts.Commit, touched: map[string]bool{}, allowUnset: opts.AllowUnset, offline: opts.Offline,
 		seen: map[string]bool{}, reads: map[string][]byte{}, derived: map[spec.Address]*spec.Flavor{},
 		dataFiles: map[string]*dataFile{}, keyPlaces: map[string][]string{},
 		catalog: catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
@@ -281,7 +284,7 @@ func (ld *loader) readFile(name, path string) ([]byte, bool) {
 func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 	read := readLimited
 	if confined {
-		read = func(path string, limit int) ([]byte, error) { return readConfined(ld.dir, path, limit) }
+		read = func(path string, limit int) ([]byte, error) { return ld.ev.readInside(path, limit) }
 	}
 	if content, ok := ld.opts.Overlay[name]; ok {
 		read = func(string, int) ([]byte, error) { return content, nil }

@@ -63,6 +63,9 @@ func (ld *loader) loadModules(ev *evaluator, from moduleFolder, callers []module
 			ev.errors++ // What uses the module fails without a message.
 			continue
 		}
+		if strings.HasPrefix(text.AsString(), gitsource.Prefix) {
+			ev.gitModules = append(ev.gitModules, sourceOf(at))
+		}
 		folder, err := ld.findModule(from, text.AsString())
 		if err == nil {
 			call.source, err = ld.loadSource(folder, callers)
@@ -102,16 +105,22 @@ func (ld *loader) followPath(from moduleFolder, name string) (moduleFolder, erro
 		}
 	}
 	to.dir = textfile.Spelled(to.dir)
-	if !ld.opts.Confined {
-		return to, nil
-	}
-	if _, err := resolveInside(ld.dir, to.dir); errors.Is(err, errOutside) {
+	if err := ld.ev.checkInside(to.dir); errors.Is(err, errOutside) && ld.opts.Commit != "" {
+		return to, fmt.Errorf("%q is %w. Commit the module, or add its repository as a submodule", name, err)
+	} else if errors.Is(err, errOutside) {
 		return to, fmt.Errorf("%q is %w. Move the module into the spec's folder", name, err)
 	} else if err != nil {
 		return to, fmt.Errorf("%q: %w", name, err)
 	}
 	return to, nil
 }
+
+// ErrGitModule is why a followed branch refuses a module with a git:: source.
+var ErrGitModule = errors.New("A followed branch doesn't run git for a git:: source. Add the module's repository " +
+	"with git submodule add, and write its path")
+
+// GitModules returns the places of the git:: sources of the folder and its modules.
+func (f *Folder) GitModules() []spec.Source { return f.ev.gitModules }
 
 // findInGit returns the folder of a module in a copy of a git revision. A confined folder can't have one, because a
 // repository's configuration can make git read other folders.
@@ -120,9 +129,11 @@ func (ld *loader) findInGit(from moduleFolder, text string) (moduleFolder, error
 	if err != nil {
 		return from, fmt.Errorf("%q can't be used: %w", spec.WithoutLogins(text), err)
 	}
-	if ld.opts.Confined {
-		return from, errors.New("A server or watcher reads plain files in the spec's folder only, and doesn't run " +
-			"git for a module. Check the module out there, for example as a submodule, and write its path")
+	if ld.opts.Commit != "" {
+		return from, ErrGitModule
+	} else if ld.opts.Confined {
+		return from, errors.New("A server reads plain files in the spec's folder only, and doesn't run git for a " +
+			"module. Put the module's files there, and write their path")
 	}
 	repository, err := ld.followPath(from, source.Repository)
 	if err != nil {

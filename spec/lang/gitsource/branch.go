@@ -131,6 +131,17 @@ func (b Branch) String() string {
 	return fmt.Sprintf("%s/ on branch %s of %s", b.Path, b.Name, b.URL())
 }
 
+var describedPattern = regexp.MustCompile(`^(?:(.+)/ on )?branch (\S+) of (.+)$`)
+
+// ParseBranch reads a result of Branch.String. ok is false for any other text.
+func ParseBranch(text string) (_ Branch, ok bool) {
+	m := describedPattern.FindStringSubmatch(text)
+	if m == nil {
+		return Branch{}, false
+	}
+	return Branch{Path: m[1], Name: m[2], url: m[3]}, true
+}
+
 // withoutLogin removes the URL's login from what git has printed.
 func (b Branch) withoutLogin(text string) string {
 	u, err := url.Parse(b.url)

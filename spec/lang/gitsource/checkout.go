@@ -52,54 +52,103 @@ func Checkout(ctx context.Context, repository, ref string) (string, error) {
 	return dir, nil
 }
 
-// file is a file or link of a revision.
+// The modes of git's entries that aren't regular files.
+const (
+	modeFolder    = "040000"
+	modeLink      = "120000"
+	modeSubmodule = "160000"
+)
+
+// file is an entry of a revision.
 type file struct {
-	path    string
-	isLink  bool
-	size    int
-	content []byte
+	path       string
+	mode       string
+	object     string
+	repository string // the folder of the repository that has the object
+	size       int
+	content    []byte // set by readContents
 }
 
+func (f *file) isFolder() bool { return f.mode == modeFolder || f.mode == modeSubmodule }
+
 // readTree returns the files of a tree as they are stored. Unlike git archive, that runs no filter and omits nothing.
-func readTree(ctx context.Context, repository, tree string) ([]file, error) {
-	listing, err := git(ctx, repository, "", "ls-tree", "-r", "-z", "-l", "--full-tree", tree)
+func readTree(ctx context.Context, repository, tree string) ([]*file, error) {
+	files, err := listTree(ctx, repository, "-r", tree)
+	if err == nil {
+		err = checkLimits(files)
+	}
 	if err != nil {
 		return nil, err
 	}
-	var files []file
-	var objects strings.Builder
-	total := 0
+	return files, readContents(ctx, files)
+}
+
+// listTree returns the entries that git ls-tree lists.
+func listTree(ctx context.Context, repository string, args ...string) (files []*file, _ error) {
+	listing, err := git(ctx, repository, "", append([]string{"ls-tree", "-z", "-l", "--full-tree"}, args...)...)
+	if err != nil {
+		return nil, err
+	}
 	for entry := range strings.SplitSeq(string(listing), "\x00") {
 		head, name, _ := strings.Cut(entry, "\t")
 		fields := strings.Fields(head) // mode, type, object, size
-		if len(fields) != 4 || fields[1] != "blob" {
+		if len(fields) != 4 {
 			continue
 		}
-		size, err := strconv.Atoi(fields[3])
-		if err != nil {
+		f := &file{path: name, mode: fields[0], object: fields[2], repository: repository}
+		if f.size, err = strconv.Atoi(fields[3]); err != nil && !f.isFolder() {
 			return nil, fmt.Errorf("it lacks the content of %q; is it a partial clone?", name)
 		}
-		if total += size; total > maxBytes || len(files) == maxFiles {
-			return nil, fmt.Errorf("a revision is limited to %d files and %d MiB", maxFiles, maxBytes>>20)
-		}
-		files = append(files, file{path: name, isLink: fields[0] == "120000", size: size})
-		objects.WriteString(fields[2] + "\n")
+		files = append(files, f)
 	}
-	contents, err := git(ctx, repository, objects.String(), "cat-file", "--batch")
-	for i := 0; err == nil && i < len(files); i++ {
-		f := &files[i]
-		head, rest, _ := bytes.Cut(contents, []byte("\n"))
-		if !bytes.HasSuffix(head, fmt.Appendf(nil, " blob %d", f.size)) || len(rest) <= f.size {
-			return nil, fmt.Errorf("it lacks the content of %q", f.path)
+	return files, nil
+}
+
+func checkLimits(files []*file) error {
+	count, total := 0, 0
+	for _, f := range files {
+		if f.mode != modeFolder {
+			count++
 		}
-		f.content, contents = rest[:f.size], rest[f.size+1:]
+		if total += f.size; total > maxBytes || count > maxFiles {
+			return TreeError(fmt.Sprintf("what is read of a revision is limited to %d files and %d MiB, and %q goes "+
+				"beyond. An image belongs at a URL", maxFiles, maxBytes>>20, f.path))
+		}
 	}
-	return files, err
+	return nil
+}
+
+// readContents reads the files and links among files, with one git process for each repository.
+func readContents(ctx context.Context, files []*file) error {
+	byRepository := map[string][]*file{}
+	for _, f := range files {
+		if !f.isFolder() {
+			byRepository[f.repository] = append(byRepository[f.repository], f)
+		}
+	}
+	for repository, files := range byRepository {
+		var objects strings.Builder
+		for _, f := range files {
+			objects.WriteString(f.object + "\n")
+		}
+		contents, err := git(ctx, repository, objects.String(), "cat-file", "--batch")
+		if err != nil {
+			return err
+		}
+		for _, f := range files {
+			head, rest, _ := bytes.Cut(contents, []byte("\n"))
+			if !bytes.HasSuffix(head, fmt.Appendf(nil, " blob %d", f.size)) || len(rest) <= f.size {
+				return fmt.Errorf("it lacks the content of %q", f.path)
+			}
+			f.content, contents = rest[:f.size], rest[f.size+1:]
+		}
+	}
+	return nil
 }
 
 // install writes the files beside dir and renames them into place. A half-written module would lack blocks, and a plan
 // would remove their instances.
-func install(dir string, files []file) error {
+func install(dir string, files []*file) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return err
 	}
@@ -108,14 +157,7 @@ func install(dir string, files []file) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
-	root, err := os.OpenRoot(tmp) // No name or link of the repository can lead out of it.
-	if err != nil {
-		return err
-	}
-	for i := 0; err == nil && i < len(files); i++ {
-		err = files[i].write(root)
-	}
-	if err = errors.Join(err, root.Close()); err != nil {
+	if err := writeFiles(tmp, files); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp, dir); err != nil {
@@ -126,12 +168,26 @@ func install(dir string, files []file) error {
 	return nil
 }
 
+func writeFiles(dir string, files []*file) error {
+	root, err := os.OpenRoot(dir) // No name or link of the repository can lead out of it.
+	if err != nil {
+		return err
+	}
+	for i := 0; err == nil && i < len(files); i++ {
+		err = files[i].write(root)
+	}
+	return errors.Join(err, root.Close())
+}
+
 func (f *file) write(root *os.Root) error {
 	name := filepath.FromSlash(f.path)
+	if f.isFolder() {
+		return root.MkdirAll(name, 0o700)
+	}
 	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
-	if f.isLink {
+	if f.mode == modeLink {
 		return root.Symlink(string(f.content), name)
 	}
 	out, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

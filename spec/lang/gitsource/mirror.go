@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,8 @@ import (
 type Mirror struct {
 	Branch
 	Dir string // absolute; may be deleted at any time, at the cost of a full fetch
+
+	isForeign bool // it copies a submodule from another server than the branch's
 }
 
 // Why Fetch yields no commit.
@@ -39,8 +40,11 @@ func (m *Mirror) Clone() string { return filepath.Join(m.Dir, "clone") }
 // gitDir has the usual name, because git may be configured not to look for bare repositories.
 func (m *Mirror) gitDir() string { return filepath.Join(m.Clone(), ".git") }
 
-// Folder returns where Extract puts the files. It never changes, because a spec may have paths in it.
-func (m *Mirror) Folder() string { return filepath.Join(m.Dir, "files") }
+// Top returns where Extract puts the files of a commit. It never changes, because a spec may have paths in it.
+func (m *Mirror) Top() string { return filepath.Join(m.Dir, "files") }
+
+// Folder returns the branch's path below Top.
+func (m *Mirror) Folder() string { return filepath.Join(m.Top(), filepath.FromSlash(m.Path)) }
 
 // Fetch returns the hash of the branch's newest commit, after fetching it and checking its signature.
 func (m *Mirror) Fetch(ctx context.Context) (string, error) {
@@ -85,15 +89,7 @@ func (m *Mirror) fetchedTip(ctx context.Context) string {
 // download fetches the branch and returns its tip, which may be newer than the announced one. After a failure the copy
 // is discarded, since a crash may have left it locked or damaged.
 func (m *Mirror) download(ctx context.Context, announced string) (string, error) {
-	create := []string{"init", "--quiet", "--bare", "--template="}
-	if len(announced) == 64 {
-		create = append(create, "--object-format=sha256")
-	}
-	_, err := m.run(ctx, nil, append(create, m.gitDir())...)
-	if err == nil {
-		_, err = m.run(ctx, nil, "--git-dir", m.gitDir(), "fetch", "--progress", "--no-tags",
-			"--no-recurse-submodules", "--", m.url, "+refs/heads/"+m.Name+":"+mirrorRef)
-	}
+	err := m.fetchRefs(ctx, announced, "--", m.url, "+refs/heads/"+m.Name+":"+mirrorRef)
 	tip := m.fetchedTip(ctx)
 	if err == nil && tip == "" {
 		err = errors.New("git has stored no commit")
@@ -102,6 +98,21 @@ func (m *Mirror) download(ctx context.Context, announced string) (string, error)
 		err = errors.Join(err, os.RemoveAll(m.Clone()))
 	}
 	return tip, err
+}
+
+// fetchRefs runs git fetch, after creating a copy that can hold the commit.
+func (m *Mirror) fetchRefs(ctx context.Context, commit string, args ...string) error {
+	create := []string{"init", "--quiet", "--bare", "--template="}
+	if len(commit) == 64 {
+		create = append(create, "--object-format=sha256")
+	}
+	if _, err := m.run(ctx, nil, append(create, m.gitDir())...); err != nil {
+		return err
+	}
+	_, err := m.run(ctx, nil, append([]string{
+		"--git-dir", m.gitDir(), "fetch", "--progress", "--no-tags", "--no-recurse-submodules",
+	}, args...)...)
+	return err
 }
 
 // verify checks the signature of a commit, if signatures are required. Keys that the machine trusts for other purposes
@@ -124,61 +135,6 @@ func (m *Mirror) verify(ctx context.Context, commit string) error {
 	return nil
 }
 
-// TreeError means that the files of a commit are unusable, however often they are extracted.
-type TreeError string
-
-// Error returns the reason.
-func (e TreeError) Error() string { return string(e) }
-
-// Extract replaces the content of Folder with the branch's path as it is stored in a fetched commit. No file is
-// executable, and submodules are left out.
-func (m *Mirror) Extract(ctx context.Context, commit string) error {
-	if _, err := git(ctx, m.Clone(), "", "cat-file", "-e", commit); err != nil {
-		return fmt.Errorf("read commit %.12s: %w", commit, err)
-	}
-	tree := commit + ":" + m.Path
-	if kind, _ := git(ctx, m.Clone(), "", "cat-file", "-t", tree); string(kind) != "tree\n" {
-		return cmp.Or[error](ctx.Err(), TreeError(fmt.Sprintf("commit %.12s has no folder %s", commit, m.Path)))
-	}
-	files, err := readTree(ctx, m.Clone(), tree)
-	if err != nil {
-		return fmt.Errorf("read commit %.12s: %w", commit, err)
-	}
-	next := m.Folder() + ".next"
-	defer os.RemoveAll(next)
-	if err := os.RemoveAll(next); err != nil {
-		return err
-	}
-	if err := install(next, files); err != nil {
-		return err
-	}
-	if err := checkFiles(next, files); err != nil {
-		return err
-	}
-	if err := os.RemoveAll(m.Folder()); err != nil {
-		return err
-	}
-	return platform.Rename(next, m.Folder())
-}
-
-// checkFiles refuses links that lead out of dir, and files that git would take for its own configuration.
-func checkFiles(dir string, files []file) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	for _, f := range files {
-		if slices.Contains(strings.Split(strings.ToLower(f.path), "/"), ".git") {
-			return TreeError(fmt.Sprintf("%q has a name that git reserves; remove it", f.path))
-		}
-		if _, err := root.Stat(filepath.FromSlash(f.path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return TreeError(fmt.Sprintf("the link %q leads out of the folder; commit the file itself", f.path))
-		}
-	}
-	return nil
-}
-
 // silenceLimit is how long git may run without reporting progress.
 const silenceLimit = 2 * time.Minute
 
@@ -190,6 +146,10 @@ func (m *Mirror) run(ctx context.Context, env []string, args ...string) (string,
 	defer cancel(nil)
 	messages := &progressLog{silence: time.AfterFunc(silenceLimit, func() { cancel(errSilent) })}
 	defer messages.silence.Stop()
+	if m.isForeign { // These may give the branch's password or token to whichever server asks.
+		args = append([]string{"-c", "credential.helper=", "-c", "http.extraHeader="}, args...)
+		env = append(env, "GIT_ASKPASS=false")
+	}
 	cmd := exec.CommandContext(ctx, "git", append([]string{
 		"-c", "core.hooksPath=" + os.DevNull, "-c", "core.fsmonitor=false",
 		"-c", "gc.autoDetach=false", "-c", "maintenance.autoDetach=false",

@@ -67,7 +67,8 @@ func take(t *testing.T, m *Mirror) error {
 	if err != nil {
 		return err
 	}
-	return m.Extract(t.Context(), commit)
+	_, err = m.Extract(t.Context(), commit)
+	return err
 }
 
 func TestMirrorFollowsItsBranch(t *testing.T) {
@@ -81,7 +82,7 @@ func TestMirrorFollowsItsBranch(t *testing.T) {
 		if err := take(t, m); !errors.Is(err, ErrUnreachable) {
 			t.Fatalf("with a lock: %v", err)
 		}
-		if err := take(t, m); err != nil || sh(`ls "$HOME/mirror/files"`) != "b" {
+		if err := take(t, m); err != nil || sh(`ls "$HOME/mirror/files/prod"`) != "b" {
 			t.Fatalf("after the lock: %v", err)
 		}
 		sh(`git branch -m x/refs/heads/main`)
@@ -102,15 +103,15 @@ func TestMirrorRunsNothing(t *testing.T) {
 	if err := take(t, m); err != nil {
 		t.Fatal(err)
 	}
-	if got := sh(`cd ~/mirror/files; test ! -e ~/ran; test ! -x run; echo * $(cat link)`); got != "a link run one" {
+	if got := sh(`cd ~/mirror/files/prod; test ! -e ~/ran; test ! -x run; echo * $(cat link)`); got != "a link run sub one" {
 		t.Errorf("the folder has %q", got)
 	}
 }
 
 func TestMirrorRefusesTrees(t *testing.T) {
 	for script, want := range map[string]string{
-		`ln -s "$HOME/config" prod/out`:                 `link "out" leads out`,
-		`ln -s . prod/here; ln -s here/../x prod/out`:   `link "out" leads out`,
+		`ln -s "$HOME/config" prod/out`:                 `link "prod/out" leads out`,
+		`ln -s .. prod/up; ln -s up/../clone prod/out`:  `link "prod/out" leads out`,
 		`git mv prod test`:                              "has no folder prod",
 		`git mv prod test; ln -s "$HOME" prod; touch x`: "has no folder prod",
 	} {
@@ -122,7 +123,7 @@ func TestMirrorRefusesTrees(t *testing.T) {
 		if err, _ := errors.AsType[TreeError](take(t, m)); !strings.Contains(string(err), want) {
 			t.Errorf("%s: %q, want %q", script, err, want)
 		}
-		sh(`test -f ~/mirror/files/a`)
+		sh(`test -f ~/mirror/files/prod/a`)
 	}
 }
 

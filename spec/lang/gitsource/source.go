@@ -1,7 +1,7 @@
 // Package gitsource reads specs and modules from git repositories, and runs nothing that they contain.
 //
 // For a module, Parse reads its source and Checkout provides its files. Neither uses the network. A Mirror fetches the
-// Branch that a fleet follows.
+// Branch that a fleet follows, and writes those parts of a commit's Tree that the spec uses, with their submodules.
 package gitsource
 
 import (

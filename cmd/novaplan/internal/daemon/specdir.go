@@ -75,7 +75,7 @@ func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger, dir st
 	f.Reader = &reload.Reader{
 		Watcher: watch.New(dir, watch.Options{Match: specdir.IsSpecFile, Notice: func(text string) { log.Warn(text) }}),
 		Evaluate: func(ctx context.Context) (*specdir.Result, *spec.Spec, error) {
-			return (&specdir.Loader{Catalog: f.catalog}).EvaluateInChild(ctx, &quiet, dir)
+			return (&specdir.Loader{Catalog: f.catalog, Commit: f.Follower.Top()}).EvaluateInChild(ctx, &quiet, dir)
 		},
 		Logf:   func(format string, args ...any) { log.Warn(fmt.Sprintf(format, args...)) },
 		Report: func(result *specdir.Result) { logDiagnostics(log, result) },

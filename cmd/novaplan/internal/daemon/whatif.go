@@ -57,7 +57,8 @@ func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.Fol
 // tryChange evaluates the folder as it would be after a change, and prepares the spec as for an offer. It may run
 // while the folder is being watched.
 func (f *specFolder) tryChange(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
-	result, s, err := (&specdir.Loader{Change: &change, Catalog: f.catalog}).EvaluateInChild(ctx, f.quiet, f.dir)
+	loader := specdir.Loader{Change: &change, Catalog: f.catalog, Commit: f.Follower.Top()}
+	result, s, err := loader.EvaluateInChild(ctx, f.quiet, f.dir)
 	switch {
 	case err != nil:
 		return api.FolderTrial{}, err

@@ -16,7 +16,7 @@ import (
 type Source struct {
 	specdir.Loader
 	Simulate bool
-	Foreign  bool // others push the files, so that they may read nothing outside their folder
+	Foreign  bool // others push the files, so that they may read nothing outside their folder or commit
 }
 
 // Options select the scope of a plan and how it is shown.

@@ -40,8 +40,16 @@ func NewFollower(m gitsource.Mirror, interval time.Duration, report func(wire.Re
 	}
 }
 
-// Folder returns where a Reader puts the files of a commit.
+// Folder returns where a Reader puts the spec of a commit.
 func (f *Follower) Folder() string { return f.mirror.Folder() }
+
+// Top returns the top of that commit, for specdir.Loader.Commit. It returns "" if f is nil.
+func (f *Follower) Top() string {
+	if f == nil {
+		return ""
+	}
+	return f.mirror.Top()
+}
 
 // Wake requests a fetch that begins after the call. It never blocks.
 func (f *Follower) Wake() {
@@ -132,18 +140,6 @@ func (r *Reader) Commits() <-chan specdir.Checkout {
 func (r *Reader) Take(ctx context.Context, c specdir.Checkout) (*spec.Spec, error) {
 	r.Last, r.fetched = &watch.Folder{Dir: r.Follower.Folder(), Git: true, Changed: time.Now()}, c
 	return r.Read(ctx)
-}
-
-// extract writes the files of the commit that was taken last. It does nothing for a watched folder.
-func (r *Reader) extract(ctx context.Context) error {
-	if r.Follower == nil {
-		return nil
-	}
-	err := r.Follower.mirror.Extract(ctx, r.fetched.Commit)
-	if unusable, ok := errors.AsType[gitsource.TreeError](err); ok {
-		return &wire.Error{Code: wire.CodeInvalid, Message: string(unusable)}
-	}
-	return err
 }
 
 // Checkout describes the files of the last good spec. For a watched folder it asks git now, since a commit changes no

@@ -25,6 +25,7 @@ type Reader struct {
 	// Follower, if not nil, supplies the folder's content in place of Watcher, which then need not run.
 	Follower          *Follower
 	fetched, accepted specdir.Checkout // the Follower's last commit, and that of the last good spec
+	touched           []string         // what the last commit's spec has used of it
 
 	Tracker   Tracker
 	Last      *watch.Folder        // the folder's latest stable content, if any
@@ -103,10 +104,11 @@ func (r *Reader) HasMistakes() bool { return r.Last != nil && r.mistaken == r.La
 
 // Read evaluates the content that was last passed to Update. The spec is nil if it has mistakes or has changed since.
 func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
-	if err := r.extract(ctx); err != nil {
-		return nil, err
+	evaluate := r.Evaluate
+	if r.Follower != nil {
+		evaluate = r.evaluateCommit
 	}
-	result, s, err := r.Evaluate(ctx)
+	result, s, err := evaluate(ctx)
 	if err != nil {
 		return nil, err
 	}

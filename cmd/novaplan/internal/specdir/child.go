@@ -46,6 +46,8 @@ type request struct {
 
 	// Unconfined lets the child read what the parent could; see Loader.Unconfined.
 	Unconfined bool `json:"unconfined,omitempty"`
+	// Commit is described at lang.Options.
+	Commit string `json:"commit,omitempty"`
 	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child then
 	// returns no spec.
 	Trial bool `json:"trial,omitempty"`
@@ -96,7 +98,7 @@ func RunChildWith(
 
 func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	opts := lang.Options{Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Unconfined}
-	opts.AllowUnset, opts.Offline, opts.Overlay = r.AllowUnset, r.Draft, r.Overlay
+	opts.AllowUnset, opts.Offline, opts.Overlay, opts.Commit = r.AllowUnset, r.Draft, r.Overlay, r.Commit
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	opts.Catalog = sync.OnceValues(func() (*spec.Spec, error) {
@@ -126,6 +128,7 @@ func (r *request) evaluateWith(ctx context.Context, opts lang.Options) (*Result,
 		Stack:  Stack{Name: folder.Spec.Stack, Hostless: folder.Spec.Tenant},
 		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
 		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
+		Touched: folder.Touched(),
 	}
 	if !r.Upload {
 		if err := r.describeFolder(result, folder, diags); err != nil {

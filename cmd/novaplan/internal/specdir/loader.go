@@ -32,6 +32,8 @@ type Loader struct {
 	// Unconfined lets EvaluateInChild read outside the folder and run git for modules, as Load does. It is for the
 	// user's own folder, and never for files that others can push or upload.
 	Unconfined bool
+	// Commit lets EvaluateInChild read all of a followed commit; see lang.Options.
+	Commit string
 	// Background is other work that this process does during an evaluation, or nil.
 	Background *Background
 }

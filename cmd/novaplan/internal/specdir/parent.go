@@ -32,7 +32,7 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 	if err != nil {
 		return nil, nil, err
 	}
-	req.Change, req.Unconfined = l.Change, l.Unconfined
+	req.Change, req.Unconfined, req.Commit = l.Change, l.Unconfined, l.Commit
 	lookup := &catalogLookup{fetch: l.Catalog}
 	result, err := req.runWithCatalog(ctx, lookup)
 	if err != nil || result.Spec == nil {

@@ -29,6 +29,8 @@ type Result struct {
 	// that were read or tested for, by absolute path.
 	Files map[string]watch.Sum `json:"files"`
 	Reads map[string]watch.Sum `json:"reads,omitempty"`
+	// Touched lists what was used of a followed commit; see lang.Folder.Touched.
+	Touched []string `json:"touched,omitempty"`
 	// Misnamed lists files that were evidently meant for the spec but are not read.
 	Misnamed []lang.UnreadFile `json:"beside,omitempty"`
 	// Inputs is set for a folder without mistakes.

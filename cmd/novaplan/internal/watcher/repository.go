@@ -27,7 +27,7 @@ func (w *watcher) followRepository(ctx context.Context) (stop func(), err error)
 		return nil, err
 	}
 	follower := reload.NewFollower(gitsource.Mirror{Branch: repo.Branch, Dir: dir}, repo.Interval, w.reportFetch)
-	w.folder.Follower, w.specDir = follower, follower.Folder()
+	w.folder.Follower, w.specDir, w.opts.Commit = follower, follower.Folder(), follower.Top()
 	ctx, cancel := context.WithCancel(ctx)
 	if w.opts.HookAddress != "" {
 		address, err := pushhook.Listen(ctx, w.opts.HookAddress, repo.HookSecret, follower.Wake)
