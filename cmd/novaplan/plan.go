@@ -84,6 +84,9 @@ func runPlan(c *cli.Context, cmd *cobra.Command, dir string, flags *planning.Opt
 	if p.KeyLost {
 		secrets.WarnKeyLost(c, p.Session.Peer)
 	}
+	if err := p.ReviewForFollower(cmd.Context()); err != nil {
+		return err
+	}
 	if out != "" {
 		if err := p.Save(out); err != nil {
 			return err

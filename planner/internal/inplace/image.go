@@ -1,6 +1,7 @@
 package inplace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -180,5 +181,7 @@ func unknownContentAdvice(image *spec.Image) string {
 		return fmt.Sprintf("%s couldn't be fetched to compare it. Write its checksum, or make it reachable.",
 			spec.WithoutLogins(image.Location))
 	}
-	return fmt.Sprintf("%s isn't there to be compared. Put the file there, or write its checksum.", image.Location)
+	return fmt.Sprintf("%s isn't there to be compared. Apply from a folder that has the file, or make the image's "+
+		"source a URL with a checksum. If it is the file that they were built from, its checksum is enough.",
+		cmp.Or(image.Written, image.Location))
 }

@@ -78,8 +78,8 @@ func lackingError(s *spec.Spec, plan *wire.Plan, image spec.Address) error {
 			break
 		}
 	}
-	return fmt.Errorf("neither this machine nor the servers have the file, and %s needs it. Put it there, or run %s "+
-		"in a folder that has it, which uploads it", needer, advise.Command("apply"))
+	return fmt.Errorf("neither this machine nor the servers have the file, and %s needs it. Run %s in a folder "+
+		"that has it, which uploads it, or make the source a URL with a checksum", needer, advise.Command("apply"))
 }
 
 // findCarried returns the images that a plan needs only for guests that change hosts. Those get them from a host.

@@ -20,7 +20,7 @@ import (
 
 // The codes of a plan's warnings about uploads.
 const (
-	codeUpload   = "image-upload"
+	CodeUpload   = "image-upload"
 	codeNoUpload = "image-not-uploaded"
 )
 
@@ -113,7 +113,7 @@ func (u Uploads) Warnings() (all []wire.Message) {
 			m.Detail = []string{fmt.Sprintf("They look for it at %s on their own machines. Unless it is there, "+
 				"upgrade all servers, or make its source a URL.", f.image.Location)}
 		case !u.tooOld && f.isDue() && !f.Stored:
-			m.Code, m.Summary = codeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
+			m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
 				f.image.Address, f.shownPath(), render.Bytes(f.size))
 		default:
 			continue
@@ -127,6 +127,15 @@ func (u Uploads) Warnings() (all []wire.Message) {
 func (u Uploads) isOnlyOnServers(image spec.Address) bool {
 	return slices.ContainsFunc(u.files, func(f localFile) bool {
 		return f.image.Address == image && f.size == 0 && (f.Stored || f.AtPath)
+	})
+}
+
+// IsFoundWithout reports whether a server that lacks an image's file in its folder gets the content all the same. An
+// upload is found by the checksum, or else by the digest that the record has for an unchanged block.
+func (u Uploads) IsFoundWithout(image *spec.Image, isEdited bool) bool {
+	return slices.ContainsFunc(u.files, func(f localFile) bool {
+		return f.image.Address == image.Address && (f.Stored && image.Checksum != "" || f.Kept && !isEdited ||
+			f.AtPath && platform.Rooted(image.Wording()))
 	})
 }
 

@@ -25,6 +25,8 @@ const (
 	warningsRoom  = 10000
 	detailsRoom   = 36000
 	summaryRoom   = 1000
+
+	unfollowableRoom = 2500
 )
 
 // highlights are the kinds of change that a comment shows unfolded. A change belongs to the first that matches.
@@ -61,6 +63,10 @@ func PlanMarkdown(p *wire.Plan, o Options, about Comment) string {
 	m.paragraph("### " + verdict(p))
 	m.paragraph(prose(cut(summaryOf(details), summaryRoom)))
 	m.code("text", errors, errorsRoom)
+	if lacks := unfollowable(p); len(lacks.Warnings) > 0 {
+		m.paragraph("**Missing or refused after the merge:**")
+		m.code("text", part(lacks, o, (*planText).writeWarnings), unfollowableRoom)
+	}
 	rest, brief := slices.Clone(p.Changes), Options{Concise: true}
 	for _, h := range highlights {
 		some := &wire.Plan{Hosts: p.Hosts}
@@ -86,6 +92,16 @@ func PlanMarkdown(p *wire.Plan, o Options, about Comment) string {
 	return m.String()
 }
 
+// CodeNotFollowable is the code of a warning that whoever follows the stack's branch would lack or refuse something.
+const CodeNotFollowable = "not-followable"
+
+// unfollowable returns a plan with only those warnings of p.
+func unfollowable(p *wire.Plan) *wire.Plan {
+	return &wire.Plan{Warnings: slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
+		return m.Code != CodeNotFollowable
+	})}
+}
+
 // FailureMarkdown returns the comment for errors, given as text, that left no plan to show.
 func FailureMarkdown(errors string) string {
 	var m markdown
@@ -104,6 +120,8 @@ func verdict(p *wire.Plan) string {
 		return "❌ This plan has errors, and its other part " + strings.Join(harms, ", ")
 	case p.Blocked():
 		return "❌ This plan has errors"
+	case len(unfollowable(p).Warnings) > 0:
+		return "❌ This plan " + strings.Join(append(harms, "needs what the followed branch won't have"), ", ")
 	case len(harms) > 0:
 		return "⚠️ This plan " + strings.Join(harms, ", ")
 	case p.Incomplete():
