@@ -42,7 +42,7 @@ func (c *Controller) decideOffer(
 			return driftcontrol.Decision{}, fmt.Errorf("seal the secrets of %s: %w", o.Folder, err)
 		}
 	}
-	d := offerDecider{c: c, policy: policy, cutOff: cutOff, meter: meter}
+	d := offerDecider{c: c, policy: policy, cutOff: cutOff, meter: meter, held: new([]string)}
 	for try := range offerTries {
 		scope := partOrWhole
 		if try > offerTries/2 { // However many parts go ahead, the whole offer gets a decision in the end.
@@ -70,6 +70,9 @@ type offerDecider struct {
 	policy planner.Policy
 	cutOff string
 	meter  driftcontrol.Meter
+	// held has the reasons for which the offer needed approval before its hosts' modes went ahead. They still count,
+	// because later plans leave out what happens to the guests that are being moved.
+	held *[]string
 }
 
 // plannedOffer is an offer with its plan.
@@ -164,6 +167,9 @@ func (d offerDecider) approveOrSubmit(
 	a := p.approval()
 	againstAll := d.reasonsToHoldAll(p)
 	reasons := append(planner.Judge(p.plan, d.policy).Why, againstAll...)
+	if len(*d.held) > 0 {
+		reasons = slices.Concat(*d.held, againstAll)
+	}
 	if len(reasons) == 0 {
 		approved, err := d.c.Approve(ctx, a)
 		if err != nil || approved.Stale {
@@ -174,14 +180,7 @@ func (d offerDecider) approveOrSubmit(
 		}, false, nil
 	}
 	if len(againstAll) == 0 && scope == partOrWhole {
-		if tried, err := d.c.approvePart(ctx, a, p.plan, p.proposed, d.policy); tried || err != nil {
-			return driftcontrol.Decision{}, tried, err
-		}
-		if tried, err := d.c.approveModes(ctx, a, p.plan, d.policy); tried || err != nil {
-			return driftcontrol.Decision{}, tried, err
-		}
-		if p.provenance.OrNone().Branch != "" && len(p.plan.Cancel) > 0 && d.policy.Auto != planner.AutoNone {
-			err := d.c.withdrawSuperseded(ctx, p)
+		if tried, err := d.goAheadInPart(ctx, p, reasons); tried || err != nil {
 			return driftcontrol.Decision{}, err == nil, err
 		}
 	}

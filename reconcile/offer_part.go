@@ -14,6 +14,32 @@ import (
 // partialSuffix ends the message of a revision that applies only a part of an offer.
 const partialSuffix = ", without what waits for approval"
 
+// goAheadInPart does the next thing that needn't wait for the approval of an offer, and reports whether there was any.
+func (d offerDecider) goAheadInPart(ctx context.Context, p *plannedOffer, reasons []string) (tried bool, err error) {
+	if len(*d.held) == 0 {
+		if tried, err = d.c.approvePart(ctx, p.approval(), p.plan, p.proposed, d.policy); tried || err != nil {
+			return tried, err
+		}
+	}
+	if tried, err = d.c.approveModes(ctx, p.approval(), p.plan, d.policy); tried || err != nil {
+		*d.held = reasons
+		return tried, err
+	}
+	// A guest that the offer would terminate still has to leave a draining host, since the approval may never come.
+	superseded := slices.DeleteFunc(slices.Clone(p.plan.Cancel), func(id string) bool {
+		op, ok := p.proposed.Operations.Get(id)
+		if !ok || op.Action != state.Migrate {
+			return false
+		}
+		from := p.proposed.Desired.Index.Hosts[op.From]
+		return from != nil && from.Mode == spec.ModeDrain
+	})
+	if p.provenance.OrNone().Branch == "" || len(superseded) == 0 || d.policy.Auto == planner.AutoNone {
+		return false, nil
+	}
+	return true, d.c.withdrawSuperseded(ctx, p, superseded)
+}
+
 // approvePart approves the part of an offer that the policy allows, if that part is valid without the rest. That way a
 // termination that awaits approval doesn't hold up an unrelated drain. It reports whether it attempted an approval, in
 // which case the offer has to be planned again.

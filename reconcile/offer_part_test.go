@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,6 +64,35 @@ func TestModesGoAheadOfWhatWaits(t *testing.T) {
 			t.Errorf("%d guests after the approval\n%s", l.runningTotal(), l.dump())
 		}
 	})
+}
+
+// A commit withdraws the work that it makes obsolete, but not the moves of guests whose termination is still to be
+// approved. Nor does a plan slip under the cap because some of those guests are being moved.
+func TestMergedDrainEmptiesItsHost(t *testing.T) {
+	for _, c := range []struct{ guests, left int }{{12, 2}, {4, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.spec.Migration.ParallelTotal = 1
+			l.opts.Trace = func(state.Operation, string, operation.TracePoint) { time.Sleep(time.Second) }
+			l.startController()
+			defer l.kill()
+			l.wantInstances(c.guests)
+			l.apply()
+			l.wantInstances(c.left)
+			l.setMode(1, spec.ModeDrain)
+			wanted := l.copySpec()
+			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{
+				Spec: &wanted, By: "test", Folder: "main",
+				Review: func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+					return &state.Provenance{Source: "main", Branch: "main"}, nil
+				},
+			}, planner.Policy{Auto: planner.AutoAll})
+			time.Sleep(time.Hour)
+			if on := l.runningByHost(); err != nil || out.Waiting == "" || on["kvm2"] != c.guests {
+				t.Errorf("%v; plan %q waits; guests on %v\n%s", err, out.Waiting, on, l.dump())
+			}
+		})
+	}
 }
 
 func TestDrainThatWaitsNeedsAttention(t *testing.T) {

@@ -142,9 +142,9 @@ func (c *Controller) commitNote(ctx context.Context, note *state.NoteCommit) err
 
 // withdrawSuperseded withdraws the pending operations that a new commit makes obsolete, although its plan will wait for
 // approval. Otherwise a rollout would go on while its revert waits. A refusal means that one has begun.
-func (c *Controller) withdrawSuperseded(ctx context.Context, p *plannedOffer) error {
+func (c *Controller) withdrawSuperseded(ctx context.Context, p *plannedOffer, operations []string) error {
 	err := commit.One(ctx, c.rec, state.Command{Cancel: &state.Cancel{
-		Operations: p.plan.Cancel, By: p.By,
+		Operations: operations, By: p.By,
 		Reason: fmt.Sprintf("%s by commit %.12s", state.CancelledByHand, p.Commit),
 	}})
 	if commit.RefusalOf(err) != nil {

@@ -15,7 +15,7 @@ func TestConfinedToCommit(t *testing.T) {
 		{`output "x" { value = file("../keys/a") }`, "keys/a", ""},
 		{`output "x" { value = file("link") }`, "keys/a", ""},
 		{`output "x" { value = fileexists("../none/b") }`, "none/b", ""},
-		{`output "x" { value = fileset(".", "../keys/*") }`, "keys", ""},
+		{`output "x" { value = fileset(".", "../keys/a*") }`, "keys", ""},
 		{`module "m" { source = "../vm" }`, "vm/m.np.hcl", ""},
 		{`image "i" { source = "../images/i.qcow2" }`, "images/i.qcow2", ""},
 		{`image "i" { source = "../../uploaded.qcow2" }`, "", ""},

@@ -9,12 +9,14 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/pushhook"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 )
 
@@ -97,12 +99,32 @@ func (w *watcher) withdrawSuperseded(p *planning.Proposal) bool {
 		return false
 	}
 	w.withdrawn = p.Plan.Cancel
+	superseded := w.withoutDrains(p)
+	if len(superseded) == 0 {
+		return false
+	}
 	if _, err := w.session.CancelOperations(w.base, wire.CancelOperationsRequest{
-		Targets: p.Plan.Cancel, By: "commit " + specdir.ShortCommit(p.Checkout.Commit),
+		Targets: superseded, By: "commit " + specdir.ShortCommit(p.Checkout.Commit),
 	}); err != nil {
 		w.c.PrintError(err)
 		return false
 	}
 	w.replan(w.base, newSpec)
 	return true
+}
+
+// withoutDrains returns the operations that a plan withdraws, except moves off the hosts that it drains. A guest that
+// it would terminate still has to leave, since the approval may never come.
+func (w *watcher) withoutDrains(p *planning.Proposal) []string {
+	open, err := w.session.Operations(w.base)
+	if err != nil {
+		return p.Plan.Cancel
+	}
+	hosts, drains := spec.NewIndex(p.Spec).Hosts, map[string]bool{}
+	for i := range open.Operations {
+		op := &open.Operations[i]
+		from := hosts[spec.Address(op.From)]
+		drains[op.ID] = op.Action == string(state.Migrate) && from != nil && from.Mode == spec.ModeDrain
+	}
+	return slices.DeleteFunc(slices.Clone(p.Plan.Cancel), func(id string) bool { return drains[id] })
 }
