@@ -30,6 +30,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 		// These describe the servers that are running, whichever fleet the archive has.
 		st.Authority, st.Enrolled = now.Authority, now.Enrolled
 		st.JoinTokens, st.HostKeys = now.JoinTokens, now.HostKeys
+		st.ConfigBlocks = now.ConfigBlocksOver(st)
 		level, term = max(level, now.Level), max(term, now.WorkedIn())
 		outdate.Incomplete = now.Incomplete || now.ClusterID != st.ClusterID
 		outdate.Unread = append(outdate.Unread, desiredHosts(*now)...)

@@ -130,6 +130,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.dropPlan(c.DropPlan)
 	case c.SetSettings != nil:
 		return t.setSettings(c.SetSettings)
+	case c.SetConfigBlock != nil:
+		return t.setConfigBlock(c.SetConfigBlock)
 	case c.Note != nil:
 		return t.note(c.Note)
 	case c.Outdate != nil:

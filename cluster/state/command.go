@@ -88,6 +88,8 @@ type Command struct {
 	Enroll       *Enroll       `json:"enroll,omitempty"`
 
 	Resolve *Resolve `json:"resolve,omitempty"` // since LevelRealSize
+
+	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"` // since LevelDrift
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

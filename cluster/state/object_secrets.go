@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Reseal replaces secrets of objects and firmware by the same texts under another key. It needs LevelClients. A folder
-// does that by an apply, which a stack that the API owns never has.
+// Reseal replaces secrets of objects, firmware and ConfigBlocks by the same texts under another key. It needs
+// LevelClients. A folder does that by an apply, which a stack that the API owns never has.
 type Reseal struct {
 	Secrets []Resealed `json:"secrets"`
 }
@@ -72,6 +72,7 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 		}
 	}
 	t.resealFirmware(secrets)
+	t.resealConfigBlocks(secrets)
 	t.updateSpecsOf(tenants)
 	return nil
 }

@@ -151,6 +151,7 @@ func tables() []table {
 		tableOf("enrolled", func(st *State) *Map[*Enrolled] { return &st.Enrolled }),
 		tableOf("join_token", func(st *State) *Map[*JoinToken] { return &st.JoinTokens }),
 		tableOf("host_keys", func(st *State) *Map[string] { return &st.HostKeys }),
+		tableOf("config_block", func(st *State) *Map[*ConfigBlock] { return &st.ConfigBlocks }),
 	}
 }
 

@@ -60,6 +60,8 @@ type State struct {
 	HistoryParts Map[*HistoryPart]
 	// Receivers is keyed by the name of a notify block.
 	Receivers Map[*Receiver]
+	// ConfigBlocks is keyed by the block's type, with a dot and the label if it has one.
+	ConfigBlocks Map[*ConfigBlock]
 	// PoolManagers is keyed by the path of a pool.
 	PoolManagers Map[*PoolManager]
 	// Firmware is keyed by Firmware.Key.
