@@ -25,7 +25,8 @@ var (
 	// hostlessCommands may contact a server, but no host.
 	hostlessCommands = []string{
 		"approve delete", "approve list", "diff", "events", "export", "history", "login ", "logout", "operator debug",
-		"operator raft ", "operator settings ", "operator snapshot restore", "operator snapshot save",
+		"operator config ", "operator raft ", "operator settings ", "operator snapshot restore",
+		"operator snapshot save",
 		"server authorize", "server key rotate", "server token ", "stacks ", "tls ", "token ", "validate", "web ",
 	}
 	// stacklessCommands take no notice of -stack.

@@ -18,8 +18,8 @@ const serverLong = `Server runs the controller as a service. One server lets you
 keep the record together, and go on working if one of them is lost. Set them up with novaplan server init and
 join, which write the configuration that this command reads. An empty file makes a single server on loopback.
 
-SIGHUP makes the server read its certificate, log level and notify blocks again. On SIGTERM it lets running operations
-finish for a while, hands over to another member, and stops.`
+SIGHUP makes the server read its certificate, log level and the blocks repository, notify, oidc and archive again.
+On SIGTERM it lets running operations finish for a while, hands over to another member, and stops.`
 
 func newServer(c *cli.Context) *cobra.Command {
 	var file, restore string

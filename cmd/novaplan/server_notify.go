@@ -21,7 +21,7 @@ func newServerNotify(c *cli.Context) *cobra.Command {
 		Long: `Notify sends a test message through each notify block of a server's configuration, and says whether it
 was accepted. With a NAME, it tries only that block. If a receiver refuses the message, you see its reason.
 
-The server need not be running. Any server may come to lead, so run this on each, as the server's user.`,
+The server need not be running. Run this as the server's user, on the server whose file has the block.`,
 		Example: "  novaplan server notify\n  novaplan server notify -config server.hcl chat",
 		Args:    cli.MaxArgs(1, "the name of one notify block"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,7 +30,8 @@ The server need not be running. Any server may come to lead, so run this on each
 				return err
 			}
 			if len(conf.Notify) == 0 {
-				return fmt.Errorf("%s has no notify block", file)
+				return fmt.Errorf("%s has no notify block: run this on the server that "+
+					"`novaplan operator config list` names", file)
 			}
 			isOther := func(r notify.Receiver) bool { return len(args) > 0 && r.Name != args[0] }
 			chosen := slices.DeleteFunc(conf.Notify, isOther)

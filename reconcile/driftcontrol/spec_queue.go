@@ -57,7 +57,7 @@ func (q *SpecQueue) Put(offer Offer) {
 	}
 }
 
-// Clear forgets the queued offer. No drift controller may be running.
+// Clear forgets the queued offer. One that is being judged just then may be queued again.
 func (q *SpecQueue) Clear() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,6 +93,9 @@ func (q *SpecQueue) take(now time.Time, version recordVersion) (Offer, bool) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.next == nil { // Clear has come between.
+		return Offer{}, false
+	}
 	offer := *q.next
 	q.next, q.refusedAt, q.notBefore = nil, nil, time.Time{}
 	return offer, true

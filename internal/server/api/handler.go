@@ -124,6 +124,7 @@ func (h *Handler) registerRoutes() {
 	h.registerEventRoutes()
 	h.registerPendingRoutes()
 	h.registerSettingsRoutes()
+	h.registerConfigRoutes()
 	h.registerTokenRoutes()
 	h.registerAccessKeyRoutes()
 	h.registerSessionRoutes()

@@ -28,10 +28,10 @@ func (h *Handler) registerLoginRoutes() {
 		OperationID: "sign-on", Method: http.MethodGet, Path: "/v1/login", Tags: []string{"sessions"},
 		Summary: "Whether people can log in through an identity provider",
 	}, func(context.Context, *struct{}) (*out[wire.SignOn], error) {
-		if h.SignOn == nil {
-			return respond(wire.SignOn{})
+		if provider := h.SignOn(); provider != nil {
+			return respond(wire.SignOn{Provider: provider.Host()})
 		}
-		return respond(wire.SignOn{Provider: h.SignOn.Host()})
+		return respond(wire.SignOn{})
 	})
 	register(h, logins(), huma.Operation{
 		OperationID: "begin-login", Method: http.MethodPost, Path: "/v1/login/begin", Tags: []string{"sessions"},
@@ -47,14 +47,14 @@ func (h *Handler) registerLoginRoutes() {
 }
 
 // admitLogin makes the checks that precede every request to the provider.
-func (h *Handler) admitLogin(ctx context.Context, page string) error {
+func (h *Handler) admitLogin(ctx context.Context, provider *sso.Provider, page string) error {
 	c := callOf(ctx)
 	c.header.Set("Cache-Control", "no-store")
 	switch public := h.Page.PublicURL; {
-	case h.SignOn == nil:
+	case provider == nil:
 		return &wire.Error{
 			Code: CodeNotFound, Message: "this server has no single sign-on",
-			Detail: []string{"Use a token or a client certificate, or add an oidc block to each member's server.hcl."},
+			Detail: []string{"Use a token or a client certificate, or add an oidc block to a member's server.hcl."},
 		}
 	case page != "" && public != "" && page != public+"/":
 		return &wire.Error{Code: CodeInvalid, Message: "single sign-on works at the public_url, " + public + "/"}
@@ -73,10 +73,11 @@ func (h *Handler) admitLogin(ctx context.Context, page string) error {
 }
 
 func (h *Handler) beginLogin(ctx context.Context, req *in[wire.BeginLoginRequest]) (*out[wire.BegunLogin], error) {
-	if err := h.admitLogin(ctx, req.Body.Page); err != nil {
+	provider := h.SignOn()
+	if err := h.admitLogin(ctx, provider, req.Body.Page); err != nil {
 		return nil, err
 	}
-	begun, err := h.SignOn.Begin(ctx, req.Body.Page)
+	begun, err := provider.Begin(ctx, req.Body.Page)
 	if err != nil {
 		return nil, h.failLogin(ctx, err)
 	}
@@ -84,10 +85,11 @@ func (h *Handler) beginLogin(ctx context.Context, req *in[wire.BeginLoginRequest
 }
 
 func (h *Handler) finishLogin(ctx context.Context, req *in[wire.FinishLoginRequest]) (*out[wire.Login], error) {
-	if err := h.admitLogin(ctx, req.Body.Page); err != nil {
+	provider := h.SignOn()
+	if err := h.admitLogin(ctx, provider, req.Body.Page); err != nil {
 		return nil, err
 	}
-	person, err := h.identifyPerson(ctx, req.Body)
+	person, err := h.identifyPerson(ctx, provider, req.Body)
 	switch {
 	case errors.Is(err, sso.ErrPending):
 		return respond(wire.Login{Status: wire.LoginPending})
@@ -116,10 +118,12 @@ func (h *Handler) finishLogin(ctx context.Context, req *in[wire.FinishLoginReque
 	return &out[wire.Login]{Body: wire.Login{Status: wire.LoginDone}}, err
 }
 
-func (h *Handler) identifyPerson(ctx context.Context, req wire.FinishLoginRequest) (*sso.Person, error) {
+func (h *Handler) identifyPerson(
+	ctx context.Context, provider *sso.Provider, req wire.FinishLoginRequest,
+) (*sso.Person, error) {
 	switch {
 	case req.Ticket == "" && req.Secret != "":
-		return h.SignOn.Identify(ctx, req)
+		return provider.Identify(ctx, req)
 	case req.Ticket == "" || req.Secret != "" || req.Stack == nil: // A ticket must not be traded for a newer one.
 		return nil, &wire.Error{Code: CodeInvalid, Message: "send either the login's secret, or a ticket and a stack"}
 	}
@@ -162,7 +166,7 @@ func (h *Handler) commitLogin(ctx context.Context, p *sso.Person, g wire.Grant) 
 
 // suggestLogin adds the way in to the refusal of a missing or outdated credential.
 func (h *Handler) suggestLogin(err error) error {
-	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == CodeUnauthorized && h.SignOn != nil {
+	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == CodeUnauthorized && h.SignOn() != nil {
 		e.Detail = append(e.Detail, "To log in as yourself, run `novaplan login`.")
 	}
 	return err

@@ -75,11 +75,12 @@ func newSignOnFixture(t *testing.T, provider http.Handler) *fixture {
 	t.Cleanup(server.Close)
 	h, cas := newFixture(t), x509.NewCertPool()
 	cas.AddCert(server.Certificate())
-	h.ports.SignOn = sso.New(&sso.Config{Issuer: server.URL, ClientID: "np", CAs: cas, Groups: map[string][]wire.Grant{
+	signOn := sso.New(&sso.Config{Issuer: server.URL, ClientID: "np", CAs: cas, Groups: map[string][]wire.Grant{
 		"admins": {{Role: "admin"}},
 		"shop":   {{Role: "operator", Stack: "shop"}},
 		"audit":  {{Role: "viewer", Stack: "shop"}, {Role: "viewer", Stack: "lab"}},
 	}})
+	h.ports.SignOn = func() *sso.Provider { return signOn }
 	h.server = h.serve(h.ports)
 	return h
 }
@@ -207,7 +208,7 @@ func TestSignOnWithAHangingProvider(t *testing.T) {
 	ended := make(chan error, places+1)
 	for range places + 1 {
 		logins.Go(func() {
-			_, err := h.ports.SignOn.Begin(t.Context(), h.server.URL)
+			_, err := h.ports.SignOn().Begin(t.Context(), h.server.URL)
 			ended <- err
 		})
 	}

@@ -42,6 +42,7 @@ var policies = map[string]string{
 	"POST /v1/notes":         "member",
 	"GET /v1/secrets/keys":   "admin",
 	"GET /v1/trash":          "viewer", "POST /v1/trash/purge": "admin",
+	"GET /v1/config": "admin", "DELETE /v1/config/{id}": "admin",
 	"GET /v1/certificates/revoked": "admin", "POST /v1/certificates/revoked": "admin",
 	"DELETE /v1/members/{id}": "admin", "POST /v1/members/lead": "admin", "GET /v1/snapshot": "admin",
 	"PUT /v1/snapshot": "admin",

@@ -55,8 +55,8 @@ type Ports struct {
 	RequestMemory int64
 	// Page configures the sessions and links of browsers.
 	Page Page
-	// SignOn is the identity provider through which people log in. It may be nil.
-	SignOn *sso.Provider
+	// SignOn returns the identity provider through which people log in, or nil if there is none. It may be nil.
+	SignOn func() *sso.Provider
 
 	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder
@@ -103,6 +103,9 @@ type PlanTextOptions struct {
 func (p Ports) withDefaults() Ports {
 	if p.LastObservation == nil {
 		p.LastObservation = func() *planner.Observed { return nil }
+	}
+	if p.SignOn == nil {
+		p.SignOn = func() *sso.Provider { return nil }
 	}
 	if p.Leader == nil {
 		p.Leader = func() (string, bool) { return "", true }

@@ -68,8 +68,8 @@ func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) 
 	return inForce, waiting, older
 }
 
-// secretsOfClients returns the secrets that no revision has: those of access keys, objects and firmware state, and the
-// key of the authority.
+// secretsOfClients returns the secrets that no revision has: those of access keys, objects, firmware state and blocks
+// of server.hcl, and the key of the authority.
 func secretsOfClients(st state.State) (secrets []spec.Secret) {
 	if st.Authority != nil {
 		secrets = append(secrets, st.Authority.Key)
@@ -77,6 +77,7 @@ func secretsOfClients(st state.State) (secrets []spec.Secret) {
 	for _, key := range st.LiveAccessKeys(time.Now()) {
 		secrets = append(secrets, key.Secret)
 	}
+	secrets = slices.AppendSeq(secrets, st.ConfigSecrets())
 	return slices.AppendSeq(slices.AppendSeq(secrets, st.ObjectSecrets()), st.FirmwareSecrets())
 }
 

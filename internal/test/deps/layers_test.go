@@ -19,6 +19,7 @@ var layers = []string{
 	"cmd/novaplan/internal/{apply,firstspec,lsp,reload}",
 	"cmd/novaplan/internal/planning",
 	"cmd/novaplan/internal/connect",
+	"cmd/novaplan/internal/daemon/fleetconfig",
 	"cmd/novaplan/internal/{backend,daemon/config}",
 	"cmd/novaplan/internal/{archive,console,images,login,names,progress,pushhook,secrets,daemon/notify,specdir}",
 	"cmd/novaplan/internal/cli",

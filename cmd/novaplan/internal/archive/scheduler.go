@@ -57,6 +57,7 @@ type Scheduler struct {
 
 	newest   atomic.Int64 // Unix time of the newest archive; 0: there is none
 	failures atomic.Uint64
+	lastErr  atomic.Pointer[error]
 }
 
 // NewScheduler returns a scheduler that saves the record under the name of a member.
@@ -70,10 +71,19 @@ func (s *Scheduler) NewestUnix() int64 { return s.newest.Load() }
 // Failures returns how often saving an archive or deleting old ones has failed.
 func (s *Scheduler) Failures() uint64 { return s.failures.Load() }
 
+// Err returns why the last attempt has failed, or nil.
+func (s *Scheduler) Err() error {
+	if err := s.lastErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // Run saves archives until ctx ends.
 func (s *Scheduler) Run(ctx context.Context) {
 	for {
 		wait, err := s.saveIfDue(ctx)
+		s.lastErr.Store(&err)
 		if err != nil && ctx.Err() == nil {
 			s.failures.Add(1)
 			s.log.Error("archiving failed and is tried again: the server must be able to write to the folder "+

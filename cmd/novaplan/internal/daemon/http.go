@@ -26,7 +26,6 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/internal/server/web"
 )
@@ -245,7 +244,7 @@ func (s *server) serveAPI() {
 		Verify: s.node.Verify, LastContact: s.node.LastContact, IsCatchingUp: s.node.Behind, Forward: s.http.forward,
 		Shared: true, Log: s.log, Folder: s.folderStatus, DriftStatus: s.backend.Standing,
 		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(), Page: s.pageConfig(),
-		SignOn: sso.New(s.conf.OIDC), Servers: s.describeServers,
+		SignOn: s.fleet.signOn, Servers: s.describeServers,
 		Identity: wire.Identity{
 			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
 			Cluster: st.ClusterID,

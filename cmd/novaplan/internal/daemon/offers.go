@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fleetconfig"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
@@ -17,7 +18,7 @@ import (
 )
 
 // watchSpec watches spec_dir and queues its specs. Every member does so, but only the leader takes specs from its
-// queue.
+// queue. A repository that the fleet follows takes its place.
 func (s *server) watchSpec(ctx context.Context) {
 	if s.conf.SpecDir == "" {
 		return
@@ -26,9 +27,23 @@ func (s *server) watchSpec(ctx context.Context) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
 	}
-	folder := newSpecFolder(s.cli, s.conf, s.log.With("folder", dir), dir)
-	s.connectFolder(folder, "spec_dir of "+s.conf.Name, "saved in "+dir)
-	folder.run(ctx)
+	isSource := func(f *fleetconfig.InForce) bool { return f.Repository == nil }
+	fleetconfig.Follow(ctx, s.fleet.keeper.Load(), isSource, func(ctx context.Context, _ bool) {
+		defer s.beginSource()()
+		folder := newSpecFolder(s.cli, s.conf, s.log.With("folder", dir), dir)
+		s.connectFolder(folder, "spec_dir of "+s.conf.Name, "saved in "+dir)
+		folder.run(ctx)
+	})
+}
+
+// beginSource waits until the previous source of offers has ended. The function that it returns ends this one.
+func (s *server) beginSource() (end func()) {
+	s.fleet.source.Lock()
+	return func() {
+		s.folder.Store(nil)
+		s.specQueue.Clear()
+		s.fleet.source.Unlock()
+	}
 }
 
 // connectFolder makes a folder the source of this server's offers. by and message go into the history.
@@ -57,7 +72,7 @@ func (s *server) catalog(context.Context) (*spec.Spec, error) {
 // resetSpecVerdict forgets this member's verdict on spec_dir after it has lost leadership, and requeues the spec for
 // its next term.
 func (s *server) resetSpecVerdict() {
-	if s.conf.Repository != nil {
+	if s.conf.SpecDir == "" || s.fleet.inForce().Repository != nil {
 		s.specQueue.Clear() // The next term fetches again.
 	}
 	s.specQueue.RetryRefused()

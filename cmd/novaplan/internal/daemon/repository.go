@@ -9,9 +9,13 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fleetconfig"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/pushhook"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
@@ -19,20 +23,49 @@ import (
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 )
 
-// followRepository follows the configured branch, if any, until ctx ends. Only the leader does so, and each term begins
+// followRepository follows the branch in force, if any, until ctx ends. Only the leader does so, and each term begins
 // with a fetch: a commit that was fetched earlier would look as if the branch had been rewound.
 func (s *server) followRepository(ctx context.Context) {
-	repo := s.conf.Repository
-	if repo == nil {
-		return
-	}
+	fleetconfig.Follow(ctx, s.fleet.keeper.Load(), repositoryOf, s.followBranch)
+}
+
+func repositoryOf(f *fleetconfig.InForce) *config.Repository { return f.Repository }
+
+// mirrorOf returns this member's copy of a branch.
+func (s *server) mirrorOf(repo *config.Repository) (gitsource.Mirror, error) {
 	dir, err := filepath.Abs(filepath.Join(s.conf.DataDir, "repository"))
-	if err != nil {
+	mirror := gitsource.Mirror{Branch: repo.Branch, Dir: dir}
+	if repo.Signers != nil {
+		mirror.AllowedSigners = dir + ".allowed_signers"
+	}
+	return mirror, err
+}
+
+// awaitMirror is mirrorOf for fetching: it also writes the file of signers. It reports false if ctx ends first.
+func (s *server) awaitMirror(ctx context.Context, repo *config.Repository) (gitsource.Mirror, bool) {
+	for {
+		mirror, err := s.mirrorOf(repo)
+		if err == nil && repo.Signers != nil {
+			err = durable.WriteFile(mirror.AllowedSigners, *repo.Signers)
+		}
+		if err == nil {
+			return mirror, true
+		}
 		s.log.Error("the repository isn't followed", "error", err)
+		if loop.Sleep(ctx, probeRetryInterval) != nil {
+			return mirror, false
+		}
+	}
+}
+
+func (s *server) followBranch(ctx context.Context, repo *config.Repository) {
+	defer s.beginSource()()
+	mirror, ok := s.awaitMirror(ctx, repo)
+	if !ok {
 		return
 	}
 	log := s.log.With("repository", repo.URL(), "branch", repo.Name)
-	follower := reload.NewFollower(gitsource.Mirror{Branch: repo.Branch, Dir: dir}, repo.Interval,
+	follower := reload.NewFollower(mirror, repo.Interval,
 		func(r wire.Repository) {
 			if r.Problem != "" {
 				log.Error("the branch can't be followed", "why", r.Problem, "remedy", r.Remedy)
@@ -43,7 +76,6 @@ func (s *server) followRepository(ctx context.Context) {
 	folder := newSpecFolder(s.cli, s.conf, log, follower.Folder())
 	folder.Follower = follower
 	s.connectFolder(folder, "repository of "+s.conf.Name, "pushed to "+repo.Name)
-	defer s.folder.Store(nil)
 	for changes := s.node.Changes(); s.node.State().Level < state.LevelRealSize; changes = s.node.Changes() {
 		folder.Tracker.Refuse(reload.TooOldToFollow)
 		select {
@@ -98,11 +130,11 @@ type pushHook struct{ s *server }
 
 // Serve implements api.Frontend. A wrong secret counts as a failed login.
 func (h pushHook) Serve(w http.ResponseWriter, r *http.Request, x *api.Exchange) error {
-	repo := h.s.conf.Repository
+	repo := h.s.fleet.inForce().Repository
 	if repo == nil || repo.HookSecret == nil {
 		return &wire.Error{
 			Code:    api.CodeNotFound,
-			Message: "there is no push hook: the leader's repository block needs a hook_secret_file",
+			Message: "there is no push hook: the repository block needs a hook_secret_file",
 		}
 	}
 	if err := repo.HookSecret.Verify(r.Header, x.Body()); errors.Is(err, pushhook.ErrRefused) {
@@ -110,7 +142,7 @@ func (h pushHook) Serve(w http.ResponseWriter, r *http.Request, x *api.Exchange)
 	} else if err != nil {
 		return err
 	}
-	if f := h.s.folder.Load(); f != nil { // Otherwise the term has just begun, and its first fetch is still to come.
+	if f := h.s.folder.Load(); f != nil && f.Follower != nil { // Otherwise the first fetch is still to come.
 		f.Follower.Wake()
 	}
 	pushhook.Accept(w)

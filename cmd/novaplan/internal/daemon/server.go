@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/transport"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
@@ -58,8 +57,8 @@ type server struct {
 	report selfReport
 
 	tokenUses *tokenuse.Recorder
-	archiver  *archive.Scheduler     // nil: no archives are scheduled
-	receivers chan []notify.Receiver // the notify blocks, whenever they were read
+	fleet     fleetConfig
+	receivers chan []notify.Receiver // the notify blocks, whenever those in force change
 
 	outlooks attention.OutlookCache
 	stopping atomic.Bool
@@ -74,7 +73,6 @@ func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore
 		controllers: newControllerSlot(), specQueue: driftcontrol.NewSpecQueue(),
 		receivers: make(chan []notify.Receiver, 1),
 	}
-	s.receivers <- conf.Notify
 	s.level.Set(conf.LogLevel)
 	s.log = newLogger(c.Err, conf, s.level)
 	if err := s.open(ctx); err != nil {
@@ -118,9 +116,7 @@ func (s *server) open(ctx context.Context) error {
 	s.node = node
 	s.sealer = &sealer{node: node, conf: s.conf, log: s.log}
 	s.tokenUses = tokenuse.NewRecorder(node, s.log)
-	if a := s.conf.Archive; a != nil {
-		s.archiver = archive.NewScheduler(*a, node, s.conf.Name, s.log)
-	}
+	s.openFleetConfig()
 	s.refuseRevoked()
 	s.images = s.newTenantImages()
 	if s.uploads, err = s.openUploads(); err != nil {
@@ -189,7 +185,7 @@ func (s *server) metricSources() metrics.Sources {
 	return metrics.Sources{
 		Member: s.conf.Name, Version: s.cli.Build.Version, Commit: s.cli.Build.Commit,
 		AllInstances: s.conf.InstanceMetrics == config.InstancesAll,
-		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.archiver,
+		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.fleet.archiver.Load,
 		Folder: s.folderStatus, Leader: s.controllers.leading, Sampler: s.controllers.sampler,
 		Attention: s.attentionInput,
 	}
@@ -213,6 +209,8 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	running.Go(func() { s.sendNotifications(work) })
 	running.Go(func() { s.refreshOutlook(work) })
 	running.Go(func() { s.pollKeys(work) })
+	running.Go(func() { s.keepFleetConfig(work) })
+	running.Go(func() { s.probeRepository(work) })
 	running.Go(func() { s.uploads.Run(work) })
 	running.Go(func() { s.sweepImages(work) })
 	for {
@@ -251,7 +249,7 @@ func (s *server) isAlive() bool {
 	return s.node.Err() == nil
 }
 
-// reload reads the certificate, the log level and the notify blocks again.
+// reload reads the certificate, the log level and the fleet's blocks again.
 func (s *server) reload() {
 	s.notify.send("RELOADING=1")
 	defer s.notify.send("READY=1")
@@ -262,12 +260,12 @@ func (s *server) reload() {
 	}
 	conf, _, diags := config.Read(s.path)
 	if diags.HasErrors() {
-		s.log.Error("the configuration has mistakes, the old log level stays, as do the notify blocks",
+		s.log.Error("the configuration has mistakes, the old log level stays, as do the fleet's blocks",
 			"mistakes", len(diags.Errs()), "first", diags.Errs()[0].Error())
 		return
 	}
 	s.level.Set(conf.LogLevel)
-	s.receivers <- conf.Notify
+	s.fleet.keeper.Load().Reload(conf)
 	s.log.Info("reloaded", "level", conf.LogLevel.String())
 }
 
@@ -296,22 +294,4 @@ func (s *server) close(ctx context.Context) error {
 		errs = append(errs, s.port.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// runArchiver runs the archive scheduler, if there is one, until ctx ends. A hanging mount does not block the shutdown.
-func (s *server) runArchiver(ctx context.Context) {
-	if s.archiver == nil {
-		return
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		s.archiver.Run(ctx)
-	}()
-	<-ctx.Done()
-	select {
-	case <-done:
-	case <-time.After(shutdownTimeout):
-		s.log.Warn("an archive is left unfinished", "dir", s.archiver.Dir)
-	}
 }

@@ -21,6 +21,9 @@ const (
 
 // answerMember answers a question of the leader.
 func (s *server) answerMember(ctx context.Context, question []byte) []byte {
+	if answer, ok := s.answerPublish(ctx, question); ok {
+		return answer
+	}
 	if string(question) != machineQuestion {
 		return s.controllers.answerMember(ctx, question)
 	}

@@ -146,6 +146,14 @@ func (d *drill) checkSecrets() drillCheck {
 			break
 		}
 	}
+	for secret := range d.restored.ConfigSecrets() {
+		const text = "the fleet's blocks of server.hcl can't be opened: %s"
+		if found++; key == nil {
+			return newCheck(drillWarning, text, advice)
+		} else if key.SealedBy(secret) == "" {
+			return newCheck(drillFailed, text, advice)
+		}
+	}
 	switch {
 	case lost > 0:
 		return newCheck(drillWarning, "%s can't be rolled back to: %s", render.Count(lost, "older revision"), advice)

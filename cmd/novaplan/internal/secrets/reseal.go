@@ -25,7 +25,7 @@ func renew(key *seal.Key, secret *spec.Secret) bool {
 }
 
 // ResealCommands move the secrets that no folder can apply again to the key that seals now: access keys, copies of
-// firmware state, the key of the authority, and those of the objects that API clients have made.
+// firmware state, the key of the authority, blocks of server.hcl, and those of the objects that API clients have made.
 func ResealCommands(key *seal.Key, st state.State) (all []state.Command) {
 	for _, access := range st.LiveAccessKeys(time.Now()) {
 		if renew(key, &access.Secret) {
@@ -40,7 +40,8 @@ func ResealCommands(key *seal.Key, st state.State) (all []state.Command) {
 	}
 	var batch *state.Reseal
 	seen, size := map[string]bool{}, 0
-	for _, secret := range slices.AppendSeq(slices.Collect(st.ObjectSecrets()), st.FirmwareSecrets()) {
+	others := slices.AppendSeq(slices.Collect(st.ObjectSecrets()), st.FirmwareSecrets())
+	for _, secret := range slices.AppendSeq(others, st.ConfigSecrets()) {
 		was := secret.HMAC
 		if seen[string(was)] || !renew(key, &secret) {
 			continue

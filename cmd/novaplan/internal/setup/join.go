@@ -198,8 +198,8 @@ func (m *Machine) install(c *cli.Context, id Identity, admission *wire.Admission
 		c.Warnf("this server keeps the SSH key that was in %s. Hosts must admit it too: %s", m.sshDir(), own)
 	}
 	if len(admission.NotShared) > 0 {
-		c.Warnf("the leader's server.hcl also has %s. Copy what this server needs of that into %s.",
-			strings.Join(admission.NotShared, ", "), m.ConfigFile)
+		c.Warnf("the leader's server.hcl also has %s, which servers don't share. "+
+			"Copy what this server needs of that into %s.", strings.Join(admission.NotShared, ", "), m.ConfigFile)
 	}
 	member := id.member()
 	member.RetryJoin, member.Shared, member.Lifetime = admission.Members, admission.Settings, admission.Lifetime

@@ -163,6 +163,7 @@ func loadFolderKey(clusterID string, uid int) (*seal.Key, error) {
 // checkKey refuses a key that doesn't open the secrets which are in use.
 func (s *source) checkKey(key *seal.Key) error {
 	all := slices.AppendSeq(slices.Collect(s.record.FirmwareSecrets()), s.record.ObjectSecrets())
+	all = slices.AppendSeq(all, s.record.ConfigSecrets())
 	for _, access := range s.record.LiveAccessKeys(time.Now()) {
 		all = append(all, access.Secret)
 	}
@@ -177,6 +178,7 @@ func (s *source) checkKey(key *seal.Key) error {
 					"Name it with -key. It is the secrets_key of the earlier servers, or for a folder the file " +
 						"novaplan/keys/" + s.record.ClusterID + " in ~/.config on the machine that applied it.",
 					"If it is lost, give -new-key. User data, fence devices and Ceph then fail until the next apply.",
+					"The blocks repository, notify, oidc and archive must then be written into server.hcl again.",
 				},
 			}
 		}

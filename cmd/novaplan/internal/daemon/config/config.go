@@ -92,6 +92,9 @@ type Config struct {
 
 	ranges map[string]hcl.Range // the source range of each attribute that is set
 	source []byte
+	dir    string // of the file
+	// portable has the blocks that belong to the fleet, by name.
+	portable map[string]*portable
 }
 
 // Summary describes the configuration in one line.

@@ -36,7 +36,7 @@ func TestServerConfigDefaults(t *testing.T) {
 	if len(said) > 0 {
 		t.Fatal(said)
 	}
-	c.ranges, c.source = nil, nil
+	c.ranges, c.source, c.dir = nil, nil, ""
 	want := &Config{
 		Name: "alpha", Fleet: "default", Mode: state.Real, DataDir: "/srv/novaplan", Address: "127.0.0.1:8440",
 		Expect: 1, Profile: cluster.LAN,

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -24,10 +25,9 @@ var sharedAttributes = []string{
 	"session_lifetime",
 }
 
-// Shared returns the attributes that a new member takes over, as HCL, and the names of the other settings that it may
-// need too. Those have secrets, or refer to files.
-func (c *Config) Shared() (attributes map[string]string, others []string) {
-	attributes = map[string]string{}
+// Shared returns the attributes that a new member takes over, as HCL.
+func (c *Config) Shared() map[string]string {
+	attributes := map[string]string{}
 	for _, name := range sharedAttributes {
 		if at, set := c.ranges[name]; set {
 			attributes[name] = string(at.SliceBytes(c.source))
@@ -39,15 +39,21 @@ func (c *Config) Shared() (attributes map[string]string, others []string) {
 			attributes[name] = Quote(dir)
 		}
 	}
-	for _, name := range []string{"spec_dir", "repository", "oidc", "archive"} {
-		if _, set := c.ranges[name]; set {
-			others = append(others, name)
+	return attributes
+}
+
+// NotShared returns the names of the settings that a new member may need too, and gets neither from Shared nor from a
+// record.
+func (c *Config) NotShared(st state.State) (names []string) {
+	if c.SpecDir != "" {
+		names = append(names, "spec_dir")
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.portable)) {
+		if st.Level < state.LevelDrift || c.portable[name].runsProgram() {
+			names = append(names, name)
 		}
 	}
-	if len(c.Notify) > 0 {
-		others = append(others, "notify")
-	}
-	return attributes, others
+	return names
 }
 
 // Quote returns a text as an HCL string.

@@ -189,6 +189,10 @@ func (r *reader) readMail(block *hcl.Block) *notify.Mail {
 
 func (r *reader) readCommand(block *hcl.Block) *notify.Command {
 	c := &notify.Command{}
+	if r.isPortable {
+		r.errorf(block.DefRange, "A program from another server", "Only a server's own file can name a program.")
+		return c
+	}
 	attributes := []attribute{
 		{"program", cty.String, func(r *reader, v cty.Value) (err error) {
 			if c.Program, err = filepath.Abs(r.resolvePath(v.AsString())); err == nil {

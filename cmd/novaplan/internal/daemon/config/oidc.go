@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -60,7 +61,11 @@ func setSecret(field *string) func(*reader, cty.Value) error {
 // setAuthorities returns a setter for a file of certificates.
 func setAuthorities(field **x509.CertPool) func(*reader, cty.Value) error {
 	return func(r *reader, v cty.Value) error {
-		text, err := r.readFile(v.AsString())
+		read := r.readFile
+		if filepath.IsAbs(v.AsString()) { // A large file travels as its path.
+			read = r.readLocalFile
+		}
+		text, err := read(v.AsString())
 		if *field = x509.NewCertPool(); err == nil && !(*field).AppendCertsFromPEM([]byte(text)) {
 			return fmt.Errorf("%s has no certificate in PEM format", v.AsString())
 		}
@@ -80,6 +85,16 @@ func setFilled(field *string) func(*reader, cty.Value) error {
 
 // readFile returns the text of a file that the configuration names, without the white space around it.
 func (r *reader) readFile(path string) (string, error) {
+	if !r.isPortable {
+		return r.readLocalFile(path)
+	}
+	if content, ok := decodeContent(path); ok {
+		return string(content), nil
+	}
+	return "", errors.New("only a server's own file can name a file with a secret")
+}
+
+func (r *reader) readLocalFile(path string) (string, error) {
 	data, err := textfile.Read(r.resolvePath(path))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, render.WithoutPath(err))

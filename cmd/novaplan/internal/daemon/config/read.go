@@ -48,9 +48,10 @@ func Read(path string) (c *Config, files map[string]*hcl.File, diags hcl.Diagnos
 	if diags.HasErrors() {
 		return nil, files, diags
 	}
-	r := &reader{dir: filepath.Dir(path), c: &Config{ranges: map[string]hcl.Range{}, source: src}}
+	r := newReader(filepath.Dir(path), src)
 	r.read(file.Body)
 	if !r.diags.HasErrors() {
+		r.keepFleetBlocks(r.contents[file.Body].Blocks)
 		r.diags = append(r.diags, r.c.complete()...)
 	}
 	slices.SortStableFunc(r.diags, func(a, b *hcl.Diagnostic) int { return cmp.Compare(lineOf(a), lineOf(b)) })
@@ -67,9 +68,18 @@ func lineOf(d *hcl.Diagnostic) int {
 
 // reader fills a configuration from HCL.
 type reader struct {
-	dir   string // the base of relative paths
-	c     *Config
-	diags hcl.Diagnostics
+	dir        string // the base of relative paths
+	isPortable bool   // the source is the Text of a Block
+	c          *Config
+	contents   map[hcl.Body]*hcl.BodyContent // of the bodies that were read
+	diags      hcl.Diagnostics
+}
+
+func newReader(dir string, source []byte) *reader {
+	return &reader{
+		dir: dir, c: &Config{ranges: map[string]hcl.Range{}, source: source, dir: dir},
+		contents: map[hcl.Body]*hcl.BodyContent{},
+	}
 }
 
 // attribute describes one attribute of server.hcl and how to store its value.
@@ -278,6 +288,7 @@ func schemaOf(settings []attribute) *hcl.BodySchema {
 
 func (r *reader) readBody(body hcl.Body, schema *hcl.BodySchema, settings []attribute) *hcl.BodyContent {
 	content, diags := body.Content(schema)
+	r.contents[body] = content
 	r.diags = append(r.diags, diags...)
 	for _, s := range settings {
 		if attr := content.Attributes[s.name]; attr != nil {

@@ -27,6 +27,8 @@ type Repository struct {
 	gitsource.Branch
 	Interval   time.Duration
 	HookSecret pushhook.Secret // nil without a push hook
+	// Signers is the content of allowed_signers if that came with a Block, in which case AllowedSigners is empty.
+	Signers *[]byte
 }
 
 // FindKeys returns the absolute path of a file or folder with keys, which must exist. It may be closed to this user,
@@ -43,7 +45,14 @@ func (r *reader) readRepository(block *hcl.Block) {
 	r.c.Repository = repo
 	setKeys := func(field *string) func(*reader, cty.Value) error {
 		return func(r *reader, v cty.Value) (err error) {
-			*field, err = FindKeys(r.resolvePath(v.AsString()))
+			switch content, isContent := decodeContent(v.AsString()); {
+			case !r.isPortable:
+				*field, err = FindKeys(r.resolvePath(v.AsString()))
+			case isContent && field == &repo.AllowedSigners:
+				repo.Signers = &content
+			default:
+				*field = v.AsString() // If this member lacks it, git accepts no signature.
+			}
 			return err
 		}
 	}

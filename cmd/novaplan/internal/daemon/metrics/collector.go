@@ -31,8 +31,8 @@ type Sources struct {
 
 	Node        *cluster.Node
 	Port        *transport.Port
-	Certificate *pki.CertReloader  // nil without TLS
-	Archives    *archive.Scheduler // nil if no archives are scheduled
+	Certificate *pki.CertReloader         // nil without TLS
+	Archives    func() *archive.Scheduler // returns nil if no archives are scheduled
 
 	// Folder returns the status of spec_dir, or nil if there is none.
 	Folder func() *wire.Folder

@@ -21,7 +21,10 @@ var (
 )
 
 func (c *collector) collectArchives(out chan<- prometheus.Metric, set setter) {
-	a := c.Archives
+	if c.Archives == nil {
+		return
+	}
+	a := c.Archives()
 	if a == nil {
 		return
 	}

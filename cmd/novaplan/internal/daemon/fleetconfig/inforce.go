@@ -1,0 +1,185 @@
+package fleetconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/server/api/sso"
+)
+
+// InForce is what a member goes by. It is immutable, and its pointers stay the same while their blocks do.
+type InForce struct {
+	Repository *config.Repository // nil unless a branch is followed
+	SignOn     *sso.Provider      // nil without single sign-on
+	Archive    archive.Schedule   // zero if no archives are scheduled
+	Receivers  []notify.Receiver
+	// Problems say where the member can't go by the record, or its file differs from it, each with the remedy.
+	Problems []string
+
+	replaced chan struct{}
+}
+
+// InForce returns what the member goes by now.
+func (k *Keeper) InForce() *InForce { return k.inForce.Load() }
+
+// Follow calls run with a part of what is in force, unless that is zero. When the part changes, it cancels run, waits
+// for it, and begins again. It returns when ctx ends.
+func Follow[T comparable](ctx context.Context, k *Keeper, part func(*InForce) T, run func(context.Context, T)) {
+	var none T
+	for ctx.Err() == nil {
+		now := k.InForce()
+		used := part(now)
+		during, stop := context.WithCancel(ctx)
+		go func() {
+			defer stop()
+			for ; part(now) == used; now = k.InForce() {
+				select {
+				case <-now.replaced:
+				case <-during.Done():
+					return
+				}
+			}
+		}()
+		if used != none {
+			run(during, used)
+		}
+		<-during.Done()
+	}
+}
+
+// parsedBlock is the result of reading a text.
+type parsedBlock struct {
+	text   string
+	conf   *config.Config
+	signOn *sso.Provider
+}
+
+// resolve replaces InForce.
+func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
+	st, next, parsed := k.Cluster.State(), &InForce{replaced: make(chan struct{})}, map[string]parsedBlock{}
+	for _, name := range names(own, st) {
+		s, b := k.standingOf(name, own[name].Text, st, isAlone)
+		if st.Level < state.LevelDrift || s.decide() != leave {
+			s.record = s.file // The member goes by its edit before the others can.
+		}
+		p, problem := k.choose(name, s, b, own[name].Summary)
+		if problem != "" {
+			next.Problems = append(next.Problems, problem)
+		}
+		if p.conf != nil {
+			parsed[name] = p
+			next.add(p)
+		}
+	}
+	if k.file.Archive != nil && next.Archive.Dir != "" {
+		next.Archive.Dir = k.file.Archive.Dir // Another member's folder may not exist on this machine.
+	}
+	if !k.hasCaughtUp {
+		next.Archive = archive.Schedule{} // The first archive must have the blocks that are about to be published.
+	}
+	if k.failure != nil && time.Since(k.failingSince) > failureGrace {
+		next.Problems = append(next.Problems, "the other servers don't get the blocks of its server.hcl: "+
+			k.failure.Error())
+	}
+	k.parsed = parsed
+	k.install(next)
+}
+
+func (f *InForce) add(p parsedBlock) {
+	switch c := p.conf; {
+	case c.Repository != nil:
+		f.Repository = c.Repository
+	case c.OIDC != nil:
+		f.SignOn = p.signOn
+	case c.Archive != nil:
+		f.Archive = *c.Archive
+	default:
+		f.Receivers = slices.Concat(c.Notify, f.Receivers)
+	}
+}
+
+func (k *Keeper) install(next *InForce) {
+	was := k.inForce.Swap(next)
+	if was == nil {
+		was = &InForce{replaced: make(chan struct{})}
+	}
+	close(was.replaced)
+	isSame := func(a, b notify.Receiver) bool { return a.Transport == b.Transport }
+	if !slices.EqualFunc(was.Receivers, next.Receivers, isSame) {
+		replace(k.Receivers, next.Receivers)
+	}
+	for _, problem := range next.Problems {
+		if k.hasCaughtUp && !slices.Contains(k.logged, problem) {
+			k.Log.Warn("this server's configuration is not the fleet's", "why", problem)
+		}
+	}
+	if k.hasCaughtUp {
+		k.logged = next.Problems
+	}
+}
+
+// choose returns the block that the member goes by, which may be none, and what is wrong.
+func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummary string) (parsedBlock, string) {
+	const wayOut = "; remove the block there and reload, and to put it in force, add it and reload once more"
+	p, err := k.parse(name, s.record)
+	switch {
+	case err == nil && (s.file == "" || s.file == s.record || k.differsOnlyInFolder(p)):
+		return p, ""
+	case err == nil && s.record == "":
+		return p, fmt.Sprintf("its server.hcl has the block %s, which was removed from the fleet%s", name, wayOut)
+	case err == nil:
+		return p, fmt.Sprintf("its server.hcl has another block %s than the one in force, which is from server %s%s",
+			name, b.Member, wayOut)
+	}
+	problem := fmt.Sprintf("it can't use the block %s from server %s: %v; or end the block with %s",
+		name, b.Member, err, advise.Command("operator config delete %s", name))
+	// Another branch, or one with other keys, could have what the fleet's repository refuses.
+	if s.file == "" || name == config.RepositoryBlock && ownSummary != b.Summary {
+		return parsedBlock{}, problem
+	}
+	p, _ = k.parse(name, s.file) // If that fails too, there is nothing to go by.
+	return p, problem + "; meanwhile it goes by its own file"
+}
+
+// differsOnlyInFolder reports whether a block is the file's archive block with another dir.
+func (k *Keeper) differsOnlyInFolder(p parsedBlock) bool {
+	if p.conf == nil || p.conf.Archive == nil || k.file.Archive == nil {
+		return false
+	}
+	fleet := *p.conf.Archive
+	fleet.Dir = k.file.Archive.Dir
+	return fleet == *k.file.Archive
+}
+
+// parse reads a text, unless it is that of the last time. The block of a command comes from this member's file.
+func (k *Keeper) parse(name, text string) (parsedBlock, error) {
+	switch known := k.parsed[name]; text {
+	case "":
+		return parsedBlock{}, nil
+	case unreadable:
+		return parsedBlock{}, errors.New("its secrets key doesn't open it; copy the file of secrets_key from that server")
+	case config.CommandText:
+		for _, r := range k.file.Notify {
+			if _, runs := r.Transport.(*notify.Command); runs && r.Name == strings.TrimPrefix(name, config.NotifyPrefix) {
+				return parsedBlock{text: text, conf: &config.Config{Notify: []notify.Receiver{r}}}, nil
+			}
+		}
+		return parsedBlock{}, errors.New("it runs a program; copy the block and the program to this server, and reload")
+	case known.text:
+		return known, nil
+	}
+	conf, err := k.file.ReadBlock(text)
+	if err != nil {
+		return parsedBlock{}, fmt.Errorf("%w; give this server the same files and version of novaplan", err)
+	}
+	return parsedBlock{text: text, conf: conf, signOn: sso.New(conf.OIDC)}, nil
+}
