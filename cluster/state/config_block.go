@@ -25,7 +25,7 @@ const (
 	MaxConfigBlockBytes = 32 << 10
 )
 
-// SetConfigBlock adds or replaces a ConfigBlock. Without a Text it removes one.
+// SetConfigBlock adds or replaces a ConfigBlock. Without a Text and a Summary it removes one.
 type SetConfigBlock struct {
 	Name    string      `json:"name"`
 	Was     uint64      `json:"was,omitempty"` // the Version that the proposer read; 0 if there was no such block
@@ -43,7 +43,7 @@ func (t *transition) setConfigBlock(c *SetConfigBlock) *Refusal {
 	}
 	was, known := t.ConfigBlocks.Get(c.Name)
 	event := Event{Kind: "settings", By: c.By, Request: c.Request, From: c.From}
-	switch removes := c.Text.IsZero(); {
+	switch removes := c.Text.IsZero() && c.Summary == ""; {
 	case known && c.Was != was.Version, !known && c.Was != 0:
 		return refuse(Stale, "the block %s was changed meanwhile", c.Name)
 	case removes && !known:

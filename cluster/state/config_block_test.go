@@ -9,8 +9,9 @@ import (
 )
 
 func blockCommand(name string, was uint64, sealed string) Command {
-	c := &SetConfigBlock{Name: name, Was: was, Summary: "what it does", Member: "alpha"}
+	c := &SetConfigBlock{Name: name, Was: was, Member: "alpha"}
 	if sealed != "" {
+		c.Summary = "what it does"
 		c.Text = spec.Secret{HMAC: []byte("hmac of " + sealed), Sealed: []byte(sealed)}
 	}
 	return Command{SetConfigBlock: c}
@@ -27,7 +28,7 @@ func machineWithBlock(t *testing.T) (*machine, uint64) {
 
 func TestConfigBlocksAreRefused(t *testing.T) {
 	m, version := machineWithBlock(t)
-	unsealed := blockCommand("archive", 0, "")
+	unsealed := blockCommand("archive", 0, "a")
 	unsealed.SetConfigBlock.Text = spec.NewSecret("plain")
 	for code, commands := range map[RefusalCode][]Command{
 		Stale:   {blockCommand("oidc", 0, "two"), blockCommand("oidc", version-1, ""), blockCommand("archive", 1, "a")},
