@@ -28,7 +28,7 @@ func TestMemberSaysWhatItLacksForTheFleetsBlocks(t *testing.T) {
 	if diags.HasErrors() {
 		t.Fatal(diags)
 	}
-	node, err := cluster.Open(t.Context(), conf.DataDir, cluster.Options{Mode: state.Sim, Fleet: conf.Fleet})
+	node, err := cluster.Open(t.Context(), conf.DataDir, cluster.Options{Create: true, Mode: state.Sim, Fleet: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,8 +59,8 @@ func newConfigDelete(c *cli.Context) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete BLOCK",
 		Short: "Take a block out of force on all servers",
-		Long: `Delete is for a block that no server's file has any more, because its server was replaced or the record was
-restored. Otherwise remove the block from the file that it came from, and reload that server.`,
+		Long: `Delete is for a block that no server's file has any more, because its server was replaced or the
+record was restored. Otherwise remove the block from the file that it came from, and reload that server.`,
 		Example: "  novaplan operator config delete notify.chat",
 		Args:    cli.OneArg("the name of one block"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -166,10 +165,10 @@ func (k *Keeper) parse(name, text string) (parsedBlock, error) {
 	case "":
 		return parsedBlock{}, nil
 	case unreadable:
-		return parsedBlock{}, errors.New("its secrets key doesn't open it; copy the file of secrets_key from that server")
+		return parsedBlock{}, errors.New("its secrets key doesn't open it; copy secrets_key from that server")
 	case config.CommandText:
 		for _, r := range k.file.Notify {
-			if _, runs := r.Transport.(*notify.Command); runs && r.Name == strings.TrimPrefix(name, config.NotifyPrefix) {
+			if _, runs := r.Transport.(*notify.Command); runs && config.NotifyPrefix+r.Name == name {
 				return parsedBlock{text: text, conf: &config.Config{Notify: []notify.Receiver{r}}}, nil
 			}
 		}
