@@ -191,8 +191,18 @@ func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 	return nil
 }
 
-// setInstance adds or replaces an instance and updates the lookup tables.
+// setInstance adds or replaces an instance. It keeps the recorded stop, because next may be a copy from before that.
 func (t *transition) setInstance(next *Instance) {
+	if old, ok := t.Instances.Get(string(next.Address)); ok && old.UUID == next.UUID &&
+		old.RecordedStop != next.RecordedStop {
+		next = new(*next)
+		next.RecordedStop = old.RecordedStop
+	}
+	t.replaceInstance(next)
+}
+
+// replaceInstance stores an instance and updates the lookup tables.
+func (t *transition) replaceInstance(next *Instance) {
 	old, known := t.Instances.Get(string(next.Address))
 	t.Instances = t.Instances.With(string(next.Address), next)
 	if known {

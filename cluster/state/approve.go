@@ -55,6 +55,9 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	} else if c.SameSpec != nil {
 		refused = t.noteCommit(c.SameSpec)
 	}
+	if refused == nil {
+		refused = t.setStops(c.Stops, Event{By: c.By, Request: c.Request, From: c.From})
+	}
 	if refused != nil {
 		return refused
 	}

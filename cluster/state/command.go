@@ -139,6 +139,8 @@ type Approve struct {
 	Rehashed [][2]Fingerprint `json:"rehashed,omitempty"`
 	// SameSpec describes the files of an approval that has no Manifest. It needs LevelRealSize.
 	SameSpec *NoteCommit `json:"same_spec,omitempty"`
+	// Stops are recorded or lifted together with the operations that stop or start their guests. They need LevelDrift.
+	Stops []SetStop `json:"stops,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.
@@ -257,6 +259,8 @@ type Restore struct {
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`
 	Shelved   []Shelved      `json:"shelved,omitempty"`
 	Volumes   []Volume       `json:"volumes,omitempty"`
+	// Stops lifts the recorded stops of guests that were found running. It needs LevelDrift.
+	Stops []SetStop `json:"stops,omitempty"`
 }
 
 // RaiseLevel lets Apply use newer behaviour.

@@ -20,6 +20,7 @@ type lookupTables struct {
 	migrated   Map[struct{}] // (instance, id of a finished migration)
 	checks     Map[struct{}] // (update scope, id of an open CheckReady)
 	setbacks   Map[struct{}] // instance with a Setback
+	stops      Map[struct{}] // instance with a RecordedStop
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
 	open       int           // operations that have not ended
 	failed     int           // operations that have failed
@@ -165,6 +166,9 @@ func (t *transition) indexInstance(in *Instance, sign int) {
 	if in.Setback != nil {
 		updateIndex(&t.index.setbacks, string(in.Address), struct{}{}, sign)
 	}
+	if in.RecordedStop != nil {
+		updateIndex(&t.index.stops, string(in.Address), struct{}{}, sign)
+	}
 	t.indexResident(in.Host, in.Address, sign)
 	t.indexAddresses(in.Address, in.NICs, sign)
 	if url, digest := in.fetchedImage(); url != "" {
@@ -228,7 +232,7 @@ func (t *transition) indexVolume(v *Volume, sign int) {
 func indexedAlike(a, b *Instance) bool {
 	aURL, aDigest := a.fetchedImage()
 	bURL, bDigest := b.fetchedImage()
-	return (a.Setback == nil) == (b.Setback == nil) &&
+	return (a.Setback == nil) == (b.Setback == nil) && (a.RecordedStop == nil) == (b.RecordedStop == nil) &&
 		aURL == bURL && aDigest == bDigest && a.KeptSource() == b.KeptSource() &&
 		a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
 }

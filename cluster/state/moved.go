@@ -37,6 +37,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	t.followEditedImages()
 	t.syncWithSpec()
 	t.dropPastSetbacks()
+	t.endAgreedStops()
 	t.renewAwaitingTrash(st)
 	t.rememberDepartedHosts()
 	return t.indexedLike(&st)

@@ -83,6 +83,7 @@ func (t *transition) withCurrentSize(op *Operation) *Operation {
 func (t *transition) beginCreate(op *Operation) {
 	in := *op.Build
 	in.Phase, in.Host, in.Size, in.Assignment = Building, op.To, op.Size, op.Assignment
+	in.RecordedStop = t.stopAfterCreate(op)
 	t.setInstance(&in)
 	t.recordIncarnation(&in)
 	t.recordAttachedVolumes(&in)
@@ -103,6 +104,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 	for _, check := range []func(*Operation) *Refusal{
 		t.checkDependencies,
 		t.checkSubject,
+		t.checkNotStopped,
 		t.checkSourceFenced,
 		t.checkResizeState,
 		t.checkReplacedRoot,

@@ -272,6 +272,8 @@ type Instance struct {
 	HardwareVersion HardwareVersion `json:"hardware_version,omitempty"`
 	// PCI has the addresses of its devices as a driver has reported them, or nil. Only NotePCI changes it.
 	PCI map[string]string `json:"pci,omitempty"`
+	// RecordedStop is set while an operator's stop overrules the instance's block; see WantedPower.
+	RecordedStop *RecordedStop `json:"recorded_stop,omitempty"`
 }
 
 // Size is the resources that an instance takes on a host.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -57,7 +58,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 			return refuse(WrongPhase, "%s of %s is %s", op.Action, in.Address, op.Phase)
 		}
 	}
-	if refused := t.checkRestoredFiles(c); refused != nil {
+	if refused := cmp.Or(t.checkRestoredFiles(c), t.setStops(c.Stops, Event{By: c.By})); refused != nil {
 		return refused
 	}
 	for i := range c.Instances {

@@ -115,7 +115,7 @@ func (t *transition) checkUpdateLimit(op *Operation) *Refusal {
 	if op.WatchesGuest() || op.Action == Migrate && t.MayHoldHosts(op.Instance) {
 		for _, in := range t.Setbacks() {
 			if want := t.Desired.Index.Instances[in.Address]; in.Setback.Away && !in.Stopped && want != nil &&
-				cmp.Or(want.State, spec.Running) == spec.Running && t.UpdateScope(want) == op.Block {
+				cmp.Or(in.WantedPower(want), spec.Running) == spec.Running && t.UpdateScope(want) == op.Block {
 				away[in.Address] = true
 			}
 		}

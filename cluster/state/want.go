@@ -192,6 +192,9 @@ func (t *transition) putObject(c *PutObjects, p Put) *Refusal {
 		o.Deleted, o.Dormant = true, o.Dormant || o.Address.Kind() == "instance" || o.Address.Kind() == "volume"
 	}
 	t.Objects = t.Objects.With(string(o.Address), &o)
+	if p.Task == TaskStart { // The stop is from the time when a folder owned the stack.
+		t.liftStop(o.Address, Event{By: c.By, Request: c.Request, From: c.From}, "it is to run again")
+	}
 	if p.Action != "" {
 		t.addEvent(Event{
 			Kind: EventWant, Address: o.Address, Message: p.Action, By: c.By, Request: c.Request, From: c.From,

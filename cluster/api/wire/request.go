@@ -38,7 +38,7 @@ type Options struct {
 type Ask struct {
 	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups,start,stop"`
 	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a snapshot or restore also that of a volume; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
-	Hard     bool   `json:"hard,omitempty" doc:"of a reboot: cut the power"`
+	Hard     bool   `json:"hard,omitempty" doc:"of a reboot or a recorded stop: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
 	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a reboot: the firmware state that was set aside. Of a scan: the folder"`
 	Disk     string `json:"disk,omitempty" doc:"of a restore: the only disks to bring back, separated by commas; A=B puts the backup's disk A into the instance's B"`
@@ -46,6 +46,8 @@ type Ask struct {
 	From     string `json:"from,omitempty" doc:"of a restore: the folder, or the address of the pool, in which a scan has found the backup"`
 	Snapshot string `json:"snapshot,omitempty" doc:"of a restore: the snapshot to bring back instead of a backup"`
 	AllDisks bool   `json:"all_disks,omitempty" doc:"of a snapshot: take all disks and volumes of the instance at one instant"`
+	Record   bool   `json:"record,omitempty" doc:"of a stop: keep the guest off, whatever its block says, until it is started"`
+	Reason   string `json:"reason,omitempty" doc:"of a recorded stop: why; one line of up to 200 characters"`
 }
 
 // From selects a spec that is stored in the record, for a request that carries none.

@@ -180,7 +180,7 @@ type Instance struct {
 	HostName string `json:"host_name,omitempty"`
 	// State is the actual state: running, stopped, paused, suspended, creating, migrating, missing, unknown, ...
 	State     string   `json:"state"`
-	Wanted    string   `json:"wanted"`           // state in the spec; "absent" if the spec doesn't have it
+	Wanted    string   `json:"wanted"`           // by the spec or a recorded stop; "absent" if not in the spec
 	Locked    string   `json:"locked,omitempty"` // reason for the lock, if it is locked
 	Addresses []string `json:"addresses"`
 	Flavor    string   `json:"flavor,omitempty"`
@@ -200,6 +200,8 @@ type Instance struct {
 	BootName string `json:"boot_name,omitempty" doc:"the name that it was given at its first boot, if that was another"`
 
 	Hardware *Hardware `json:"hardware,omitempty"`
+
+	RecordedStop *RecordedStop `json:"recorded_stop,omitempty" doc:"keeps it off, whatever its block says"`
 
 	Outdated []string `json:"outdated,omitempty" doc:"those of user_data, keypair and image that await a rebuild"`
 
