@@ -40,6 +40,10 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 		out.Errors = refusals
 		return finish.Plan(given, fleet.ListHosts(given), out)
 	}
+	if o.RecordsStops() {
+		out := draft.New(given)
+		return finish.Plan(given, oneoff.RecordStops(given, out), out)
+	}
 	if given.IsEvacuation() {
 		return planEvacuation(given)
 	}

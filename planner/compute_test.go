@@ -107,6 +107,7 @@ func (w *testFleet) approve(s *spec.Spec, o Options) *Plan {
 	w.must(state.Command{Approve: &state.Approve{
 		Stack: part.Stack, Tenant: part.Tenant, Base: p.Base, Manifest: rev, PlanDigest: p.Digest,
 		Operations: p.Operations, Cancel: p.Cancel, Discard: p.Discard, Request: fmt.Sprint("r", w.st.Approvals),
+		Stops: p.Stops,
 	}})
 	return p
 }

@@ -7,5 +7,8 @@ const (
 	AskStart            = plan.AskStart
 	AskStop             = plan.AskStop
 	ReasonFoundRebooted = plan.ReasonFoundRebooted
+	ReasonRecordedStop  = plan.ReasonRecordedStop
+	CodeRecordedStop    = plan.CodeRecordedStop
+	CodeNotKnownOff     = plan.CodeNotKnownOff
 	CodeOtherState      = plan.CodeOtherState
 )

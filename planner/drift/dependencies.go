@@ -11,7 +11,7 @@ func ShouldBeOn(st state.State, in *state.Instance) bool {
 	if st.Desired == nil || st.Desired.Index.Instances[in.Address] == nil || in.Stopped {
 		return false
 	}
-	want := st.Desired.Index.Instances[in.Address].State
+	want := in.WantedPower(st.Desired.Index.Instances[in.Address])
 	return want == "" || want == spec.Running || want == spec.Paused || want == spec.Rescued
 }
 

@@ -181,10 +181,10 @@ func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
 	if want == nil {
 		return
 	}
-	switch {
-	case want.State == spec.Stopped && in.Stopped && d.Power != planner.PowerOff && d.Power != planner.PowerCrashed:
+	switch wanted := in.WantedPower(want); {
+	case wanted == spec.Stopped && in.Stopped && d.Power != planner.PowerOff && d.Power != planner.PowerCrashed:
 		f.add(Running, in.Address, "", fmt.Sprintf("it is %s and wanted stopped", d.Power))
-	case (want.State == spec.Running || want.State == "" || want.State == spec.Rescued && in.Rescued()) && !in.Stopped:
+	case (wanted == spec.Running || wanted == "" || wanted == spec.Rescued && in.Rescued()) && !in.Stopped:
 		switch d.Power {
 		case planner.PowerOff:
 			if d.MissesAutostart(in, want) {

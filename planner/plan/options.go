@@ -90,7 +90,7 @@ func (o Options) Within(tenant string) Options {
 type Ask struct {
 	Action   AskAction
 	Instance spec.Address // an instance or its block; a snapshot for discard; a volume for undelete, snapshot, restore
-	Hard     bool         // for reboot: cut the power
+	Hard     bool         // for reboot and a recorded stop: cut the power
 	Cold     bool         // for migrate: shut the guest down first
 	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the disks in the
 	// trash, by default the newest.
@@ -107,6 +107,11 @@ type Ask struct {
 	Snapshot string
 	// AllDisks makes a snapshot take all disks and volumes of its instance.
 	AllDisks bool
+	// Record makes a stop overrule the instance's block until it is started again; see state.RecordedStop. All asks of
+	// a plan must agree on it.
+	Record bool `json:",omitempty"`
+	// Reason says why a recorded stop is made.
+	Reason string `json:",omitempty"`
 }
 
 // AskAction is the kind of a one-off command.

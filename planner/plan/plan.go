@@ -28,6 +28,9 @@ type Plan struct {
 	Freeze     []state.Freeze    // instances whose host is uncertain, to be recorded at once
 	Digest     string            // a hash of Operations, Cancel and Discard without their explanations
 
+	// Stops are the recorded stops that an approval sets or lifts. Each has a line in Changes, and is part of Digest.
+	Stops []state.SetStop `json:",omitempty"`
+
 	// Answers holds the answers of the external scheduler that the plan rests on. In Options they reproduce it.
 	Answers external.Answers
 	// Questions is set if answers are missing. The plan is then blocked, and is to be computed again with them.

@@ -1,10 +1,27 @@
 package plan
 
-// AskStart and AskStop bring a guest into the state that its block wants already.
+import "slices"
+
+// AskStart and AskStop bring a guest into the state that its block wants already. A stop with Ask.Record overrules the
+// block, and a start ends that.
 const (
 	AskStart AskAction = "start"
 	AskStop  AskAction = "stop"
 )
+
+// RecordsStops reports whether the options ask for recorded stops.
+func (o *Options) RecordsStops() bool {
+	return slices.ContainsFunc(o.Asks, func(ask Ask) bool { return ask.Record })
+}
+
+// ReasonRecordedStop stops a guest that couldn't be stopped when its stop was recorded.
+const ReasonRecordedStop = "recorded-stop"
+
+// CodeRecordedStop tells of a guest that a recorded stop keeps off, or refuses its reboot.
+const CodeRecordedStop = "recorded-stop"
+
+// CodeNotKnownOff warns that a stop is only recorded, because its guest can't be acted on.
+const CodeNotKnownOff = "not-known-off"
 
 // ReasonFoundRebooted is drift: a guest that had autostart has been off since its host booted.
 const ReasonFoundRebooted = "found-rebooted"

@@ -112,6 +112,9 @@ func (c *comparison) pairWithSpec() (paired, removed []*fleet.Instance) {
 		inst := &all[len(all)-1]
 		switch want, position := blocks.Find(in.Address); {
 		case want != nil:
+			if in.RecordedStop != nil {
+				want = c.given.Index.Instances[in.Address]
+			}
 			inst.Want, paired[position] = want, inst
 		case refs.IsMoved(c.given.Spec, in.Address):
 			c.refuseFailedMove(inst)
@@ -213,7 +216,7 @@ func (c *comparison) keep(inst *fleet.Instance) {
 // sortHostless sorts an instance of the spec that has neither a host nor an operation under way.
 func (c *comparison) sortHostless(in *spec.Instance) {
 	if s, ok := c.given.State.Shelved.Get(string(in.Address)); ok {
-		c.sortShelved(in, s)
+		c.sortShelved(c.given.Index.Instances[in.Address], s) // It may have a recorded stop.
 	} else {
 		c.result.New = append(c.result.New, in)
 	}

@@ -21,6 +21,7 @@ type Draft struct {
 	Cancel           []string
 	Discard          []spec.Address
 	Freeze           []state.Freeze
+	Stops            []state.SetStop
 	Survival         *plan.Survival
 	Balance          *plan.Balance
 	Waves            []plan.Wave

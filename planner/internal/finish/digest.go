@@ -46,6 +46,9 @@ func (w *hasher) finish(p *plan.Plan) string {
 	for _, a := range p.Discard {
 		w.text(string(a))
 	}
+	for _, set := range p.Stops {
+		w.text(fmt.Sprintf("stop %s %t %t", set.UUID, set.Lift, set.Hard))
+	}
 	for _, wave := range p.Waves {
 		w.text(fmt.Sprintf("wave %q %q", wave.Hosts, wave.Stops))
 	}
@@ -56,7 +59,7 @@ func (w *hasher) finish(p *plan.Plan) string {
 // assigned IP addresses, and the live moves that only make room. Its digest stays the same when another stack applies,
 // as long as everything still fits.
 func withoutPlacement(p *plan.Plan) *plan.Plan {
-	bare := &plan.Plan{Changes: p.Changes, Cancel: p.Cancel, Discard: p.Discard, Waves: p.Waves}
+	bare := &plan.Plan{Changes: p.Changes, Cancel: p.Cancel, Discard: p.Discard, Waves: p.Waves, Stops: p.Stops}
 	counted := map[spec.Address]bool{} // instances whose live moves are accounted for
 	for i := range p.Operations {
 		if op := &p.Operations[i]; op.Action == state.Resize {

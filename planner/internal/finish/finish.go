@@ -17,9 +17,10 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	if given.State.Site.Holds() && !given.Options.IsWhatIf() {
 		out.Fail(plan.Message{Code: plan.CodeSiteDown, Summary: state.SiteHeld, Blocks: true})
 	}
+	showRecordedStops(given, out)
 	p := &plan.Plan{
 		Base: given.State.Head(given.Options.Tenant), Unplaced: out.Unplaced, Errors: out.Errors,
-		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
+		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze, Stops: out.Stops,
 		Survival: out.Survival, Balance: out.Balance, Waves: out.Waves, Foreseen: out.Foreseen, Rollouts: out.Rollouts,
 	}
 	p.LeftOut, p.Summary.Unseen = hosts.LeftOut, len(hosts.LeftOut)

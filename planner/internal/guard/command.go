@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -19,6 +20,12 @@ func RefuseInRescue(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool 
 // RefuseReboot refuses to restart a guest that is locked or doesn't run.
 func RefuseReboot(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
 	if RefuseLocked(out, inst, inst.Want.Locked, "reboot") {
+		return true
+	}
+	if stop := inst.Have.RecordedStop; stop != nil {
+		out.Fail(plan.Message{Code: plan.CodeRecordedStop, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't be rebooted while its stop is recorded: %s starts it",
+				inst.Address(), advise.Command("start %s", inst.Address()))})
 		return true
 	}
 	if power := inst.Domain.Power; power == observed.PowerRunning || ask.Hard && power == observed.PowerPaused {

@@ -21,6 +21,10 @@ func (u *Updater) updatePower(inst *fleet.Instance) {
 	if inst.Domain == nil || inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
 		return
 	}
+	if inst.Have.RecordedStop != nil {
+		u.honourRecordedStop(inst)
+		return
+	}
 	if inst.Have.Rescued() && inst.Want.State != spec.Rescued {
 		u.endRescue(inst)
 		return
@@ -36,6 +40,19 @@ func (u *Updater) updatePower(inst *fleet.Instance) {
 		u.pauseOrSuspend(inst, observed.PowerSaved, state.Suspend, plan.ActSuspend)
 	case spec.Rescued:
 		u.ensureRescued(inst)
+	}
+}
+
+// honourRecordedStop plans to stop a guest that couldn't be stopped when its stop was recorded. Somebody has
+// approved that already, so no policy applies. Once the guest has been off, it is drift if it runs again.
+func (u *Updater) honourRecordedStop(inst *fleet.Instance) {
+	switch {
+	case !inst.Domain.Power.Active(): // A rescue or saved memory stays for its next start.
+	case inst.Have.Stopped:
+		u.ensureStopped(inst)
+	case !guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "stop"):
+		reason := state.Reason{Code: plan.ReasonRecordedStop, Message: "its stop is recorded, but it is still on"}
+		u.draft.Act(inst, state.Stop, plan.ActStop, reason).Op.Block = ""
 	}
 }
 

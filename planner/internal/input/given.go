@@ -17,7 +17,7 @@ type Given struct {
 	State       state.State
 	Desired     *state.Desired  // never nil; its Base is set if the spec is a proposal
 	Spec        *spec.Spec      // Desired.Spec
-	Index       *spec.Index     // Desired.Index
+	Index       *spec.Index     // Desired.Index; unlike Spec, it has the state that a recorded stop wants
 	Observed    *observed.Fleet // never nil
 	Now         time.Time
 	Options     plan.Options
@@ -76,12 +76,14 @@ func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Gi
 	if desired.Proposal != nil {
 		o.Tenant = desired.Proposal.Tenant
 	}
-	return &Given{
+	g := &Given{
 		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now,
 		Options:   withVolumeRestores(st, o.Within(o.Tenant)),
 		Scheduler: placement.NewAnswered(desired.Spec.Scheduler, o.Answers), SharedPools: sharedPools(desired.Spec),
 		cache: cache{rules: map[string][]string{}},
 	}
+	g.applyRecordedStops()
+	return g
 }
 
 // Explaining returns a copy of the input that asks for the placement of one instance to be explained in full.

@@ -23,6 +23,7 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	snapshot.RefuseSharedNames(given, out)
 	snapshot.TendOnRequest(given, out)
 	warnUnapplied(given, out)
+	liftStops(given, out)
 	for _, a := range slices.Sorted(maps.Keys(given.Desired.Unclear)) {
 		out.Fail(plan.Message{
 			Code: plan.CodeNoInstance, Address: a, Blocks: true,

@@ -15,16 +15,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// planPower plans to start or stop a guest whose block wants that already. Otherwise the next plan would undo it.
+// planPower plans to start or stop a guest whose block wants that already. Otherwise the next plan would undo it. A
+// guest with a recorded stop is also started if its block wants it paused, which the next plan then sees to.
 func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	goal, power := spec.Running, inst.Domain.Power
 	if ask.Action == plan.AskStop {
 		goal = spec.Stopped
 	}
+	lifts := goal == spec.Running && inst.Have.RecordedStop != nil && inst.Want.State != spec.Shelved
 	switch {
-	case cmp.Or(inst.Want.State, spec.Running) != goal:
+	case cmp.Or(inst.Want.State, spec.Running) != goal && !lifts:
 		refuseOtherState(given, out, inst, ask, goal)
-	case power == fleet.PowerFor(goal), goal == spec.Stopped && power == observed.PowerCrashed:
+	case power == fleet.PowerFor(goal) && !lifts, goal == spec.Stopped && power == observed.PowerCrashed:
 		out.Warn(plan.Message{Code: plan.CodeTransition, Address: inst.Address(),
 			Summary: fmt.Sprintf("%s is %s already", inst.Address(), goal)})
 	case guard.RefuseLocked(out, inst, inst.Want.Locked, string(ask.Action)):
@@ -44,7 +46,7 @@ func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 	case power == observed.PowerPaused: // A migration has paused it. Plans know what to do then.
 		guard.ReportWrongPower(out, inst, "be started", "off")
 	default:
-		out.Act(inst, state.StartUp, plan.ActStart, draft.AskReason(ask))
+		out.Act(inst, state.StartUp, plan.ActStart, draft.AskReason(ask)).Recording = power == observed.PowerRunning
 	}
 }
 

@@ -1,0 +1,30 @@
+package finish
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// showRecordedStops adds a warning for each recorded stop of the stack that the plan leaves as it is. Without it, a
+// plan would claim that the guest is as its block says.
+func showRecordedStops(given *input.Given, out *draft.Draft) {
+	changed := map[spec.Address]bool{}
+	for _, set := range out.Stops {
+		changed[set.Instance] = true
+	}
+	for _, in := range given.State.RecordedStops() {
+		want := given.Index.Instances[in.Address]
+		if changed[in.Address] || !given.Owns(in.Address) || want == nil || want.State == spec.Shelved {
+			continue
+		}
+		out.Warn(plan.Message{Code: plan.CodeRecordedStop, Address: in.Address,
+			Summary: fmt.Sprintf("%s was %s", in.Address, in.RecordedStop),
+			Detail: []string{fmt.Sprintf(`No apply starts it. %s ends that, and so does state = "stopped" in its block.`,
+				advise.Command("start %s", in.Address))}})
+	}
+}

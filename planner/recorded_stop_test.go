@@ -1,0 +1,140 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/property"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func recordedStopOf(a spec.Address) Options {
+	return Options{Asks: []Ask{{Action: AskStop, Instance: a, Record: true, Reason: "leaks `rm`"}}}
+}
+
+func TestRecordStop(t *testing.T) {
+	type fixture struct {
+		w *testFleet
+		s *spec.Spec
+		d *Domain
+	}
+	apply := func(change func(*spec.Instance)) func(fixture) {
+		return func(f fixture) {
+			change(&f.s.Instances[0])
+			f.w.approve(edit(f.s, func(*spec.Spec) {}), Options{})
+		}
+	}
+	for name, c := range map[string]struct {
+		prepare          func(fixture)
+		operations, says string
+		stops, cancels   int
+	}{
+		"running":        {func(fixture) {}, "stop", "", 1, 0},
+		"crashed":        {func(f fixture) { f.d.Power = PowerCrashed }, "stop", "", 1, 0},
+		"paused":         {func(f fixture) { f.d.Power = PowerPaused }, "stop", "", 1, 0},
+		"suspended":      {func(f fixture) { f.d.Power = PowerSaved }, "", "", 1, 0},
+		"silent":         {func(f fixture) { f.w.silence(f.w.at("instance.a")) }, "", CodeNotKnownOff, 1, 0},
+		"fenced":         {func(f fixture) { f.w.switchOff(f.w.at("instance.a")) }, "", CodeNotKnownOff, 1, 0},
+		"locked":         {apply(func(in *spec.Instance) { in.Locked = "audit" }), "", CodeLocked, 0, 0},
+		"level 12":       {func(f fixture) { f.w.st.Level = state.LevelDrift - 1 }, "", "is upgraded", 0, 0},
+		"resize pending": {apply(func(in *spec.Instance) { in.Flavor = "flavor.two" }), "stop", "", 1, 0},
+		"block agrees":   {apply(func(in *spec.Instance) { in.State = spec.Stopped }), "stop", "", 0, 1},
+		"reboot pending": {func(f fixture) {
+			f.w.approve(f.s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
+		}, "stop", "", 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, s, _, d := singleInstance(t)
+			c.prepare(fixture{w, edit(s, func(*spec.Spec) {}), d})
+			p := Compute(w.st, w.obs, w.now(), recordedStopOf("instance.a"))
+			operations, messages := outline(p)
+			if operations != c.operations || !strings.Contains(messages, c.says) || c.says == "" && messages != "" ||
+				len(p.Stops) != c.stops || len(p.Cancel) != c.cancels {
+				t.Errorf("operations %q, stops %v, withdrawn %v, messages %q", operations, p.Stops, p.Cancel, messages)
+			}
+		})
+	}
+}
+
+func TestWhatEndsARecordedStop(t *testing.T) {
+	with := func(p spec.Power) func(*spec.Spec) { return func(s *spec.Spec) { s.Instances[0].State = p } }
+	rename := func(s *spec.Spec) {
+		s.Instances[0].Address, s.Moved = "instance.b", []spec.Moved{{From: "instance.a", To: "instance.b"}}
+	}
+	for name, c := range map[string]struct {
+		edits []func(*spec.Spec)
+		lasts bool
+	}{
+		"resize":                {[]func(*spec.Spec){func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }}, true},
+		"rename":                {[]func(*spec.Spec){rename}, true},
+		"pause":                 {[]func(*spec.Spec){with(spec.Paused), with(spec.Running)}, true},
+		"shelve":                {[]func(*spec.Spec){with(spec.Shelved), with(spec.Running)}, true},
+		"stopped":               {[]func(*spec.Spec){with(spec.Stopped), with(spec.Running)}, false},
+		"shelved, then stopped": {[]func(*spec.Spec){with(spec.Shelved), with(spec.Stopped), with(spec.Running)}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, s, _, _ := singleInstance(t)
+			w.approve(s, recordedStopOf("instance.a"))
+			w.run()
+			for _, change := range c.edits {
+				s = edit(s, change)
+				w.converge(s)
+			}
+			in, _ := w.st.Instances.Get(string(s.Instances[0].Address))
+			_, messages := outline(w.replan())
+			if (in.RecordedStop != nil) != c.lasts || (w.domain(in).Power == PowerOff) != c.lasts ||
+				strings.Contains(messages, `"leaks 'rm'"`) != c.lasts {
+				t.Errorf("it is %s, with the stop %v; the plan says %q", w.domain(in).Power, in.RecordedStop, messages)
+			}
+		})
+	}
+}
+
+// Only a start that is accepted ends the stop.
+func TestRefusedStartKeepsTheStop(t *testing.T) {
+	w, s, _, _ := singleInstance(t)
+	w.approve(s, recordedStopOf("instance.a"))
+	w.run()
+	start := Options{Asks: []Ask{{Action: AskStart, Instance: "instance.a"}}}
+	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
+	if p := w.plan(locked, start); len(p.Stops) > 0 || !slices.Contains(codes(p.Errors), CodeLocked) {
+		t.Errorf("stops %v, errors %v", p.Stops, p.Errors)
+	}
+	if p := w.plan(s, start); len(p.Stops) != 1 || !p.Stops[0].Lift || len(p.Operations) != 1 {
+		t.Errorf("stops %v, operations %v", p.Stops, p.Operations)
+	}
+}
+
+func TestNoPlanStartsAGuestWithARecordedStop(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
+	property.Check(t, func(r *rapid.T) {
+		s := randomFleet(r)
+		w := newTestFleet(r, s)
+		for round := range rapid.IntRange(2, 5).Draw(r, "rounds") {
+			s = mutate(r, s, round)
+			p := w.approve(s, Options{AllowPartial: true})
+			w.convergeAtRandom(r, s, Options{AllowPartial: true})
+			for _, in := range w.st.RecordedStops() {
+				if _, isShelved := w.st.Shelved.Get(string(in.Address)); isShelved {
+					continue
+				}
+				if w.domain(in).Power.Active() || slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
+					return op.Instance == in.Address && (op.Action == state.StartUp || op.Action == state.Resume)
+				}) {
+					r.Fatalf("%s is %s after %+v", in.Address, w.domain(in).Power, p.Operations)
+				}
+			}
+			for _, in := range w.st.Instances.All() {
+				if rapid.IntRange(0, 2).Draw(r, "stop") == 0 {
+					w.approve(s, recordedStopOf(in.Address))
+					w.run()
+				}
+			}
+		}
+	})
+}
