@@ -142,7 +142,7 @@ func (c *Controller) prepareApproval(
 	part := proposed.Part(a.Tenant())
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: a.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
-		Stack: part.Stack, Tenant: part.Tenant,
+		Stack: part.Stack, Tenant: part.Tenant, Stops: plan.Stops,
 		Destroy: a.Options.Destroy && len(plan.Discard) > 0 && proposed.Level >= state.LevelRealSize,
 	}
 	if c.rec.State().Level >= state.LevelServed {
@@ -162,7 +162,7 @@ func (c *Controller) prepareApproval(
 		command.Rehashed = findRehashed(c.opts.Unseal, st.Part(a.Tenant()), part)
 	}
 	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 &&
-		command.Plan == "" {
+		len(plan.Stops) == 0 && command.Plan == "" {
 		return nil, c.commitNote(ctx, command.SameSpec)
 	}
 	if len(plan.Operations) <= inlineOperations {

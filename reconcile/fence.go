@@ -134,7 +134,7 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 	for _, address := range st.Residents(host) { // Plans leave a guest alone until its operation has ended.
 		in, _ := st.Instances.Get(string(address))
 		want := st.Desired.Index.Instances[address]
-		if op := st.Busy(address); op != nil && in != nil && want != nil && want.State != spec.Stopped &&
+		if op := st.Busy(address); op != nil && in != nil && want != nil && in.WantedPower(want) != spec.Stopped &&
 			(op.Action == state.Migrate || !in.HasLocalData() && !st.HasUnsavedTPM(in) ||
 				cmp.Or(want.OnHostLoss, spec.LossWait) != spec.LossWait) {
 			return nil

@@ -206,7 +206,7 @@ func (d offerDecider) approveOrSubmit(
 
 // reasonsToHoldAll returns the reasons why no part of the offer may be approved automatically, whatever the policy.
 func (d offerDecider) reasonsToHoldAll(p *plannedOffer) (reasons []string) {
-	reasons = p.objections
+	reasons = append(objectToUndoing(p), p.objections...)
 	outdated := describeOutdated(p.before, p.Offer)
 	if outdated != "" && p.provenance.OrNone().Branch == "" { // The commits of a branch have an order of their own.
 		reasons = append(reasons, outdated)

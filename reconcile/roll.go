@@ -150,7 +150,7 @@ func (s *rollStep) whoIsStopped(_ *state.RollHost, block *spec.Host) string {
 	for _, a := range s.st.Residents(block.Address) {
 		in, _ := s.st.Instances.Get(string(a))
 		if want := s.st.Desired.Index.Instances[a]; in != nil && want != nil && in.Stopped &&
-			cmp.Or(want.State, spec.Running) == spec.Running && slices.Contains(s.roll.Stops, in.UUID) {
+			cmp.Or(in.WantedPower(want), spec.Running) == spec.Running && slices.Contains(s.roll.Stops, in.UUID) {
 			return fmt.Sprintf("has yet to start %s", a)
 		}
 	}

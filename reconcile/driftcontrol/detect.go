@@ -71,7 +71,9 @@ func describeParked(st state.State, o *planner.HostObservation) string {
 	var lines []string
 	for i := 0; st.Desired != nil && i < len(o.Domains); i++ {
 		d := &o.Domains[i]
-		if want := st.Desired.Index.Instances[d.Address]; want != nil && want.State != "" && want.State != spec.Running {
+		in, _ := st.Instances.Get(string(d.Address))
+		want := st.Desired.Index.Instances[d.Address]
+		if want != nil && in.WantedPower(want) != "" && in.WantedPower(want) != spec.Running {
 			lines = append(lines, d.UUID+" "+string(d.Power))
 		}
 	}

@@ -342,7 +342,7 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 		kind := drift.KindOf(ch.Reason.Code)
 		policy := drift.PolicyFor(r.env.Record.State(), kind, ch.Address)
 		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, uncapped)
-		if isSiteStart(*ch) || policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
+		if isPreapproved(*ch) || policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
 			continue
 		}
 		hold = append(hold, ch.Address)

@@ -47,15 +47,18 @@ func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *r
 	return hold
 }
 
-func isSiteStart(ch planner.Change) bool { return ch.Reason.Code == planner.ReasonSiteStart }
+// isPreapproved reports whether a change follows from a shutdown of the site or from a recorded stop.
+func isPreapproved(ch planner.Change) bool {
+	return ch.Reason.Code == planner.ReasonSiteStart || ch.Reason.Code == planner.ReasonRecordedStop
+}
 
-// judge judges a plan without the starts after a shutdown of the site, which that shutdown has approved.
+// judge judges a plan without the changes that an earlier command has approved.
 func (r *repairRound) judge(plan *planner.Plan) planner.Verdict {
-	if !slices.ContainsFunc(plan.Changes, isSiteStart) {
+	if !slices.ContainsFunc(plan.Changes, isPreapproved) {
 		return planner.Judge(plan, r.policy)
 	}
 	rest := slices.DeleteFunc(slices.Clone(plan.Changes), func(ch planner.Change) bool {
-		return isSiteStart(ch) || len(ch.Operations) == 0 || ch.Action == planner.ActContinue
+		return isPreapproved(ch) || len(ch.Operations) == 0 || ch.Action == planner.ActContinue
 	})
 	return planner.Judge(&planner.Plan{Changes: rest, Errors: plan.Errors, Summary: plan.Summary}, r.policy)
 }

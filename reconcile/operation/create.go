@@ -214,7 +214,7 @@ func removeOwnDomain(ctx context.Context, r *Runner) error {
 
 // isStartedIfWanted reports whether the guest is running or is meant to be off.
 func isStartedIfWanted(ctx context.Context, r *Runner) (bool, error) {
-	if r.inst.Stopped {
+	if r.inst.Stopped || r.recordedStop() != nil {
 		return true, nil
 	}
 	d, err := r.requireDomain(ctx)

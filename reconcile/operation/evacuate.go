@@ -179,7 +179,7 @@ func leaveFencedSource(ctx context.Context, r *Runner) error {
 // shouldStart reports whether the evacuated guest is to be started: neither the record nor the spec has it stopped.
 func (r *Runner) shouldStart() bool {
 	want := r.desired.Index.Instances[r.inst.Address]
-	return !r.inst.Stopped && (want == nil || want.State != spec.Stopped)
+	return !r.inst.Stopped && r.recordedStop() == nil && (want == nil || want.State != spec.Stopped)
 }
 
 func isEvacuated(ctx context.Context, r *Runner) (bool, error) {

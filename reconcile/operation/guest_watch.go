@@ -43,7 +43,7 @@ func (w *guestWatch) run(ctx context.Context) (string, error) {
 	for w.began = time.Now(); ; {
 		want := r.watch()
 		want.MinHealthy = r.env.Record.State().CapTimeout(r.inst, want.MinHealthy)
-		if !want.IsSet() {
+		if !want.IsSet() || r.recordedStop() != nil { // A stop must not wait for the guest to get ready.
 			return "", nil
 		}
 		if w.mayYield && r.isSuperseded() {

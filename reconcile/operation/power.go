@@ -29,7 +29,7 @@ func (r *Runner) shutdown(ctx context.Context) error {
 			return err
 		}
 		deadline := began.Add(r.shutdownTimeout())
-		if p != hypervisor.PowerRunning || !time.Now().Before(deadline) {
+		if p != hypervisor.PowerRunning || !time.Now().Before(deadline) || r.isHard() {
 			return nil // The guest is off, can't react to the button, or is out of time.
 		}
 		if time.Since(pressed) >= r.times.Resend {
@@ -86,10 +86,10 @@ func (r *Runner) watchDomainEvents(
 	return hints
 }
 
-// forceOff cuts the power of a guest that should have shut down, and notes that in the history. A hard reboot asks for
-// exactly this, so it gets no note.
+// forceOff cuts the power of a guest that should have shut down, and notes that in the history. A hard reboot or stop
+// asks for exactly this, so it gets no note.
 func forceOff(ctx context.Context, r *Runner) error {
-	if r.op.Kind != state.Hard && r.canCommit() && !r.isCommitted(state.StepForced) {
+	if !r.isHard() && r.canCommit() && !r.isCommitted(state.StepForced) {
 		r.log.Warn("it didn't shut down in time: its power is cut", "shutdown_timeout", r.shutdownTimeout())
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err

@@ -138,7 +138,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	if err != nil {
 		return err
 	}
-	commands := t.revokeStuckCommands()
+	commands := append(t.revokeStuckCommands(), t.liftStopsOfRunning(seen, by)...)
 	for i := range t.spec.Hosts {
 		s := &t.spec.Hosts[i]
 		h := seen.Hosts[s.Address]

@@ -41,6 +41,8 @@ func (s *simulation) chores() []func() {
 		ask(planner.Ask{Action: planner.AskSnapshot, AllDisks: true}), s.restoreSnapshot, s.snapshotGuestWithVolumes,
 		s.snapshotVolume, s.restoreVolume, s.restoreVolume, edit(s.copyVolume), edit(s.copyVolume),
 		ask(planner.Ask{Action: planner.AskStart}), ask(planner.Ask{Action: planner.AskStop}),
+		ask(planner.Ask{Action: planner.AskStop, Record: true}),
+		func() { s.askOfAny(planner.Ask{Action: planner.AskStart}, hasRecordedStop) },
 		func() { s.askOfAny(planner.Ask{Action: planner.AskConfirm}, isResized) },
 		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
 		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
@@ -56,6 +58,8 @@ func (s *simulation) chores() []func() {
 		s.rebalance, func() { s.apply(40*time.Second, planner.Options{AllowPartial: true, MakeRoom: true}) },
 	}
 }
+
+func hasRecordedStop(in *state.Instance) bool { return in.RecordedStop != nil }
 
 // doChore does the next chore. They come in rounds of random order, so that none is left out for long.
 func (s *simulation) doChore() {

@@ -159,8 +159,8 @@ func describeMismatch(truth sim.Truth, st state.State, want *spec.Instance) stri
 	}
 	d, flavor := truth.Domains[at], st.Desired.Index.Flavors[want.Flavor]
 	switch {
-	case d.Power != powerOfState[want.State]:
-		return fmt.Sprintf("is %s and should be %s", d.Power, want.State)
+	case d.Power != powerOfState[have.WantedPower(want)]:
+		return fmt.Sprintf("is %s and should be %s", d.Power, have.WantedPower(want))
 	case st.HostMode(have.Host) == spec.ModeDrain:
 		return "is on the draining " + d.Host
 	case flavor != nil && have.Found == nil && d.Definition.MemoryMiB != int64(flavor.RAM):
