@@ -4,15 +4,36 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 func newStop(c *cli.Context) *cobra.Command {
-	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and update their state in the spec", func(*wire.Ask) {})
-	cmd.Long = `Stop shuts guests down. A guest that is still running after its shutdown_timeout has its power cut.` +
-		powerLong
+	var record, hard bool
+	var reason string
+	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and keep them off", func(ask *wire.Ask) {
+		ask.Record, ask.Hard, ask.Reason = record || hard, hard, reason
+	})
+	cmd.Long = `Stop shuts guests down. A guest that is still running after its shutdown_timeout has its power cut.
+
+The stop is recorded if you have no folder of the guest's stack, if its files can't be evaluated, or if
+the stack follows a branch. It then shows in every plan and in status, with who and why. It outlasts
+merges, repairs and evacuations, until somebody starts the guest or its block says "stopped" too.
+Recorded stops begin all at once, whatever the update block says.` + powerLong
 	cmd.Example = `  novaplan stop instance.mail
+  novaplan stop db -hard -reason "compromised, ticket 4711"
   novaplan stop 'instance.web[2]' -auto-approve
   novaplan stop shop-web-1              # module.shop.instance.web[1]`
+	cmd.Flags().StringVar(&reason, "reason", "", "say why in this `TEXT`, for the history, plans and status")
+	cmd.Flags().BoolVar(&record, "record", false, "record the stop, instead of editing the files here")
+	cmd.Flags().BoolVar(&hard, "hard", false,
+		"cut the power at once, instead of asking the guest to shut down; implies -record")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := state.CheckStopReason(reason); err != nil {
+			return cli.UsageError(cmd, "-reason: "+err.Error())
+		}
+		return run(cmd, args)
+	}
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -45,7 +46,7 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		}
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
-			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks})
+			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason})
 	}
 	return opts, nil
 }
@@ -57,7 +58,9 @@ func checkAskFields(ask wire.Ask) error {
 		given bool
 		of    []planner.AskAction
 	}{
-		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot}},
+		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot, planner.AskStop}},
+		{"record", ask.Record, []planner.AskAction{planner.AskStop}},
+		{"reason", ask.Reason != "", []planner.AskAction{planner.AskStop}},
 		{"all_disks", ask.AllDisks, []planner.AskAction{planner.AskSnapshot}},
 		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
 		{"host", ask.Host != "" && ask.From == "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
@@ -74,6 +77,14 @@ func checkAskFields(ask wire.Ask) error {
 					ask.Action, ask.Instance, field.name, field.of),
 			}
 		}
+	}
+	if ask.Action == string(planner.AskStop) && !ask.Record && (ask.Hard || ask.Reason != "") {
+		return &wire.Error{
+			Code: wire.CodeInvalid, Message: fmt.Sprintf("stop of %s: `hard` and `reason` need `record`", ask.Instance),
+		}
+	}
+	if err := state.CheckStopReason(ask.Reason); err != nil {
+		return &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	}
 	return nil
 }

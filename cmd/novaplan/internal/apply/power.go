@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,15 +20,24 @@ import (
 )
 
 // Power starts or stops the instances of opts.Asks. Where the folder in dir or the spec in force wants another state
-// than goal, it edits the folder and applies those instances. For the others it is a one-off event.
+// than goal, it edits the folder and applies those instances. For the others it is a one-off event. If there are no
+// files to edit, or a branch would take the edit back, a stop is recorded instead.
 func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, command string, goal spec.Power) error {
-	if opts.AsApplied || !specdir.HasSpec(dir) || opts.Locate(c, dir, command).IsOtherStack(ctx) {
-		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+	setting := findPowerSetting(ctx, c, dir, opts, command)
+	setting.reason = opts.takeReason()
+	if opts.AsApplied || slices.ContainsFunc(opts.Asks, isRecorded) || !specdir.HasSpec(dir) ||
+		opts.Locate(c, dir, command).IsOtherStack(ctx) ||
+		setting.followsBranch && (goal == spec.Stopped || !needsFolder(previewEvent(ctx, c, dir, opts, command))) {
+		return actWithoutEdit(ctx, c, dir, opts, command, setting)
 	}
 	folder, err := opts.Source.Load(ctx, c, dir)
 	if err != nil {
-		c.Notef("To %s what the spec in force allows, whatever the files say: -as-applied.", command)
-		return err
+		if _, isShown := errors.AsType[cli.ExitCode](err); !isShown {
+			c.PrintError(err)
+		}
+		c.Notef("The files here can't be used, so this goes by the spec that was applied last, and edits nothing.\n")
+		opts.AsApplied = true
+		return actWithoutEdit(ctx, c, dir, opts, command, setting)
 	}
 	targeted, addresses := *opts, []spec.Address(nil)
 	for _, ask := range opts.Asks {
@@ -35,7 +45,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		targeted.Target = append(targeted.Target, ask.Instance)
 	}
 	if !hasInstances(folder.Spec, addresses) { // Targeting an instance that the folder lacks would terminate it.
-		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+		return actWithoutEdit(ctx, c, dir, opts, command, setting)
 	}
 	// A module takes one edit for all its guests.
 	addresses = slices.Concat(opts.Modules, slices.DeleteFunc(addresses, func(a spec.Address) bool {
@@ -133,13 +143,17 @@ func hasInstances(s *spec.Spec, addresses []spec.Address) bool {
 func checkEditOnly(plan *wire.Plan, command string) error {
 	for i := range plan.Changes {
 		if verb := harmOf(&plan.Changes[i]); verb != "" {
-			return &wire.Error{
+			refusal := &wire.Error{
 				Code:    api.CodeRefused,
 				Message: fmt.Sprintf("%s would also %s %s", command, verb, plan.Changes[i].Address),
 				Detail: []string{"The files here differ from the spec in force in more than this edit. " +
 					"Bring them up to date, or apply them first: " +
 					advise.Command("plan -target %s", plan.Changes[i].Address) + " shows what that does."},
 			}
+			if command == "stop" {
+				refusal.Detail = append(refusal.Detail, "To stop it without the files, add -record.")
+			}
+			return refusal
 		}
 	}
 	return nil

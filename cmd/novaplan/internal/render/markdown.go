@@ -82,6 +82,7 @@ func PlanMarkdown(p *wire.Plan, o Options, about Comment) string {
 			m.code("diff", part(some, brief, (*planText).writeChanges), highlightRoom)
 		}
 	}
+	m.recordedStops(p)
 	if warnings = about.Warnings + warnings; warnings != "" {
 		m.fold(Count(max(1, strings.Count("\n"+warnings, "\nWarning:")), "warning"), "text", warnings, warningsRoom)
 	}

@@ -86,7 +86,7 @@ func (t *planText) subjectOf(m wire.Message) string {
 // causeOf returns the key by which messages are grouped.
 func (t *planText) causeOf(m wire.Message) alike.Key {
 	kind, text := kindOf(m.Address), m.Summary+"\n"+strings.Join(m.Detail, "\n")
-	if kind == "" || kind == "check" { // A check's text is the user's.
+	if kind == "" || kind == "check" || m.Code == codeRecordedStop { // The text of the last two is a user's.
 		return alike.Key{Same: text, Similar: m.Code + text}
 	}
 	short := spec.Address(m.Address).Short()

@@ -55,7 +55,7 @@ func (f *finder) addStrandedGuests() {
 		var stranded []spec.Address
 		for _, g := range host.Guests {
 			switch {
-			case f.IsUndecided(key), !shouldRun(f.State.Desired.Index.Instances[g.Address]):
+			case f.IsUndecided(key), !f.shouldRun(g.Address):
 			case g.Outcome == plan.WaitsLocal, g.Outcome == plan.WaitsTied:
 				bound = append(bound, g.Address)
 			case g.To == "":

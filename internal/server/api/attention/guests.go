@@ -16,8 +16,11 @@ import (
 
 const advisePlan = "`novaplan plan` shows how to go on"
 
-func shouldRun(want *spec.Instance) bool {
-	return want != nil && (want.State == spec.Running || want.State == "")
+// shouldRun reports whether the spec in force wants a guest running, and no recorded stop overrules that.
+func (f *finder) shouldRun(a spec.Address) bool {
+	in, _ := f.State.Instances.Get(string(a))
+	want := f.State.Desired.Index.Instances[a]
+	return want != nil && cmp.Or(in.WantedPower(want), spec.Running) == spec.Running
 }
 
 func (f *finder) addGuests() {
@@ -29,7 +32,7 @@ func (f *finder) addGuests() {
 			why := strings.ReplaceAll(in.Why, "; "+advise.Resolve(a), "")
 			f.add(keyOf(Frozen, a, ""), "frozen: "+why, advise.Command("resolve %s", a)+" shows its copies")
 		}
-		wanted := shouldRun(st.Desired.Index.Instances[a])
+		wanted := f.shouldRun(a)
 		switch {
 		case o != nil && !o.Reachable && wanted && a.Tenant() != "":
 			f.add(keyOf(GuestDown, a, ""), "its host doesn't answer, so it may be down",
@@ -49,7 +52,7 @@ func (f *finder) addGuests() {
 	}
 	for i := range st.Desired.Spec.Instances {
 		want := &st.Desired.Spec.Instances[i]
-		if _, placed := st.Instances.Get(string(want.Address)); placed || !shouldRun(want) {
+		if _, placed := st.Instances.Get(string(want.Address)); placed || !f.shouldRun(want.Address) {
 			continue
 		}
 		if worked[want.Address].After(f.Now) {
@@ -154,7 +157,7 @@ func (f *finder) addDifference(d drift.Finding) {
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message, advise.Resolve(d.Address))
 	case d.Kind == drift.Disk:
 		f.add(keyOf(DiskLost, d.Address, ""), d.Message, advisePlan)
-	case d.Kind == drift.Missing && shouldRun(f.State.Desired.Index.Instances[d.Address]):
+	case d.Kind == drift.Missing && f.shouldRun(d.Address):
 		f.addGuestDown(d)
 	case d.Kind == drift.Claim && f.Seen.Hosts[d.Address].Inventory.Owner == "":
 		f.add(keyOf(Drift, d.Address, string(d.Kind)), d.Message,

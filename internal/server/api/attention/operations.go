@@ -66,7 +66,7 @@ func (f *finder) addInterrupted(op *state.Operation) {
 	} else {
 		item.Problem += "; the guest isn't seen to run"
 	}
-	if op.Action != state.Create && shouldRun(f.State.Desired.Index.Instances[in.Address]) &&
+	if op.Action != state.Create && f.shouldRun(in.Address) &&
 		!slices.ContainsFunc(domains, func(d activeDomain) bool { return d.Power == planner.PowerRunning }) {
 		item.Severity = critical
 	}

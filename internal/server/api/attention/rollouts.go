@@ -16,7 +16,7 @@ func (f *finder) addSetbacks() {
 		if want == nil {
 			continue
 		}
-		if s.Away && shouldRun(want) && f.byKey[keyOf(GuestDown, a, "")] == nil {
+		if s.Away && f.shouldRun(a) && f.byKey[keyOf(GuestDown, a, "")] == nil {
 			remedy := advise.Command("console -log %s", a) + " shows its boot, and `novaplan apply` checks it again"
 			if s.Action == state.Rebuild && !s.Reverted {
 				remedy += "; " + cmp.Or(planner.Objection(f.State, in, planner.AskRevert),

@@ -42,7 +42,7 @@ func (c Census) Instances() iter.Seq[wire.Instance] {
 				Flavor: string(have.Flavor), State: v.observedState(have), Wanted: "absent",
 			}
 			if want := v.desired.Index.Instances[have.Address]; want != nil {
-				in.Wanted = string(want.State)
+				in.Wanted = string(have.WantedPower(want))
 			}
 			if !yield(in) {
 				return

@@ -59,8 +59,8 @@ func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.
 func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) wire.Instance {
 	out := wire.Instance{State: "absent", Wanted: "absent", Addresses: []string{}, NICs: []wire.NIC{}}
 	if want != nil {
-		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name, string(want.State),
-			string(want.Flavor)
+		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name,
+			string(have.WantedPower(want)), string(want.Flavor)
 		out.Image, out.Metadata = string(want.Image), withoutLogins(want.Metadata)
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
@@ -111,7 +111,24 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if o := have.DeviceObstacle(); o != nil && out.Note == "" && out.State != string(spec.Stopped) {
 		out.Note = o.String()
 	}
+	showRecordedStop(&out, have.RecordedStop)
 	return out
+}
+
+// showRecordedStop adds a stop, which may be nil, and says so if the guest isn't seen to be off.
+func showRecordedStop(out *wire.Instance, stop *state.RecordedStop) {
+	if stop == nil {
+		return
+	}
+	out.RecordedStop = &wire.RecordedStop{By: stop.By, Reason: stop.Reason, At: stop.At}
+	note := stop.String()
+	if !slices.Contains([]string{string(spec.Stopped), string(spec.Suspended), "crashed"}, out.State) {
+		note += "; not known to be off"
+	}
+	if out.Note != "" {
+		note += "; " + out.Note
+	}
+	out.Note = note
 }
 
 // nameInForce returns the name that the spec in force gives a guest. The record has the one of its first boot, which

@@ -48,7 +48,7 @@ declare namespace wire {
     guest_addresses?: { ip: string; mac: string }[];
     disks: Disk[]; boot_volume?: string;
     snapshots: { address: string; at: string; how: string; disks?: string; backup?: boolean }[];
-    backups?: Backup[]; owner?: 'api';
+    backups?: Backup[]; owner?: 'api'; recorded_stop?: { by?: string; reason?: string; at: string };
   }
   interface Backup {
     id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
@@ -159,7 +159,7 @@ declare namespace wire {
   }
   interface Ask {
     action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string;
-    snapshot?: string; all_disks?: boolean;
+    snapshot?: string; all_disks?: boolean; record?: boolean; reason?: string;
   }
   interface PlanRequest { from?: { pending?: string; revision?: number }; options?: { asks: Ask[] } }
   interface Applied { request: string; revision: number; operations: unknown[] }

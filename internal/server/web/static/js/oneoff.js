@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import { capitalize, command, dotted, short } from './format.js';
 import { Objection } from './objection.js';
 import { isEmpty } from './plan.js';
-import { powerActions, powerQuestion } from './power.js';
+import { editQuestion, powerActions, powerQuestion } from './power.js';
 import { Proposal } from './proposal.js';
 import { mayChange, redrawNow, store } from './store.js';
 import { bind, button, focus, nameOf } from './widgets.js';
@@ -30,6 +30,12 @@ function destination(ask) {
 /** The options of each action. @type {Record<string, (ask: wire.Ask) => import('./dom.js').Child>} */
 const options = {
   reboot: (ask) => checkbox(ask, 'hard', 'Hard: cut the power at once'),
+  stop: (ask) => [
+    h('label', 'Reason', h('input', {
+      ...bind(ask.reason ?? '', (reason) => (ask.reason = reason)), maxlength: 200, placeholder: 'shown in every plan',
+    })),
+    checkbox(ask, 'hard', 'Hard: cut the power at once'),
+  ],
   migrate: (ask) => [destination(ask), checkbox(ask, 'cold', 'Cold: shut it down, and start it there')],
   snapshot: (ask) => [
     h('label', 'Name',
@@ -72,7 +78,7 @@ export function oneOffEvents(instance) {
   function opener(action, detail, name, field = 'name') {
     const id = `ask-${action}${name ?? ''}`;
     const toggle = () => {
-      const ask = { action, instance, [field]: name };
+      const ask = { action, instance, [field]: name, ...action === 'stop' && { record: true } };
       open = open?.id === id ? undefined : {
         id, ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask),
         power: detail && powerQuestion(action, detail, close),
@@ -96,6 +102,10 @@ export function oneOffEvents(instance) {
     if (event.key === 'Escape') close();
   };
 
+  function showEdit() {
+    if (open) open.power = editQuestion('stop', instance, close);
+  }
+
   function question() {
     if (!open) return undefined;
     if (open.power) return h('div', { onkeydown }, open.power());
@@ -110,6 +120,7 @@ export function oneOffEvents(instance) {
       proposal.render(),
       h('div', isPossible && objection.render()),
       proposal.decision(button('Leave it', close),
+        ask.action === 'stop' && button('Edit its files instead', showEdit),
         isPossible && objection.isClear && proposal.button(label, '', close)));
   }
 

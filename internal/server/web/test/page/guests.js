@@ -70,8 +70,24 @@ const steps = {
     await until(async () => (await server.json('status')).trash.length === 1);
   },
 
+  async 'a stop is recorded with its reason, until the guest is started'() {
+    await ann.press('Stop');
+    await ann.page.getByLabel('Reason').fill('<b>leaks</b>');
+    await ann.sees('Interrupts 1 guest');
+    await ann.audit('stop');
+    await ann.press('Stop web-a');
+    await ann.sees('stopped', '.tag');
+    await ann.sees(/stopped by .*<b>leaks<\/b>/, '.notice');
+    await ann.press('Start');
+    await ann.sees('ends its recorded stop');
+    await ann.press('Start web-a');
+    await ann.sees('running', '.tag');
+    assert.equal((await server.json('status')).instances[0].recorded_stop, undefined);
+  },
+
   async 'a guest of a folder is stopped by its patch'() {
     await ann.press('Stop');
+    await ann.press('Edit its files instead');
     await ann.sees(`novaplan stop 'instance.web["a"]'`);
     await ann.sees('Interrupts 1 guest');
     const [download] = await Promise.all([ann.page.waitForEvent('download'), ann.press('Download')]);
@@ -92,6 +108,7 @@ const steps = {
     await ann.sees('team-1-vm', '.c-name');
     await ann.visit('#/instance/team-1-vm');
     await ann.press('Stop');
+    await ann.press('Edit its files instead');
     await ann.sees('Interrupts 1 guest');
     const [download] = await Promise.all([ann.page.waitForEvent('download'), ann.press('Download')]);
     execFileSync('git', ['apply', await download.path()], { cwd: server.path('spec') });
