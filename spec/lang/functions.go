@@ -119,12 +119,12 @@ func (ev *evaluator) functions() map[string]function.Function {
 		"concat":       ev.concatFunc(),
 		"format":       ev.limitFormat(stdlib.FormatFunc),
 		"formatlist":   ev.limitFormat(stdlib.FormatListFunc),
-		"jsondecode":   ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, maxDecodeDepth/20),
+		"jsondecode":   stdlib.JSONDecodeFunc,
 		"range":        ev.rangeFunc(),
 		"regexreplace": replaceFunc(ev.replaceRegexp),
 		"replace":      replaceFunc(ev.replace),
 		"setproduct":   ev.setProductFunc(),
-		"yamldecode":   ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, maxDecodeDepth),
+		"yamldecode":   yaml.YAMLDecodeFunc,
 	}
 	maps.Copy(fs, statelessFunctions)
 	maps.Copy(fs, ev.fileFunctions())
@@ -239,56 +239,6 @@ func withArgCheck(f function.Function, check func(args []cty.Value) error) funct
 	}
 	s.Impl = func(args []cty.Value, _ cty.Type) (cty.Value, error) { return f.Call(args) }
 	return function.New(s)
-}
-
-// maxDecodeDepth limits the nesting of yamldecode's input. The limit for jsondecode is a twentieth of it, because JSON
-// depth is counted exactly.
-const maxDecodeDepth = 200_000
-
-// limitNesting wraps a recursive decoder so that it refuses input that would overflow the stack.
-func (ev *evaluator) limitNesting(f function.Function, depthOf func(string) int, limit int) function.Function {
-	return withArgCheck(f, func(args []cty.Value) error {
-		if !args[0].IsKnown() || args[0].IsNull() || args[0].Type() != cty.String {
-			return nil
-		}
-		if depthOf(args[0].AsString()) > limit {
-			return fmt.Errorf("the text is nested too deeply: it is limited to %d", limit)
-		}
-		return nil
-	})
-}
-
-// depthOfJSON returns the deepest nesting of brackets outside of strings.
-func depthOfJSON(s string) int {
-	depth, deepest := 0, 0
-	src := []byte(s)
-	for i := 0; i < len(src); i++ {
-		switch src[i] {
-		case '[', '{':
-			depth++
-			deepest = max(deepest, depth)
-		case ']', '}':
-			depth--
-		case '"':
-			i = stringEnd(src, i) - 1
-		}
-	}
-	return deepest
-}
-
-// depthOfYAML returns an upper bound of the nesting. It ignores closing brackets on lines with a quote or a comment,
-// where they may be text.
-func depthOfYAML(s string) int {
-	depth, deepest := 0, 0
-	for line := range strings.Lines(s) {
-		indent := len(line) - len(strings.TrimLeft(line, " -?")) // Block style nests by indentation.
-		depth += strings.Count(line, "[") + strings.Count(line, "{")
-		deepest = max(deepest, depth+indent)
-		if !strings.ContainsAny(line, `'"#`) {
-			depth = max(0, depth-strings.Count(line, "]")-strings.Count(line, "}"))
-		}
-	}
-	return deepest
 }
 
 // limitFormat refuses widths that would fill the memory.

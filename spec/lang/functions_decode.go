@@ -89,6 +89,9 @@ func (ev *evaluator) checkDecodedKeys(keys []writtenKey, text cty.Value, file *d
 
 // decodeJSON is the decoder of jsondecode.
 func decodeJSON(library function.Function, text string) (cty.Value, []writtenKey, error) {
+	if depthOfJSON(text) > maxDataDepth {
+		return cty.NilVal, nil, errTooDeep
+	}
 	v, err := library.Call([]cty.Value{cty.StringVal(text)})
 	if err != nil {
 		return v, nil, err

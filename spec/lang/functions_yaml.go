@@ -18,6 +18,9 @@ import (
 // decodeYAML is the decoder of yamldecode. Terraform's library decides what is valid and what scalars mean. But it
 // tells no lines, and lets the last key win in a merge, so a document with merges is put together from its nodes.
 func decodeYAML(library function.Function, text string) (cty.Value, []writtenKey, error) {
+	if err := checkYAMLDepth(text); err != nil {
+		return cty.NilVal, nil, withSpacingHint(err, text)
+	}
 	v, err := library.Call([]cty.Value{cty.StringVal(text)})
 	if err != nil {
 		return v, nil, withSpacingHint(err, text)
