@@ -60,7 +60,7 @@ func writeDiagnostic(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hc
 		}
 	}
 	if d.Detail != "" {
-		b.WriteString("\n" + wrapText(escape.Text(maskText(d.Detail)), opts.Width) + "\n")
+		b.WriteString("\n" + wrapText(escape.Text(detailOf(d, files)), opts.Width) + "\n")
 	}
 	b.WriteString("\n")
 }
@@ -146,7 +146,7 @@ func ToJSON(diags hcl.Diagnostics, files map[string]*hcl.File) DiagnosticsJSON {
 	out := DiagnosticsJSON{FormatVersion: "1.0", Valid: !diags.HasErrors(), Diagnostics: []DiagnosticJSON{}}
 	for _, d := range diags {
 		j := DiagnosticJSON{
-			Severity: "error", Summary: maskText(d.Summary), Detail: maskText(d.Detail), Snippet: snippetOf(d, files),
+			Severity: "error", Summary: maskText(d.Summary), Detail: detailOf(d, files), Snippet: snippetOf(d, files),
 		}
 		if d.Severity == hcl.DiagWarning {
 			j.Severity = "warning"
@@ -172,23 +172,16 @@ func WriteJSON(w io.Writer, diags hcl.Diagnostics, files map[string]*hcl.File) e
 
 // snippetOf cuts the first line of the subject out of its file.
 func snippetOf(d *hcl.Diagnostic, files map[string]*hcl.File) *SnippetJSON {
-	if d.Subject == nil || d.Extra == (withoutSnippet{}) {
+	file := sourceOfSubject(d, files)
+	if file == nil || d.Extra == (withoutSnippet{}) {
 		return nil
 	}
-	f := files[d.Subject.Filename]
-	if f == nil || d.Subject.Start.Byte < 0 || d.Subject.Start.Byte > len(f.Bytes) {
-		return nil
-	}
-	start := bytes.LastIndexByte(f.Bytes[:d.Subject.Start.Byte], '\n') + 1
-	end := len(f.Bytes)
-	if i := bytes.IndexByte(f.Bytes[start:], '\n'); i >= 0 {
-		end = start + i
-	}
+	start, end := lineAround(file, d.Subject.Start.Byte)
 	if d.Subject.Start.Byte-start > maxSnippetBytes {
 		start = d.Subject.Start.Byte - maxSnippetBytes/4
 	}
 	end = min(end, start+maxSnippetBytes)
-	code := maskLoginsInRange(f.Bytes, start, end)
+	code := maskSpans(maskLoginsInRange(file, start, end), start, secretSpans(file, d.Subject.Start.Byte))
 	from := min(d.Subject.Start.Byte-start, len(code))
 	to := min(max(d.Subject.End.Byte-start, from), len(code))
 	s := &SnippetJSON{StartLine: d.Subject.Start.Line, Values: valuesOf(d)}
@@ -218,7 +211,7 @@ func valuesOf(d *hcl.Diagnostic) []ValueJSON {
 	seen := map[string]bool{}
 	for _, t := range d.Expression.Variables() {
 		name := traversalText(t)
-		if seen[name] {
+		if seen[name] || secretReference.MatchString(name) {
 			continue
 		}
 		seen[name] = true

@@ -45,6 +45,11 @@ func formatSource(name string, src []byte) (out, shown []byte, diags hcl.Diagnos
 	if file, diags := hclsyntax.ParseConfig(text, name, hcl.InitialPos); diags.HasErrors() {
 		cr := correctSyntax(name, text, file, diags, lim)
 		if shown = cr.source(); cr.diags.HasErrors() {
+			for _, d := range cr.diags {
+				if strings.HasSuffix(name, ".npvars") && d.Subject != nil && d.Subject.Start.Byte <= len(shown) {
+					hideLine(d, shown)
+				}
+			}
 			return nil, shown, cr.diags
 		}
 	}

@@ -24,6 +24,8 @@ type inputs struct {
 	files  []varFile // -var-file, as given
 	flags  map[string]string
 	failed map[string]bool // variables whose given value couldn't be read
+	// read has the values of each variables file by its name. They are nil if the file has a mistake in its syntax.
+	read map[string]hcl.Attributes
 }
 
 type varFile struct {
@@ -86,25 +88,28 @@ func pathFrom(dir, path string) string {
 // findInputs reads the variable files of the folder and those named by the options.
 func (ld *loader) findInputs() *inputs {
 	in := &inputs{env: map[string]string{}, flags: ld.opts.Vars, failed: map[string]bool{}}
+	in.read = map[string]hcl.Attributes{}
 	for _, e := range ld.opts.Env {
 		if name, value, ok := strings.Cut(e, "="); ok && strings.HasPrefix(name, EnvPrefix) {
 			in.env[strings.TrimPrefix(name, EnvPrefix)] = value
 		}
 	}
 	for _, name := range ld.varNames {
-		if attrs, ok := ld.readVarFile(name, filepath.Join(ld.dir, name)); ok {
+		if attrs, ok := ld.readVarFile(in, name, filepath.Join(ld.dir, name)); ok {
 			in.auto = append(in.auto, varFile{name, attrs})
 		}
 	}
 	for _, name := range ld.opts.VarFiles {
-		if attrs, ok := ld.readVarFile(name, name); ok {
+		if attrs, ok := ld.readVarFile(in, name, name); ok {
 			in.files = append(in.files, varFile{name, attrs})
 		}
 	}
 	return in
 }
 
-func (ld *loader) readVarFile(name, path string) (hcl.Attributes, bool) {
+func (ld *loader) readVarFile(in *inputs, name, path string) (hcl.Attributes, bool) {
+	before := ld.ev.errors
+	in.read[name] = nil
 	src, ok := ld.readFile(name, path)
 	if !ok {
 		return nil, false
@@ -116,6 +121,9 @@ func (ld *loader) readVarFile(name, path string) (hcl.Attributes, bool) {
 	attrs, diags := f.Body.JustAttributes()
 	for _, d := range diags {
 		ld.ev.add(d)
+	}
+	if ld.ev.errors == before {
+		in.read[name] = attrs
 	}
 	return attrs, !diags.HasErrors()
 }

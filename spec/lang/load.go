@@ -125,8 +125,9 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 	ctx := ld.ev.ctx
 	f := &Folder{Dir: ld.dir, Spec: &spec.Spec{}, Files: ld.files, ev: ld.ev, saved: ld.saved}
+	in := &inputs{}
 	if ld.listFiles(dir) {
-		in := ld.findInputs()
+		in = ld.findInputs()
 		for _, name := range ld.specNames {
 			if ctx.Err() == nil {
 				ld.loadFile(name)
@@ -147,6 +148,7 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 		})
 	}
 	diags := ld.relocateDiagnostics(ld.ev.diags)
+	ld.hideGivenValues(diags, in)
 	sortDiagnostics(diags)
 	return f, diags
 }

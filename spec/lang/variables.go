@@ -156,7 +156,7 @@ func (ev *evaluator) resolveVariable(v *variable, in *inputs) {
 		val, diags := ev.evaluate(v.def, nil)
 		if diags.HasErrors() {
 			hint := ""
-			if refs := v.def.Variables(); len(refs) > 0 {
+			if refs := v.def.Variables(); len(refs) > 0 && !v.sensitive {
 				hint = constantHint(refs[0], v.typ)
 			}
 			ev.errorf(v.def.Range(), "Invalid default",

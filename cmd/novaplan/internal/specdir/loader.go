@@ -48,10 +48,10 @@ func (l *Loader) effectiveLimits() Limits {
 func (l *Loader) langOptions(c *cli.Context) (lang.Options, error) {
 	o := lang.Options{Vars: map[string]string{}, VarFiles: l.VarFiles, Env: c.Env, Version: c.Build.Release}
 	o.Overlay, o.AllowUnset = l.Overlay, l.AllowUnset
-	for _, v := range l.Vars {
+	for i, v := range l.Vars {
 		name, value, ok := strings.Cut(v, "=")
 		if !ok || name == "" {
-			return o, fmt.Errorf("-var %q: want NAME=VALUE", v)
+			return o, fmt.Errorf("-var number %d: want NAME=VALUE", i+1) // Its text may be a secret.
 		}
 		o.Vars[name] = value
 	}
