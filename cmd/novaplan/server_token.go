@@ -107,12 +107,13 @@ func newJoinTokenList(c *cli.Context) *cobra.Command {
 }
 
 func newJoinTokenRevoke(c *cli.Context) *cobra.Command {
-	return &cobra.Command{
+	var r revocation
+	return r.addFlag(&cobra.Command{
 		Use:     "delete ID|TOKEN",
 		Aliases: []string{"revoke"},
 		Short:   "Revoke a join token at once",
-		Long: `Delete makes a join token useless. Whoever has used it already stays: remove a server with novaplan
-operator raft delete, and end a login with novaplan token delete.`,
+		Long: `Delete makes a join token useless. If somebody else has logged in with it, that login ends too. A server
+that has joined with it stays a member. Delete lists what stems from the token and is still valid.`,
 		Example: "  novaplan server token delete 3f9a1c2b7d10",
 		Args:    cli.OneArg("the id of a join token; `novaplan server token list` shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -125,12 +126,13 @@ operator raft delete, and end a login with novaplan token delete.`,
 				id = token.ID()
 			}
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
-				if err := s.RevokeJoinToken(cmd.Context(), id); err != nil {
+				revoked, err := r.on(s).JoinToken(cmd.Context(), id)
+				if err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(c.Out, "Join token %s is revoked.\n", id)
-				return err
+				fmt.Fprintf(c.Out, "Join token %s is revoked.\n", id)
+				return r.report(c, revoked)
 			})
 		},
-	}
+	})
 }

@@ -17,11 +17,15 @@ import (
 
 func newCertRevoke(c *cli.Context) *cobra.Command {
 	var name string
+	var r revocation
 	cmd := &cobra.Command{
 		Use:   "revoke FILE|SERIAL",
 		Short: "Revoke a certificate at once, at all servers",
 		Long: `Revoke ends a certificate early, such as that of a lost laptop. All servers refuse it from then on, and
 close its connections. This can't be undone. novaplan tls cert show prints a certificate's serial number.
+
+The unused join tokens that were made under the certificate's name end too. Revoke lists the tokens and
+other credentials that stem from that name. They stay valid unless you add -derived.
 
 If the certificate is that of a server which renews its own, all its earlier and later certificates end too. To take a
 server out of the cluster, use novaplan operator raft delete.
@@ -36,17 +40,24 @@ replace the authority as docs/servers/archives.md says.`,
 			if err != nil {
 				return cli.UsageError(cmd, err.Error())
 			}
+			if revoked.Name == "" && r.derived {
+				return cli.UsageError(cmd, "-derived finds credentials by the certificate's name: give it with -name")
+			}
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
-				if err := s.RevokeCertificate(cmd.Context(), revoked); err != nil {
+				result, err := r.on(s).Certificate(cmd.Context(), revoked)
+				if err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(c.Out, "Certificate %s is revoked.\n", revoked.Serial)
-				return err
+				fmt.Fprintf(c.Out, "Certificate %s is revoked.\n", revoked.Serial)
+				if revoked.Name == "" {
+					c.Notef("To find the tokens that its holder has made, repeat this with -name.")
+				}
+				return r.report(c, result)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "record this `NAME` as the holder, if you give only a serial number")
-	return cmd
+	return r.addFlag(cmd)
 }
 
 // readRevocation builds a revocation from a certificate file, or from a serial number and a name.

@@ -143,22 +143,27 @@ func tokenID(text string) string {
 }
 
 func newTokenRevoke(c *cli.Context) *cobra.Command {
-	return &cobra.Command{
+	var r revocation
+	return r.addFlag(&cobra.Command{
 		Use:     "delete ID",
 		Aliases: []string{"revoke"},
 		Short:   "Revoke a token at once",
 		Long: `Delete revokes a token at once, on all servers. You can give its ID or the whole token. For a while,
-novaplan token list still shows it as revoked.`,
+novaplan token list still shows it as revoked.
+
+Its sessions, console links, access keys and unused join tokens end with it. Delete lists the tokens and
+other credentials that stem from it. They stay valid unless you add -derived.`,
 		Example: "  novaplan token delete 3f9a1c2b7d10",
 		Args:    cli.OneArg("the id of a token; `novaplan token list` shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
-				if err := s.RevokeToken(cmd.Context(), tokenID(args[0])); err != nil {
+				revoked, err := r.on(s).Token(cmd.Context(), tokenID(args[0]))
+				if err != nil {
 					return err
 				}
 				c.Notef("Revoked.")
-				return nil
+				return r.report(c, revoked)
 			})
 		},
-	}
+	})
 }

@@ -201,6 +201,10 @@ func (c *Client) Members(ctx context.Context) (*wire.Members, error) {
 // RemoveMember removes a member permanently. A leader steps down before it is removed, so the request is repeated with
 // the next leader. If a response is lost, the removal counts as done once the member is no longer listed.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
+	return c.removeMember(ctx, id, new(wire.Revoked))
+}
+
+func (c *Client) removeMember(ctx context.Context, id string, out *wire.Revoked) error {
 	tries := 0
 	before, err := c.Members(ctx)
 	for ; shouldFailOver(err) && tries < removeTries; tries++ {
@@ -214,7 +218,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	}
 	there := hasMember(before, id)
 	for tries = 0; ; {
-		err := c.call(ctx, http.MethodDelete, "/v1/members/"+url.PathEscape(id), nil, &struct{}{})
+		err := c.call(ctx, http.MethodDelete, "/v1/members/"+url.PathEscape(id), nil, out)
 		if err == nil {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
 )
 
 func (h *Handler) registerCertificateRoutes() {
@@ -25,7 +26,12 @@ func (h *Handler) registerCertificateRoutes() {
 	}, h.listRevokedCertificates)
 }
 
-func (h *Handler) revokeCertificate(ctx context.Context, req *in[wire.Revocation]) (*out[struct{}], error) {
+type revocationInput struct {
+	Derived bool `query:"derived" doc:"also revoke the tokens and access keys that stem from its name"`
+	Body    wire.Revocation
+}
+
+func (h *Handler) revokeCertificate(ctx context.Context, req *revocationInput) (*out[wire.Revoked], error) {
 	if err := h.requireServedLevel(ctx); err != nil {
 		return nil, err
 	}
@@ -36,10 +42,21 @@ func (h *Handler) revokeCertificate(ctx context.Context, req *in[wire.Revocation
 		}
 	}
 	c := callOf(ctx)
-	return &out[struct{}]{}, h.propose(ctx, state.Command{RevokeCertificate: &state.RevokeCertificate{
+	// The commit ends the request of somebody who revokes their own certificate.
+	err := h.propose(context.WithoutCancel(ctx), state.Command{RevokeCertificate: &state.RevokeCertificate{
 		Serial: serial, Name: req.Body.Name, Role: req.Body.Role, Expires: req.Body.Expires,
 		By: c.caller.String(), Request: c.requestID, From: c.caller.From,
 	}})
+	if err != nil {
+		return nil, err
+	}
+	holder := auth.Caller{Kind: auth.Certificate, Name: req.Body.Name}
+	if server, ok := h.Record.State().Enrolled.Get(serial[:min(len(serial), state.SeriesDigits)]); ok {
+		holder = auth.Caller{Kind: auth.Member, Name: server.Name}
+	} else if req.Body.Role == auth.RoleServer {
+		holder.Kind = auth.Member
+	}
+	return h.revokeDerived(ctx, req.Derived, holder.String())
 }
 
 func (h *Handler) listRevokedCertificates(context.Context, *struct{}) (*out[wire.Revocations], error) {

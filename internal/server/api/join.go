@@ -40,10 +40,8 @@ func (h *Handler) registerJoinRoutes() {
 	}, h.listJoinTokens)
 	register(h, admins(), huma.Operation{
 		OperationID: "revoke-join-token", Method: http.MethodDelete, Path: "/v1/join/tokens/{id}", Tags: tags,
-		Summary: "Revoke a join token at once", DefaultStatus: http.StatusOK,
-	}, func(ctx context.Context, req *idInput) (*out[struct{}], error) {
-		return &out[struct{}]{}, h.proposeEnroll(ctx, state.Enroll{RevokeToken: req.ID})
-	})
+		Summary: "Revoke a join token at once, and the login that it gave", DefaultStatus: http.StatusOK,
+	}, h.revokeJoinToken)
 	// The leader answers, because a member that has just started may still have an earlier authority, or none.
 	register(h, logins(), huma.Operation{
 		OperationID: "authority", Method: http.MethodGet, Path: "/v1/join/authority", Tags: tags,
@@ -128,6 +126,13 @@ func (h *Handler) createJoinToken(ctx context.Context, req *in[wire.JoinTokenReq
 	made := h.fromJoinToken(entry)
 	made.Secret = token.Text()
 	return respond(made)
+}
+
+func (h *Handler) revokeJoinToken(ctx context.Context, req *revokeInput) (*out[wire.Revoked], error) {
+	if err := h.proposeEnroll(ctx, state.Enroll{RevokeToken: req.ID}); err != nil {
+		return nil, err
+	}
+	return h.revokeDerived(ctx, req.Derived, joinTokenMaker+req.ID)
 }
 
 func (h *Handler) fromJoinToken(t *state.JoinToken) wire.JoinToken {
@@ -248,10 +253,13 @@ func (h *Handler) logInAsAdmin(ctx context.Context, req *in[wire.AdminLoginReque
 	c := callOf(ctx)
 	create := &state.CreateToken{
 		Name: req.Body.Name, Role: state.Admin, Expires: h.tokenExpiry(wire.TokenRequest{}),
-		By: "join token " + token.ID, Request: c.requestID, From: c.caller.From,
+		By: joinTokenMaker + token.ID, Request: c.requestID, From: c.caller.From,
 	}
 	create.ID, login.Secret, create.Hash = auth.NewToken()
 	use := state.Enroll{UseToken: &state.UseJoinToken{ID: token.ID, Login: create}, By: create.By}
+	if token.By != "" {
+		create.By += madeBy + token.By
+	}
 	if err := h.proposeEnroll(ctx, use); err != nil {
 		return nil, explainJoinRefusal(err, token, "")
 	}

@@ -28,8 +28,12 @@ func (h *Handler) registerMemberRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "remove-member", Method: http.MethodDelete, Path: "/v1/members/{id}", Tags: []string{"members"},
 		Summary: "Remove a member for good", DefaultStatus: http.StatusOK,
-	}, func(ctx context.Context, req *idInput) (*out[struct{}], error) {
-		return h.changeMember(ctx, "removed", req.ID, func() error { return h.removeMember(ctx, req.ID) })
+	}, func(ctx context.Context, req *idInput) (*out[wire.Revoked], error) {
+		_, err := h.changeMember(ctx, "removed", req.ID, func() error { return h.removeMember(ctx, req.ID) })
+		if err != nil {
+			return nil, err
+		}
+		return h.revokeDerived(ctx, false, "member "+req.ID)
 	})
 	register(h, admins(), huma.Operation{
 		OperationID: "transfer-leader", Method: http.MethodPost, Path: "/v1/members/lead", Tags: []string{"members"},

@@ -189,11 +189,11 @@ func (h *Handler) commitSession(ctx context.Context, command *state.CreateSessio
 func (h *Handler) logOut(ctx context.Context, req *logOutInput) (*out[struct{}], error) {
 	c := callOf(ctx)
 	if who := c.caller; who.Person != "" && req.Address == "" && (who.Session == "" || who.Session == who.ID) {
-		done, err := h.revokeToken(ctx, &idInput{ID: who.ID})
+		err := h.propose(ctx, revocationOf(c, wire.CredentialToken, who.ID)) // What the person has made stays.
 		if err == nil {
 			h.Auth.DeleteCookie(c.header, who)
 		}
-		return done, err
+		return &out[struct{}]{}, err
 	}
 	if c.caller.Session == "" || req.Address != "" && !c.caller.IsConsoleOnly() {
 		return &out[struct{}]{}, nil

@@ -39,7 +39,7 @@ func (h *Handler) registerTokenRoutes() {
 	}, h.listTokens)
 	register(h, admins(), huma.Operation{
 		OperationID: "revoke-token", Method: http.MethodDelete, Path: "/v1/tokens/{id}", Tags: []string{"tokens"},
-		Summary: "Revoke a token at once", DefaultStatus: http.StatusOK,
+		Summary: "Revoke a token at once, with its unused join tokens", DefaultStatus: http.StatusOK,
 	}, h.revokeToken)
 }
 
@@ -156,12 +156,18 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 	}
 }
 
-func (h *Handler) revokeToken(ctx context.Context, req *idInput) (*out[struct{}], error) {
+func (h *Handler) revokeToken(ctx context.Context, req *revokeInput) (*out[wire.Revoked], error) {
 	if err := h.requireServedLevel(ctx); err != nil {
 		return nil, err
 	}
-	c := callOf(ctx)
-	return &out[struct{}]{}, h.propose(ctx, state.Command{RevokeToken: &state.RevokeToken{
-		ID: req.ID, By: c.caller.String(), Request: c.requestID, From: c.caller.From,
-	}})
+	// The commit ends the request of somebody who revokes their own token.
+	err := h.propose(context.WithoutCancel(ctx), revocationOf(callOf(ctx), wire.CredentialToken, req.ID))
+	if err != nil {
+		return nil, err
+	}
+	makers := []string{tokenMaker(req.ID)}
+	if token, ok := h.Record.State().Tokens.Get(req.ID); ok && token.Person != "" {
+		makers = append(makers, "person "+token.Name)
+	}
+	return h.revokeDerived(ctx, req.Derived, makers...)
 }

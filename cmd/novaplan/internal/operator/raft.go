@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -104,10 +105,11 @@ folder.`,
 			}
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
 				before := listMembers(cmd.Context(), s)
-				if err := s.RemoveMember(cmd.Context(), id); err != nil {
+				revoked, err := client.Revoker{Client: s.Client}.Member(cmd.Context(), id)
+				if err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(c.Out, "Member %s was removed.\n", id)
+				_, err = fmt.Fprintf(c.Out, "Member %s was removed.\n%s", id, render.Revoked(revoked))
 				adviseAfterRemoval(c, before, id)
 				return err
 			})
