@@ -37,9 +37,13 @@ func (i Images) ConfigDrive(
 	if err != nil {
 		return nil, fmt.Errorf("user data of %s: %w", inst.Address, err)
 	}
+	password, err := unseal(i.Open, want.AdminPass)
+	if err != nil {
+		return nil, fmt.Errorf("metadata.admin_pass of %s: %w", inst.Address, err)
+	}
 	drive := disk.ConfigDrive{
 		ConfigDrive: kind, InstanceID: inst.UUID, Hostname: spec.ValidGuestName(inst.Name),
-		UserData: []byte(userData), Metadata: want.Metadata, Server: server,
+		UserData: []byte(userData), Metadata: want.MetadataWith(password), Server: server,
 	}
 	if key := desired.Index.Keypairs[want.Keypair]; key != nil && key.Certificate() != nil {
 		drive.Certificate, drive.KeyName = key.Certificate(), key.Name

@@ -1,7 +1,9 @@
 package reconcile
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -28,5 +30,26 @@ func TestRetargetedBuildMayFetch(t *testing.T) {
 			t.Errorf("after %v: %v", op.Tried, err)
 		}
 		op.Tried = append(op.Tried, "host.kvm1")
+	}
+}
+
+func TestThePasswordReachesTheConfigDrive(t *testing.T) {
+	images := Images{Images: &disk.Images{}, Open: func(s spec.Secret) (string, error) { return string(s.Sealed), nil }}
+	var drives [][]byte
+	for _, want := range []*spec.Instance{
+		{Metadata: map[string]string{spec.AdminPassKey: "hunter2"}}, // as an older version has recorded it
+		{AdminPass: spec.Secret{HMAC: []byte("h"), Sealed: []byte("hunter2")}},
+	} {
+		desired := &state.Desired{Index: &spec.Index{Instances: map[spec.Address]*spec.Instance{"instance.a": want}}}
+		drive, err := images.ConfigDrive(desired, &state.Instance{Address: "instance.a", Name: "a"},
+			spec.ConfigDrive{Type: spec.ConfigDrive2}.Explicit(), disk.Server{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		content, _ := io.ReadAll(drive)
+		drives = append(drives, content)
+	}
+	if !bytes.Contains(drives[1], []byte("hunter2")) || !bytes.Equal(drives[0], drives[1]) {
+		t.Error("the drive lacks the sealed password, or differs from that with the plain one")
 	}
 }

@@ -85,6 +85,8 @@ type Instance struct {
 	ConfigDrive ConfigDrive       `json:"config_drive,omitzero"`
 	NICs        []NIC             `json:"nics,omitempty"`
 	Attach      []Attach          `json:"attach,omitempty"`
+	// AdminPass is the entry admin_pass of the metadata; see AdminPassKey.
+	AdminPass Secret `json:"admin_pass,omitzero"`
 	// UserDataRebuildOnChange makes an edit of UserData rebuild the instance.
 	UserDataRebuildOnChange bool `json:"user_data_rebuild_on_change,omitempty"`
 	// SecurityGroups filter the traffic of the instance's NICs. If nil, everything but spoofed packets passes.

@@ -66,7 +66,8 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 	}
 	c := *s
 	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
-		return !i.UserData.IsZero() && replace(&i.UserData)
+		changed := !i.UserData.IsZero() && replace(&i.UserData)
+		return !i.AdminPass.IsZero() && replace(&i.AdminPass) || changed
 	})
 	replaceOptions := func(fence *Fence) (changed bool) {
 		fence.Options = maps.Clone(fence.Options)

@@ -63,6 +63,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if s.Instances[i].ConfigDrive.Type == spec.Ignition || s.Instances[i].Update.Reverts() {
 			level = max(level, LevelRealSize)
 		}
+		if !s.Instances[i].AdminPass.IsZero() {
+			level = max(level, LevelDrift)
+		}
 		if len(s.Instances[i].Attach) > maxOlderVolumes {
 			level = max(level, LevelRealSize)
 		}

@@ -77,7 +77,9 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 	}
 	e.w.flush()
 	for i := range s.Instances {
-		if err := e.writeSecret(s.Instances[i].Address, s.Instances[i].UserData); err != nil {
+		in := &s.Instances[i]
+		if err := errors.Join(e.writeSecret(in.Address, "user_data", in.UserData),
+			e.writeSecret(in.Address, "metadata.admin_pass", in.AdminPass)); err != nil {
 			return err
 		}
 	}
@@ -106,12 +108,12 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 }
 
 // writeSecret writes a sealed value once. Instances refer to it by its HMAC.
-func (e *specEncoder) writeSecret(owner spec.Address, s spec.Secret) error {
+func (e *specEncoder) writeSecret(owner spec.Address, name string, s spec.Secret) error {
 	if s.IsZero() || e.sealed[string(s.HMAC)] {
 		return nil
 	}
 	if len(s.HMAC) == 0 {
-		return fmt.Errorf("%s: user_data was not sealed", owner)
+		return fmt.Errorf("%s: %s was not sealed", owner, name)
 	}
 	e.sealed[string(s.HMAC)] = true
 	return e.writeWhole(kindSecret, string(s.HMAC), spec.Secret{HMAC: s.HMAC, Sealed: s.Sealed})
@@ -155,7 +157,7 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []
 	var last spec.Source
 	for i := range blocks {
 		own = blocks[i]
-		stripUserData(&own)
+		stripSealed(&own)
 		address := B(&own).Head().Address
 		if !e.w.atChunkStart() && i > 0 && address.Block() == block {
 			added, err := e.writeDelta(layout, kind, string(address), &base, &own)
@@ -182,13 +184,6 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []
 func (e *specEncoder) writeDelta(layout *blockLayout, kind, key string, base, block any) (added bool, err error) {
 	delta, zero := layout.difference(base, block)
 	return e.w.tryAdd(key, itemOf[any]{Kind: kind, Delta: delta, Zero: zero})
-}
-
-// stripUserData removes the sealed text from an instance's user data. That text is an item of its own.
-func stripUserData(block any) {
-	if in, ok := block.(*spec.Instance); ok {
-		in.UserData = spec.Secret{HMAC: in.UserData.HMAC, Public: in.UserData.Public}
-	}
 }
 
 // blockLayout describes the fields of a block type.
@@ -411,11 +406,12 @@ func newSpecDecoder() specDecoder {
 	return specDecoder{s, secrets, readers}
 }
 
-// finish gives the instances their user data, and returns the spec.
+// finish gives the instances their sealed texts, and returns the spec.
 func (d specDecoder) finish() *spec.Spec {
 	for i := range d.spec.Instances {
 		in := &d.spec.Instances[i]
 		in.UserData.Sealed = d.secrets[string(in.UserData.HMAC)]
+		in.AdminPass.Sealed = d.secrets[string(in.AdminPass.HMAC)]
 	}
 	return d.spec
 }

@@ -7,7 +7,8 @@ import (
 )
 
 // SecretsOf returns the sealed secrets of a revision whose chunks are kept, each as often as it was written: user
-// data once, fence options for each host, URLs with a login for each image, and the keys of pools and backups.
+// data and passwords once, fence options for each host, URLs with a login for each image, and the keys of pools and
+// backups.
 func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 	t := transition{State: st}
 	chunks, refused := t.findChunks(rev.Chunks)
@@ -52,6 +53,14 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 		}
 	}
 	return append(secrets, s.Secrets()...), nil
+}
+
+// stripSealed removes the sealed texts from an instance's secrets. Each is an item of its own.
+func stripSealed(block any) {
+	if in, ok := block.(*spec.Instance); ok {
+		in.UserData = spec.Secret{HMAC: in.UserData.HMAC, Public: in.UserData.Public}
+		in.AdminPass = spec.Secret{HMAC: in.AdminPass.HMAC}
+	}
 }
 
 // checkKeysSealed rejects unsealed keys of Ceph, which the encoding would lose.

@@ -21,6 +21,7 @@ func TestNoSecretIsMissed(t *testing.T) {
 	if !reflect.DeepEqual(s, original) {
 		t.Error("MapSecrets modified its receiver")
 	}
+	s.Instances[0].AdminPass = fresh // An instance's secrets are written once if they are equal.
 	_, chunks, err := EncodeSpec(&s)
 	if err != nil {
 		t.Fatal(err)

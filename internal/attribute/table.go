@@ -41,7 +41,7 @@ var table = []row{
 	{"xml_patch", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.XMLEdit { return &b.XMLPatch })},
 
 	{"user_data", 1, FirstBoot, checkByName, compared(func(b *block) *spec.Secret { return &b.UserData }, sameSecret)},
-	{"metadata", 1, FirstBoot, checkByName, textMap(func(b *block) *map[string]string { return &b.Metadata })},
+	{"metadata", 1, FirstBoot, checkByName, metadata()},
 	{"keypair", 1, FirstBoot, checkByName, value(func(b *block) *spec.Address { return &b.Keypair })},
 	{"config_drive", 4, FirstBoot, checkByName,
 		compared(func(b *block) *spec.ConfigDrive { return &b.ConfigDrive }, sameDrive).
@@ -76,6 +76,14 @@ var table = []row{
 	{"lifecycle", 1, Setting, notIgnorable,
 		value(func(b *block) *bool { return &b.Lifecycle.PreventDestroy }).
 			withLines(line{".prevent_destroy", func(b *block) any { return b.Lifecycle.PreventDestroy }})},
+}
+
+// metadata is the field of the metadata, of which the password is kept apart.
+func metadata() field {
+	f := textMap(func(b *block) *map[string]string { return &b.Metadata })
+	f.equal = (*block).SameMetadata
+	f.copy = func(to, from *block) { to.Metadata, to.AdminPass = from.Metadata, from.AdminPass }
+	return f
 }
 
 func sameSecret(a, b spec.Secret) bool     { return slices.Equal(a.HMAC, b.HMAC) }

@@ -18,8 +18,11 @@ func TestEveryFieldHasOneRow(t *testing.T) {
 		var in spec.Instance
 		filled := filltest.Fill(reflect.ValueOf(&in).Elem().FieldByIndex(f.Index).Addr().Interface())
 		name, omit, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "nics" {
+		switch name {
+		case "nics":
 			name = "nic"
+		case spec.AdminPassKey:
+			name = "metadata"
 		}
 		rows := editedRows(^Effect(0), new(spec.Instance), &in)
 		if len(rows) != 1 || rows[0].name != name {

@@ -152,7 +152,7 @@ func requestFacts(r *Request) expr.Request {
 		Networks: make([]string, len(r.Networks)),
 	}
 	if r.Wanted != nil {
-		facts.Name, facts.Metadata = r.Wanted.Name, orEmpty(r.Wanted.Metadata)
+		facts.Name, facts.Metadata = r.Wanted.Name, orEmpty(r.Wanted.ShownMetadata())
 	}
 	if r.Flavor != nil {
 		facts.Flavor = expr.Flavor{Name: r.Flavor.Name, ExtraSpecs: orEmpty(r.Flavor.ExtraSpecs)}

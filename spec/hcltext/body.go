@@ -28,6 +28,7 @@ func (it item) isBlock() bool { return it.value == "" }
 var hidden = map[string]bool{
 	"address": true, "name": true, "secret_url": true, "written": true, "digest": true, "shift": true, "parked": true,
 	"ceph": true, "allocation_pool_last": true, "ipv6_allocation_pool_last": true, "recipient": true,
+	spec.AdminPassKey: true,
 }
 
 // defaults holds the default values that aren't zero. An attribute that has its default is omitted.
@@ -46,6 +47,11 @@ var zeroMatters = map[string]bool{
 // irregularItems handles, so a new attribute usually needs nothing here.
 func bodyOf(block reflect.Value) (body []item) {
 	for field, v := range block.Fields() {
+		if field.Name == "Metadata" {
+			if all, ok := metadataWithPassword(block); ok {
+				v = all
+			}
+		}
 		if v.IsZero() && !zeroMatters[field.Name] {
 			continue
 		}
@@ -229,7 +235,7 @@ func formatValue(v reflect.Value) string {
 		return enclose("[", parts, "]")
 	case reflect.Map:
 		for key, e := range v.Seq2() {
-			parts = append(parts, formatText(key.String())+" = "+formatValue(e))
+			parts = append(parts, formatText(key.String())+" = "+formatValue(concrete(e)))
 		}
 		slices.Sort(parts)
 		return enclose("{ ", parts, " }")

@@ -80,6 +80,7 @@ func flatten(body []item) (flat []item) {
 		case it.from.Kind() == reflect.Map:
 			first := len(flat)
 			for key, v := range it.from.Seq2() {
+				v = concrete(v)
 				flat = append(flat, item{name: it.name + "." + key.String(), value: formatValue(v), from: v})
 			}
 			slices.SortFunc(flat[first:], func(a, b item) int { return cmp.Compare(a.name, b.name) })
@@ -117,7 +118,9 @@ func diffItems(path string, old, now []item) (edits []Edit) {
 		if i < len(now) {
 			e.New = now[i].display()
 		}
-		if e.Old == e.New && i < min(len(old), len(now)) { // They differ in something that isn't shown.
+		if paired := i < min(len(old), len(now)); paired && isSealing(old[i], now[i]) {
+			e.New += ", sealed"
+		} else if paired && e.Old == e.New { // They differ in something that isn't shown.
 			e.New += ", changed"
 		}
 		if e.Old != e.New {
@@ -165,7 +168,8 @@ func (it item) identity() string {
 	if it.from.IsValid() {
 		switch v := it.from.Interface().(type) {
 		case spec.Secret:
-			return string(v.HMAC)
+			plain, _ := v.Plain()
+			return cmp.Or(string(v.HMAC), plain)
 		case []string:
 			if it.name != "dns" && it.name != "filters" { // The other lists are sets.
 				return fmt.Sprintf("%q", slices.Sorted(slices.Values(v)))

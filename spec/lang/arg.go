@@ -146,6 +146,11 @@ func (a *arg) plainValue() (cty.Value, bool) {
 	if !ok {
 		return v, false
 	}
+	return a.requirePlain(v)
+}
+
+// requirePlain refuses a value that is sensitive or unknown.
+func (a *arg) requirePlain(v cty.Value) (cty.Value, bool) {
 	if v.Type().IsPrimitiveType() && !v.IsMarked() && v.IsKnown() {
 		a.null = v.IsNull()
 		return v, true
@@ -153,8 +158,8 @@ func (a *arg) plainValue() (cty.Value, bool) {
 	if v.ContainsMarked() {
 		_, marks := v.UnmarkDeep()
 		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in "+
-			"user_data, fence options, a Ceph key, the login of an image's URL and sensitive outputs only.",
-			markNames(marks), a.name)
+			"user_data, metadata.admin_pass, fence options, a Ceph key, the login of an image's URL and sensitive "+
+			"outputs only.", markNames(marks), a.name)
 		return v, false
 	}
 	a.null = v.IsNull()
@@ -270,6 +275,10 @@ func (a *arg) textMap() (map[string]string, bool) {
 	if !ok || a.null {
 		return nil, false
 	}
+	return a.textMapOf(v)
+}
+
+func (a *arg) textMapOf(v cty.Value) (map[string]string, bool) {
 	if t := v.Type(); !t.IsObjectType() && !t.IsMapType() {
 		a.fail("Wrong type", "%s wants a map of strings, this is %s.", a.name, describeValue(v))
 		return nil, false

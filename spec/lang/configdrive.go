@@ -46,7 +46,7 @@ func (c *checker) checkConfigDrive(i *spec.Instance, image *spec.Image) {
 		c.ev.warnOnce(at, "Ignition may not find its configuration", fmt.Sprintf("The image's name doesn't say which "+
 			`platform it is for, so a new guest gets a drive of type %q. Write config_drive { type = "ignition" } for a `+
 			`QEMU image, or config_drive { type = "configdrive-2" } for an OpenStack image.`, drive.Type))
-	case drive.Type == spec.Ignition && (i.Keypair != "" || len(i.Metadata) > 0):
+	case drive.Type == spec.Ignition && (i.Keypair != "" || len(i.ShownMetadata()) > 0):
 		c.ev.warnOnce(at, "The guest gets only its user_data", "fw_cfg has no place for a keypair or metadata. Put "+
 			"keys into passwd.users of Ignition's JSON, or use the system's image for OpenStack.")
 	}

@@ -183,7 +183,7 @@ func TestEveryFieldOfAnInstanceCanBeWritten(t *testing.T) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		_, isField := instanceTable.sch.index[name]
 		_, isBlock := instanceTable.sch.nested[strings.Replace(name, "nics", "nic", 1)]
-		if name != "address" && name != "source" && !isField && !isBlock {
+		if name != "address" && name != "source" && name != spec.AdminPassKey && !isField && !isBlock {
 			t.Errorf("spec.Instance.%s needs a row named %q in instanceTable", f.Name, name)
 		}
 	}

@@ -142,8 +142,8 @@ var instanceTable = (&table[spec.Instance]{
 			withCheck(checkUserData),
 		boolField("user_data_rebuild_on_change", func(i *spec.Instance) *bool { return &i.UserDataRebuildOnChange }).
 			withDefaultDoc("false").withDoc("rebuilds the guest, with a new root disk, when `user_data` changes"),
-		textMapField("metadata", func(i *spec.Instance) *map[string]string { return &i.Metadata }).
-			withDoc("key-value pairs passed to the guest"),
+		newField("metadata", "map of strings", setMetadata).
+			withDoc("key-value pairs passed to the guest; `admin_pass` is kept secret, and may be sensitive"),
 		addressesField("same_host", func(i *spec.Instance) *[]spec.Address { return &i.SameHost }).
 			withDoc("must share a host with one of these instances"),
 		addressesField("different_host", func(i *spec.Instance) *[]spec.Address { return &i.DifferentHost }).

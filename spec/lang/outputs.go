@@ -395,7 +395,7 @@ func (m *objectBuilder) buildInstance(i *spec.Instance) cty.Value {
 		"uuid":     m.decidedString(d.UUID),
 		"host":     host,
 		"nic":      list,
-		"metadata": stringMap(i.Metadata),
+		"metadata": stringMap(i.ShownMetadata()),
 		"zone":     cachedObject(m, i.Zone, m.index.Zones, zoneType, zoneTable.value),
 		"flavor":   cachedObject(m, i.Flavor, m.index.Flavors, flavorType, flavorValue),
 		"image":    cachedObject(m, i.Image, m.index.Images, imageType, imageValue),

@@ -219,8 +219,8 @@ func reasonUnknown(s *spec.Spec, c Change, elements []*spec.Instance) string {
 	return ""
 }
 
-// withoutCiphertext returns in with user data that compares by content.
+// withoutCiphertext returns in with secrets that compare by content.
 func withoutCiphertext(in spec.Instance) spec.Instance {
-	in.UserData.Sealed = nil
+	in.UserData.Sealed, in.AdminPass.Sealed = nil, nil
 	return in
 }

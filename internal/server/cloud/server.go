@@ -26,6 +26,17 @@ type Server struct {
 	// Fault says why it is in error. It is nil otherwise, even if its last change has failed.
 	Fault            *state.Fault
 	Created, Updated time.Time
+
+	showsPassword bool
+}
+
+// Metadata returns the server's metadata for the caller. Only those who may set its admin_pass through this API can
+// read that back. The caller must not modify the map.
+func (s *Server) Metadata() map[string]string {
+	if s.showsPassword {
+		return s.Block().Metadata
+	}
+	return s.Block().ShownMetadata()
 }
 
 // The attributes of a server's object that both protocols read.
@@ -159,6 +170,7 @@ func (v *View) FindServer(matches func(id string) bool) *Server {
 func (v *View) ServerAt(a spec.Address) *Server {
 	s := &Server{Address: a, ID: v.IDOf(a), Want: v.State.Desired.Index.Instances[a]}
 	s.Object, _ = v.State.Objects.Get(string(a))
+	s.showsPassword = s.Object != nil && v.Caller.Role.Includes(state.Operator)
 	if in, ok := v.State.Instances.Get(string(a)); ok {
 		s.Have, s.Host = in, v.State.Desired.Index.Hosts[in.Host]
 	} else if shelved, ok := v.State.Shelved.Get(string(a)); ok {

@@ -150,7 +150,7 @@ func (o *outcome) instance(in *spec.Instance) object {
 	}
 	return object{
 		"address": string(in.Address), "name": in.Name, "state": string(in.State), "uuid": orNull(will.UUID),
-		"metadata": texts(in.Metadata), "nic": nics, "host": o.host(will.Host), "flavor": flavor,
+		"metadata": texts(in.ShownMetadata()), "nic": nics, "host": o.host(will.Host), "flavor": flavor,
 		"zone": named(index.Zones[in.Zone]), "image": named(index.Images[in.Image]),
 	}
 }

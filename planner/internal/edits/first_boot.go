@@ -34,7 +34,9 @@ func FirstBootValues(names []string, was, want *spec.Instance) (diffs []plan.Att
 		return nil
 	}
 	data := func(in *spec.Instance) *spec.Instance {
-		return &spec.Instance{UserData: in.UserData, Metadata: in.Metadata, ConfigDrive: in.ConfigDrive}
+		return &spec.Instance{
+			UserData: in.UserData, Metadata: in.Metadata, AdminPass: in.AdminPass, ConfigDrive: in.ConfigDrive,
+		}
 	}
 	keypair := hcltext.Edit{Name: "keypair", Old: was.Keypair.Short(), New: want.Keypair.Short()}
 	if keypair.Old == keypair.New {

@@ -60,8 +60,13 @@ func (e element) withTraits() element {
 	e.traits = []string{
 		strings.Join(fixedAddresses(in), " "), strings.Join(volumes, " "), hex.EncodeToString(in.UserData.HMAC),
 	}
-	e.weakTraits = []string{strings.Join(sortedPairs(in.Metadata), " "), string(in.Keypair), string(in.Host)}
+	e.weakTraits = []string{strings.Join(metadataPairs(in), " "), string(in.Keypair), string(in.Host)}
 	return e
+}
+
+// metadataPairs lists an instance's metadata. A sealed password is represented by its HMAC.
+func metadataPairs(in *spec.Instance) []string {
+	return sortedPairs(in.MetadataWith(hex.EncodeToString(in.AdminPass.HMAC)))
 }
 
 // fixedAddresses lists the IP and MAC addresses that a block sets, each with its network.
@@ -110,7 +115,7 @@ func sameInstance(a, b *spec.Instance) bool {
 	return a.Name == b.Name && a.Flavor == b.Flavor && a.Image == b.Image &&
 		string(a.UserData.HMAC) == string(b.UserData.HMAC) &&
 		a.Zone == b.Zone && a.Host == b.Host && a.Keypair == b.Keypair && slices.EqualFunc(a.NICs, b.NICs, sameNIC) &&
-		slices.Equal(a.Attach, b.Attach) && maps.Equal(a.Metadata, b.Metadata)
+		slices.Equal(a.Attach, b.Attach) && a.SameMetadata(b)
 }
 
 func sameNIC(a, b spec.NIC) bool {
@@ -148,7 +153,7 @@ func bodyOf(e *element) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%q %x", []spec.Address{outOfModule(in.Flavor), outOfModule(in.Image), in.Pool, in.Zone, in.Host,
 		outOfModule(in.Group), outOfModule(in.Keypair), spec.Address(in.State)}, in.UserData.HMAC)
-	fmt.Fprintf(&b, " %q", sortedPairs(in.Metadata))
+	fmt.Fprintf(&b, " %q", metadataPairs(in))
 	for _, n := range in.NICs {
 		fmt.Fprintf(&b, " %q", []string{n.Name, string(outOfModule(n.Network)), n.FixedIP, n.MAC, n.Model})
 		fmt.Fprint(&b, n.VLAN, n.FixedIPs())

@@ -178,7 +178,7 @@ func areIndistinguishable(old, fresh []element) bool {
 		return false
 	}
 	userData := func(e *element) string { return string(e.in.UserData.HMAC) }
-	metadata := func(e *element) string { return fmt.Sprint(sortedPairs(e.in.Metadata)) }
+	metadata := func(e *element) string { return fmt.Sprint(metadataPairs(e.in)) }
 	return slices.ContainsFunc([]trait{userData, metadata}, func(text trait) bool {
 		had := indexByTrait(old, text)
 		unknown := func(e element) bool { _, known := had[text(&e)]; return !known }

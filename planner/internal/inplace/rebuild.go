@@ -165,8 +165,8 @@ func describeConfigDrive(in *spec.Instance) string {
 	if in.Keypair != "" {
 		text += ", the key of " + in.Keypair.Short()
 	}
-	if len(in.Metadata) > 0 {
-		text += ", metadata " + phrase.List(slices.Sorted(maps.Keys(in.Metadata)), 8)
+	if metadata := in.ShownMetadata(); len(metadata) > 0 {
+		text += ", metadata " + phrase.List(slices.Sorted(maps.Keys(metadata)), 8)
 	}
 	return text
 }

@@ -141,7 +141,8 @@ func (e *editor) publicRanges() (ranges []hcl.Range) {
 	}
 	changed, _ := e.change.Attribute()
 	for name, a := range e.block.Body.Attributes {
-		if name == changed || name != "user_data" && name != "for_each" && isVerbatim(a.Expr) {
+		hasPassword := bytes.Contains(a.SrcRange.SliceBytes(e.files[a.SrcRange.Filename]), []byte(spec.AdminPassKey))
+		if name == changed || name != "user_data" && name != "for_each" && !hasPassword && isVerbatim(a.Expr) {
 			ranges = append(ranges, a.SrcRange)
 		}
 	}

@@ -56,6 +56,14 @@ func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 			plain.InlineLogins()
 		}
 	}
+	if plain.HasPasswords() {
+		level := s.node.State().Level
+		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) || level > 0 && level < state.LevelDrift {
+			s.log.Warn(secrets.UnsealedPasswordsWarning)
+			plain = seal.CloneSpec(plain)
+			plain.InlinePasswords()
+		}
+	}
 	if !secrets.InSpec(plain) {
 		return plain, nil
 	}

@@ -76,7 +76,7 @@ func Find(s *spec.Spec, texts UserData, plan *wire.Plan) Ways {
 			way = wayOf(k.text, k.image, withUser(images[k.image], k.user), k.hasKey)
 			known[k] = way
 		}
-		if in.Metadata["admin_pass"] != "" { // cloudbase-init reads it.
+		if !in.Password().IsZero() { // cloudbase-init reads it.
 			way.Locked, way.keyOnly = false, false
 		}
 		ways[in.Address] = network.check(way, in)

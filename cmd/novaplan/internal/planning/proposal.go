@@ -35,6 +35,8 @@ type Proposal struct {
 	KeyLost  bool       // the key that sealed the record's secrets is missing
 	commit   string     // the spec's git commit when the plan was saved
 
+	plainPasswords bool // the passwords in metadata are sent unsealed
+
 	Inputs specdir.Inputs // of the files; empty for a saved plan
 
 	// ReviewCheckout sets these. A watcher sets Checkout itself.
@@ -64,6 +66,9 @@ func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.O
 	}
 	if p.unsealed {
 		c.Warnf("%s", secrets.UnsealedLoginsWarning)
+	}
+	if p.plainPasswords {
+		c.Warnf("%s", secrets.UnsealedPasswordsWarning)
 	}
 	if onRealHosts {
 		p.Logins = login.Find(p.Spec, userData, p.Plan)
@@ -140,11 +145,15 @@ func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelContent {
 		p.inlineLogins()
 	}
+	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelDrift {
+		p.inlinePasswords()
+	}
 	var err error
 	if p.Session.Remote {
 		err = p.Session.SealOnServer(ctx, p.Spec)
-		if err != nil && api.AsError(err).Code == api.CodeNoKey && p.Spec.HasLogins() {
+		if err != nil && api.AsError(err).Code == api.CodeNoKey && (p.Spec.HasLogins() || p.Spec.HasPasswords()) {
 			p.inlineLogins()
+			p.inlinePasswords()
 			err = p.Session.SealOnServer(ctx, p.Spec)
 		}
 	} else {
@@ -158,6 +167,12 @@ func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 func (p *Proposal) inlineLogins() {
 	p.unsealed = p.unsealed || p.Spec.HasLogins()
 	p.Spec.InlineLogins()
+}
+
+// inlinePasswords is inlineLogins for the passwords in metadata.
+func (p *Proposal) inlinePasswords() {
+	p.plainPasswords = p.plainPasswords || p.Spec.HasPasswords()
+	p.Spec.InlinePasswords()
 }
 
 // encode puts the spec into the request.

@@ -84,7 +84,7 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 	fmt.Fprintln(c.Err)
 }
 
-// InSpec reports whether s has secrets: user data, fence options, Ceph keys or image logins.
+// InSpec reports whether s has secrets: user data, passwords, fence options, Ceph keys or image logins.
 func InSpec(s *spec.Spec) bool { return len(s.Secrets()) > 0 }
 
 // InRecord reports whether a record has secrets: those of its spec, or copies of UEFI variables and TPM state.
@@ -137,6 +137,10 @@ func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
 	}
 	return ids, nil
 }
+
+// UnsealedPasswordsWarning is the warning for servers that cannot seal the passwords in metadata yet.
+const UnsealedPasswordsWarning = "metadata.admin_pass is recorded unsealed until all servers are upgraded and have " +
+	"a secrets_key"
 
 // UnsealedLoginsWarning is the warning for servers that cannot seal image logins yet.
 const UnsealedLoginsWarning = "logins in the URLs of images are recorded unsealed until all servers are upgraded " +

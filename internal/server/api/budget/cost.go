@@ -79,7 +79,7 @@ func CostOfInstances(s *spec.Spec, block spec.Address, count int) int64 {
 		if in.Address.Block() != block {
 			continue
 		}
-		in.UserData = spec.Secret{} // A plan never copies it.
+		in.UserData, in.AdminPass = spec.Secret{}, spec.Secret{} // A plan never copies them.
 		if _, chunks, err := state.EncodeSpec(&spec.Spec{Instances: []spec.Instance{in}}); err == nil {
 			size = state.CountSpec(chunks)
 		}

@@ -163,6 +163,9 @@ func (f *Folder) adaptInstance(in *spec.Instance) error {
 		in.Locked = "reason: " + in.Locked
 	}
 	in.Locked, in.Metadata = normalText(in.Locked), normalMap(in.Metadata)
+	if !in.Password().IsZero() {
+		f.warn(in.Address, "Move the admin_pass of its metadata into a sensitive variable before you commit it.")
+	}
 	return f.writeUserData(in)
 }
 

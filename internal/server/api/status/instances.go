@@ -61,7 +61,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if want != nil {
 		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name,
 			string(have.WantedPower(want)), string(want.Flavor)
-		out.Image, out.Metadata = string(want.Image), withoutLogins(want.Metadata)
+		out.Image, out.Metadata = string(want.Image), withoutLogins(want.ShownMetadata())
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
 		}

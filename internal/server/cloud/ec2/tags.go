@@ -57,7 +57,7 @@ func takeName(tags map[string]string, id string) (name string, rest map[string]s
 
 // tagsOfServer returns the metadata and the name.
 func tagsOfServer(s *cloud.Server) map[string]string {
-	return withName(s.Block().Metadata, s.Name, instances.id(s.ID))
+	return withName(s.Metadata(), s.Name, instances.id(s.ID))
 }
 
 // tagServer replaces the name and the metadata of the server with a UUID.

@@ -180,7 +180,7 @@ func hostID(r *rest.Request, s *cloud.Server, host string) string {
 }
 
 func metadataOf(s *cloud.Server) map[string]string {
-	if metadata := s.Block().Metadata; metadata != nil {
+	if metadata := s.Metadata(); metadata != nil {
 		return metadata
 	}
 	return map[string]string{}
