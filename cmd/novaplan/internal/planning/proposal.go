@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"path/filepath"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -267,7 +268,7 @@ func (p *Proposal) readPaths() (reads []string) {
 // WithSpec returns a proposal for another spec in the same session, with the request encoded and no plan yet.
 func (p *Proposal) WithSpec(ctx context.Context, c *cli.Context, s *spec.Spec) (*Proposal, error) {
 	other := &Proposal{Session: p.Session, Spec: s, Location: p.Location}
-	if other.Location.Simulate {
+	if other.Location.Simulate || other.wasAppliedByHostNames(ctx) {
 		other.Location.SimulateHosts(s)
 	}
 	id := NewIdentifier(c, p.Location, p.Session)
@@ -276,4 +277,17 @@ func (p *Proposal) WithSpec(ctx context.Context, c *cli.Context, s *spec.Spec) (
 		return nil, err
 	}
 	return other, other.PrepareRequest(ctx, secrets.ForPreview)
+}
+
+// wasAppliedByHostNames reports whether a server has the spec's simulated hosts under other URIs than the written ones.
+// Apply names a simulated machine after its host, whereas a server that reads the files itself keeps the URI.
+func (p *Proposal) wasAppliedByHostNames(ctx context.Context) bool {
+	at := slices.IndexFunc(p.Spec.Hosts, func(h spec.Host) bool { return h.Simulated() && h.URI != "sim://"+h.Name })
+	if at < 0 {
+		return false
+	}
+	status, err := p.Session.Status(ctx, wire.StatusRequest{})
+	return err != nil || !slices.ContainsFunc(status.Hosts, func(h wire.Host) bool {
+		return h.Address == string(p.Spec.Hosts[at].Address) && h.URI == p.Spec.Hosts[at].URI
+	})
 }
