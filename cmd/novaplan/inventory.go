@@ -19,10 +19,12 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
+	"github.com/novaplan/novaplan/spec"
 )
 
 const inventoryHelp = `Inventory lists the guests and their IP addresses in a format for another program. It never
-needs the values of variables, and with a server it needs no folder.
+needs the values of variables, and with a server it needs no folder. It covers one stack: that of the
+folder, of -stack or of your token, or else the one with the hosts.
 
   -o ansible       JSON for Ansible, which calls an inventory script with --list or --host
   -o ansible-yaml  a static inventory for Ansible
@@ -65,7 +67,7 @@ func newInventory(c *cli.Context) *cobra.Command {
 	flags.StringVar(&x.login.User, "user", "", "make Ansible and ssh log in as `USER`")
 	flags.StringVar(&x.login.Jump, "jump", "", "make Ansible and ssh connect through `DESTINATION`, as with ssh -J")
 	flags.IntVar(&x.port, "port", inventory.DefaultPort, "make Prometheus scrape this `PORT`")
-	flags.BoolVar(&c.AllStacks, "all", false, "include the guests of all stacks")
+	flags.BoolVar(&c.AllStacks, "all", false, "include the guests of all stacks, with names and groups of their own")
 	addSimulationFlag(flags, &x.simulate)
 	x.filter.addFlags(cmd, "on")
 	return cmd
@@ -129,6 +131,11 @@ func (x *inventoryCommand) fetch(ctx context.Context, dir string) ([]inventory.G
 	s, err := session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err
+	}
+	if !x.c.AllStacks { // Outside a folder, the session is about the whole fleet.
+		s.Instances = slices.DeleteFunc(s.Instances, func(in wire.Instance) bool {
+			return spec.Address(in.Address).Tenant() != session.Tenant
+		})
 	}
 	source := planning.Source{Simulate: x.simulate}
 	unmatched, err := x.filter.resolve(s, source.Names(ctx, x.c, dir, "inventory").Files)

@@ -29,14 +29,22 @@ func (l Login) Check() error {
 // maxGroupName is the length beyond which a label is taken for data, and makes no group.
 const maxGroupName = 100
 
-// groupsOf returns the names of the groups of a guest. They are identifiers, as Ansible wants.
+// groupsOf returns the names of the groups of a guest. They are identifiers, as Ansible wants. The groups of another
+// stack's guest begin with that stack's group and two underscores, which the name of no stack's group contains.
 func groupsOf(g *Guest) (groups []string) {
+	prefix := ""
+	if g.domain != "" {
+		groups = []string{"stack_" + foldStack(g.domain)}
+		prefix = groups[0] + "__"
+	} else if stack := g.Facts["stack"]; stack != "" {
+		groups = []string{"stack_" + replaceOthers(stack, "", '_')}
+	}
 	add := func(kind, name string) {
 		if name != "" && len(name) <= maxGroupName {
-			groups = append(groups, replaceOthers(kind+"_"+name, "", '_'))
+			groups = append(groups, prefix+replaceOthers(kind+"_"+name, "", '_'))
 		}
 	}
-	for _, fact := range []string{"stack", "host", "zone", "state", "flavor", "image"} {
+	for _, fact := range []string{"host", "zone", "state", "flavor", "image"} {
 		add(fact, g.Facts[fact])
 	}
 	a := spec.Address(g.Facts["address"])

@@ -27,12 +27,15 @@ type Guest struct {
 	// flavor and image.
 	Facts  map[string]string
 	Labels map[string]string
+
+	domain string // of its stack, unless that is the inventory's own; see domainsOf
 }
 
 // List returns the guests of a status that exist on a host and pass the filter. tenant is the stack whose prefix is
 // left out; the guests of any other get the name of their stack as a domain.
 func List(s *wire.Status, f *Filter, tenant string) []Guest {
-	aliases, zones := aliasesOf(s.Instances, tenant), zonesOf(s)
+	domains := domainsOf(s.Instances, tenant)
+	aliases, zones := aliasesOf(s.Instances, domains), zonesOf(s)
 	var guests []Guest
 	for _, in := range f.Select(s) {
 		if in.UUID == "" || in.Host == "" {
@@ -44,8 +47,8 @@ func List(s *wire.Status, f *Filter, tenant string) []Guest {
 			a = a.Local()
 		}
 		g := Guest{Alias: aliases[in.Address], IPs: addressesOf(&in, f.Networks), Labels: maps.Clone(in.Metadata)}
-		g.IP = cmp.Or(g.IPs...)
-		delete(g.Labels, "admin_pass") // cloudbase-init takes it for the administrator's password.
+		g.IP, g.domain = cmp.Or(g.IPs...), domains[stack]
+		delete(g.Labels, spec.AdminPassKey) // An older server sends the password itself.
 		g.Facts = map[string]string{
 			"name": in.Name, "address": string(a), "uuid": in.UUID, "stack": stack, "module": string(a.Module()),
 			"block": string(a.Block()), "host": in.HostName, "zone": zones[in.Host], "state": in.State,
@@ -56,42 +59,6 @@ func List(s *wire.Status, f *Filter, tenant string) []Guest {
 		guests = append(guests, g)
 	}
 	return guests
-}
-
-// reservedAliases mean something else to Ansible or ssh.
-var reservedAliases = []string{"", "all", "ungrouped", "localhost"}
-
-// aliasesOf returns the alias of each instance by its address. It is the name, followed by the beginning of the UUID
-// if the name is reserved, is an IP address or isn't unique. All instances take part, so that no filter changes it.
-func aliasesOf(instances []wire.Instance, tenant string) map[string]string {
-	aliasOf := func(in *wire.Instance, suffix string) string {
-		alias := strings.Trim(replaceOthers(in.Name, ".-_", '-')+suffix, "-.")
-		if stack := spec.Address(in.Address).Tenant(); stack != tenant && stack != "" {
-			alias += "." + stack
-		}
-		return alias
-	}
-	uses := make(map[string]int, len(instances))
-	for i := range instances {
-		if in := &instances[i]; in.UUID != "" {
-			uses[strings.ToLower(aliasOf(in, ""))]++
-		}
-	}
-	aliases := make(map[string]string, len(instances))
-	for i := range instances {
-		in := &instances[i]
-		alias := aliasOf(in, "")
-		_, notIP := netip.ParseAddr(alias)
-		if lower := strings.ToLower(alias); uses[lower] > 1 || slices.Contains(reservedAliases, lower) || notIP == nil {
-			for _, n := range []int{8, len(in.UUID)} { // Another guest may be named like the short form.
-				if alias = aliasOf(in, "-"+in.UUID[:min(n, len(in.UUID))]); uses[strings.ToLower(alias)] == 0 {
-					break
-				}
-			}
-		}
-		aliases[in.Address] = alias
-	}
-	return aliases
 }
 
 // replaceOthers replaces each character that is no ASCII letter or digit, and isn't among allowed.

@@ -81,3 +81,34 @@ func TestModuleFilterKeepsNeighboursApart(t *testing.T) {
 		}
 	}
 }
+
+func TestTenantsStayOutOfOthersNamesAndGroups(t *testing.T) {
+	s := &wire.Status{Instances: []wire.Instance{
+		guest(1, "shop/instance.db", "db"), guest(2, "instance.db", "db.shop"), guest(3, "team-a/instance.db", "db"),
+		guest(4, "team_a/instance.db", "db"), guest(5, "Team-A/instance.db", "db"),
+		guest(6, "shop__label_role_web/instance.db", "db"),
+	}}
+	for i := range s.Instances {
+		s.Instances[i].Metadata = map[string]string{"role": "web"}
+	}
+	guests, aliases := List(s, &Filter{}, ""), map[string]bool{}
+	for _, g := range guests {
+		aliases[strings.ToLower(g.Alias)] = true
+	}
+	if len(aliases) != len(guests) || guests[1].Alias != "db.shop" || guests[2].Alias != "db.team-a" {
+		t.Errorf("aliases %v", aliases)
+	}
+	groups := membersOfGroups(guests)
+	for group, members := range groups {
+		if len(members) != 1 {
+			t.Errorf("%s has guests of several stacks: %v", group, members)
+		}
+	}
+	for group, want := range map[string]string{
+		"label_role_web": "db.shop", "stack_shop__label_role_web": "db-00000001.shop", "stack_team_a": "db.team-a",
+	} {
+		if got := strings.Join(groups[group], " "); got != want {
+			t.Errorf("%s has %q, want %q", group, got, want)
+		}
+	}
+}
