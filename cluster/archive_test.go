@@ -295,3 +295,23 @@ func saveTo(t testing.TB, n *Node, path string) {
 		t.Fatal(err)
 	}
 }
+
+// TestRestoreAtAnotherAddress restores on a single member whose address isn't the one in its raft configuration.
+func TestRestoreAtAnotherAddress(t *testing.T) {
+	t.Parallel()
+	withCluster(t, func(t *testing.T, g *testCluster) {
+		data, _ := archiveOf(t, g.bootstrap("a"))
+		g.leave("a")
+		alone := g.members["a"]
+		alone.port = g.plug("")
+		alone.address = alone.port.Address()
+		g.start("a")
+		if err := g.leader().Restore(t.Context(), bytes.NewReader(data)); err != nil {
+			t.Fatal(err)
+		}
+		if err := g.node("a").Err(); err != nil {
+			t.Fatal(err)
+		}
+		propose(t, g.leader(), inventory(1))
+	})
+}

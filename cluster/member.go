@@ -136,6 +136,9 @@ func (m *member) idAndGroup() (id, group string) {
 
 // memberIDAt returns the id that the raft configuration has for an address, or "".
 func (m *member) memberIDAt(address string) string {
+	if address == m.Network.Address() { // A member that is alone keeps its first address in the configuration.
+		return m.ID
+	}
 	for _, s := range m.node.servers() {
 		if s.Address == address {
 			return s.ID
