@@ -29,7 +29,7 @@ func (c *Client) sendWithRetry(
 		resp.Body.Close()
 		wait, ok := retryAfter(resp)
 		if !ok || wait > time.Until(until) {
-			return nil, refusal
+			return nil, c.explainOlderServer(ctx, base, method, path, refusal)
 		}
 		if try == 0 && c.waiting != nil {
 			c.waiting(refusal)

@@ -236,13 +236,23 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 func (p *Proposal) ApplyRequest(message, commit string) wire.ApplyRequest {
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // crypto/rand never fails.
-	return wire.ApplyRequest{
+	request := wire.ApplyRequest{
 		Spec: p.Request.Spec, From: p.Request.From, Options: p.Request.Options,
 		Base: p.Plan.Base, Digest: p.Plan.Digest, ExternalAnswers: p.Plan.ExternalAnswers,
-		Destinations: p.Plan.Destinations(), Provenance: p.provenance(),
+		Provenance: p.provenance(),
 
 		By: cli.UserAtHost(), Message: message, Commit: commit, Request: hex.EncodeToString(id),
 	}
+	if p.serverKnows(state.LevelRealSize) {
+		request.Destinations = p.Plan.Destinations()
+	}
+	return request
+}
+
+// serverKnows reports whether every server knows the fields that came with a level. A field that only an apply carries
+// needs this check, or an earlier release would refuse the plan after the user has approved it.
+func (p *Proposal) serverKnows(level uint32) bool {
+	return p.Session == nil || p.Session.Local != nil || p.Session.Peer.Level >= level
 }
 
 // GitCommit returns the commit of the spec, for the history.

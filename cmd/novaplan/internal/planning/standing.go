@@ -85,14 +85,11 @@ func (p *Proposal) Effect() (e specdir.Effect) {
 
 // provenance returns what is known about the files, or nil if nothing is or the server is too old for it.
 func (p *Proposal) provenance() *wire.Provenance {
-	knows := func(level uint32) bool {
-		return p.Session == nil || p.Session.Local != nil || p.Session.Peer.Level >= level
-	}
-	if p.Checkout == nil || !knows(state.LevelRealSize) {
+	if p.Checkout == nil || !p.serverKnows(state.LevelRealSize) {
 		return nil
 	}
 	known := p.Checkout.Provenance
-	if !p.Saved && knows(state.LevelDrift) {
+	if !p.Saved && p.serverKnows(state.LevelDrift) {
 		known.Variables = p.Inputs.Given()
 	}
 	if known.Commit == "" && known.Variables == "" {
