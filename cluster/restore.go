@@ -14,8 +14,9 @@ import (
 )
 
 // Restore replaces the record on all members with that of an archive. It must be called on the leader. Revocations are
-// preserved, and the archive's open operations are ended; see prepareRestored. The current leadership ends, and all
-// later terms are above the archive's, so that hosts which know its epochs obey the next leader.
+// preserved, the archive's open operations are ended, and its stacks are held; see prepareRestored. The current
+// leadership ends, and all later terms are above the archive's, so that hosts which know its epochs obey the next
+// leader.
 //
 // Errors: ErrMode, ErrLevel, state.ErrCorrupt, state.ErrNewer, and those of Propose.
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
@@ -109,6 +110,10 @@ func (n *Node) bootstrapFromArchive(snapshots raft.SnapshotStore) error {
 	if !info.Moved {
 		m.log.Warn("revoke again the certificates and tokens that were revoked since the archive was saved",
 			"file", m.Restore)
+	}
+	if st.Restoration != nil {
+		m.log.Warn("every stack is held: run `novaplan takeover`, and apply each stack's current folder; " +
+			"`novaplan status` lists what else is to do")
 	}
 	m.log.Warn("beginning with an archive", "file", m.Restore, "cluster", info.ClusterID, "index", info.Index,
 		"created", info.Created)

@@ -15,16 +15,20 @@ import (
 //
 // The hosts and revocations of now are carried over. If now belongs to another cluster, it does not show which hosts
 // were added since the archive, so the result is Incomplete.
+//
+// The result holds every stack, which needs LevelDrift. An older archive is raised to that level before any member has
+// it. Running members must all know the level, because one that doesn't would enforce the archive as the leader.
 func prepareRestored(st state.State, now *state.State) (state.State, error) {
-	if now != nil && st.Level < state.LevelServed && now.Level < state.LevelServed {
+	if now != nil && now.Level < state.LevelDrift {
 		return st, fmt.Errorf("%w: the record is at level %d, and a restore is safe from level %d on",
-			ErrLevel, now.Level, state.LevelServed)
+			ErrLevel, now.Level, state.LevelDrift)
 	}
 	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: desiredHosts(st),
+		Hold: true, NewServers: now == nil,
 		Why: "the record was restored from an archive that was saved while this was under way: " +
 			"see what became of it with `novaplan takeover`"}
 	commands := []state.Command{{Outdate: outdate}}
-	level, term := max(st.Level, state.LevelServed), st.Term+1
+	level, term := max(st.Level, state.LevelDrift), st.Term+1
 	st.JoinTokens = state.Map[*state.JoinToken]{} // They may have been used since.
 	if now != nil {
 		// These describe the servers that are running, whichever fleet the archive has.
@@ -39,7 +43,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 		}
 		commands = append(commands, revocationsSince(st, *now)...)
 		st = withTokenUse(st, *now)
-		if now.ClusterID == st.ClusterID && level >= state.LevelEpochs {
+		if now.ClusterID == st.ClusterID {
 			// The user knows that this cluster has worked since the archive, so its epochs must not count as a
 			// conflict.
 			commands = append(commands, state.Command{TakeUp: &state.BeginEpoch{Epoch: now.WorkedIn()}})

@@ -56,6 +56,9 @@ func TestOutdated(t *testing.T) {
 	if !ok || in.Phase != state.Frozen || st.Instances.Len() != 1 {
 		t.Errorf("%d instances are recorded; of %+v nobody knows whether it was made", st.Instances.Len(), in)
 	}
+	if !st.IsHeld("") || !st.Restoration.NewServers {
+		t.Errorf("the stack isn't held: %+v", st.Restoration)
+	}
 	if len(st.Unread()) != 1 || !st.Incomplete {
 		t.Errorf("%d hosts are unread, want 1, and others may be missing", len(st.Unread()))
 	}
@@ -236,7 +239,7 @@ func TestOutdatedNeedsItsLevel(t *testing.T) {
 	if _, err := prepareRestored(old, &old); !errors.Is(err, ErrLevel) {
 		t.Errorf("beside members that don't know it: %v", err)
 	}
-	if st, err := prepareRestored(old, nil); err != nil || st.Level != state.LevelServed || !st.Incomplete {
+	if st, err := prepareRestored(old, nil); err != nil || st.Level != state.LevelDrift || !st.Incomplete {
 		t.Errorf("level %d: %v", st.Level, err)
 	}
 }

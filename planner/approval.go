@@ -64,6 +64,7 @@ type Verdict struct {
 // Under AutoSafe, a change needs manual approval if it loses data or a guest notices it: termination, rebuild,
 // restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block. So does
 // one that weakens a protection. A change that loses edits made by hand as a side effect needs it under every policy.
+// So does a plan with the warning CodeRestored.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
 // the moves that drain or make room; otherwise no host could be emptied by editing its mode.
@@ -84,6 +85,9 @@ func Judge(p *Plan, policy Policy) Verdict {
 		}
 	default:
 		reasons = append(reasons, describeUnsafe(p)...)
+	}
+	if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeRestored }) {
+		reasons = append(reasons, "the record was restored, and guests may have changed on purpose since")
 	}
 	if names := losingEdits(p); len(names) > 0 {
 		reasons = append(reasons, phrase.List(names, 4)+" would lose what was edited by hand")

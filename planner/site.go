@@ -17,6 +17,7 @@ type (
 const (
 	ReasonSiteStart = plan.ReasonSiteStart
 	CodeSiteDown    = plan.CodeSiteDown
+	CodeRestored    = plan.CodeRestored
 	CodeMajority    = plan.CodeMajority
 )
 

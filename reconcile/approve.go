@@ -95,6 +95,9 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if blocker := plan.Blocked(); blocker != nil {
 		return planner.Approved{}, blockedError{*blocker}
 	}
+	if err := checkHold(before, a, plan); err != nil {
+		return planner.Approved{}, err
+	}
 	if proposed.Desired == nil { // The record was rebuilt from its hosts.
 		return planner.Approved{}, blockedError{planner.Message{Summary: "nothing was applied yet"}}
 	}
@@ -142,7 +145,7 @@ func (c *Controller) prepareApproval(
 	part := proposed.Part(a.Tenant())
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: a.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
-		Stack: part.Stack, Tenant: part.Tenant, Stops: plan.Stops,
+		Stack: part.Stack, Tenant: part.Tenant, Stops: plan.Stops, EndsHold: endsHold(c.rec.State(), a),
 		Destroy: a.Options.Destroy && len(plan.Discard) > 0 && proposed.Level >= state.LevelRealSize,
 	}
 	if c.rec.State().Level >= state.LevelServed {
@@ -162,7 +165,7 @@ func (c *Controller) prepareApproval(
 		command.Rehashed = findRehashed(c.opts.Unseal, st.Part(a.Tenant()), part)
 	}
 	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 &&
-		len(plan.Stops) == 0 && command.Plan == "" {
+		len(plan.Stops) == 0 && command.Plan == "" && !command.EndsHold {
 		return nil, c.commitNote(ctx, command.SameSpec)
 	}
 	if len(plan.Operations) <= inlineOperations {

@@ -69,7 +69,7 @@ func (c *Controller) installCephLogins(ctx context.Context) error {
 	var calls errgroup.Group
 	calls.SetLimit(c.opts.ParallelHosts)
 	for _, p := range st.Whole().Pools {
-		if p.Ceph == nil || seen == nil {
+		if p.Ceph == nil || seen == nil || st.IsHeld("") { // An archive may have an earlier key.
 			continue
 		}
 		login := fmt.Sprint(p.Ceph.Monitors, p.Ceph.User, p.Ceph.Key.HMAC)

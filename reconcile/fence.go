@@ -70,7 +70,8 @@ func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by stri
 	if by == commit.ByController {
 		tries := triesSinceFencing(st)
 		for i := range plan.Operations {
-			if op := &plan.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) {
+			if op := &plan.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) ||
+				op.Instance != "" && st.IsHeld(op.Owner()) {
 				opts.Hold = append(opts.Hold, op.Instance)
 			}
 		}

@@ -27,6 +27,9 @@ type poolLabels struct {
 // and after a failed unshelve. Files in the trash lose their labels, so that a takeover doesn't restore them.
 func (c *Controller) syncLabels(ctx context.Context) error {
 	st := c.rec.State()
+	if st.Restoration.NeedsTakeover() { // The labels may be newer than the record, and the takeover reads them.
+		return nil
+	}
 	var errs []error
 	pools := wantedLabels(st)
 	for _, key := range slices.Sorted(maps.Keys(pools)) {

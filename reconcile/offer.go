@@ -127,6 +127,8 @@ func (d offerDecider) decide(
 	switch {
 	case err != nil:
 		return driftcontrol.Decision{}, false, err
+	case same && p.before.Restoration.Lists(o.Spec.TenantName()) && p.plan.Blocked() == nil:
+		scope = wholeOnly // Only an approval ends the hold, although the spec is in force.
 	case same && len(p.proposed.Desired.Proposal.Conflicts) == 0 && !p.provenance.OrNone().Rewritten:
 		out.Same = true
 		noted := d.c.commitNote(ctx, noteOfSameSpec(p.before, p.approval()))

@@ -83,7 +83,7 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 func (c *Controller) rebalanceUnasked(ctx context.Context) error {
 	st := c.rec.State()
 	rule := st.Whole().Scheduler.Rebalance
-	if rule == nil || rule.MaxMoves <= 0 || st.Roll != nil {
+	if rule == nil || rule.MaxMoves <= 0 || st.Roll != nil || st.Restoration != nil {
 		return nil
 	}
 	for _, op := range st.Operations.All() { // An earlier leader may have made the last round.

@@ -37,7 +37,7 @@ func (c *Controller) syncReservations(
 	ctx context.Context, isDue func(spec.Address, []hypervisor.Reservation, *planner.HostObservation) bool,
 ) error {
 	st, seen := c.rec.State(), c.LastObservation()
-	if seen == nil {
+	if seen == nil || st.IsHeld("") {
 		return nil
 	}
 	var due []spec.Address

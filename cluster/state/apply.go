@@ -136,6 +136,8 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.note(c.Note)
 	case c.Outdate != nil:
 		return t.outdate(c.Outdate)
+	case c.ResumeStacks != nil:
+		return t.resumeStacks(c.ResumeStacks)
 	case c.TakeUp != nil:
 		return t.beginEpoch(c.TakeUp)
 	case c.EmptyTrash != nil:

@@ -68,6 +68,7 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if c.Manifest != nil && t.Level >= LevelServed {
 		t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
 	}
+	t.endHoldByApproval(c)
 	t.Approvals++
 	t.pruneOperations(t.tenantFromLevelTeams(c.TenantName()))
 	if refused := t.checkLives(t.tenantFromLevelTeams(c.TenantName()), ops); refused != nil {

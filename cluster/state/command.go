@@ -89,7 +89,9 @@ type Command struct {
 
 	Resolve *Resolve `json:"resolve,omitempty"` // since LevelRealSize
 
-	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"` // since LevelDrift
+	// Since LevelDrift:
+	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"`
+	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -141,6 +143,8 @@ type Approve struct {
 	SameSpec *NoteCommit `json:"same_spec,omitempty"`
 	// Stops are recorded or lifted together with the operations that stop or start their guests. They need LevelDrift.
 	Stops []SetStop `json:"stops,omitempty"`
+	// EndsHold is set if the whole spec of a held stack is approved; see Restoration. It needs LevelDrift.
+	EndsHold bool `json:"ends_hold,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.

@@ -141,6 +141,7 @@ func (t *transition) found(c *Enroll) *Refusal {
 	first.Since, first.Ended = t.Time, time.Time{}
 	t.Authority, t.JoinTokens = &authority, Map[*JoinToken]{}
 	t.Enrolled = Map[*Enrolled]{}.With(first.Series, &first)
+	t.editRestoration(func(r *Restoration) { r.NewAuthority = true })
 	t.noteEnrollment(c, "member", "member "+first.Name+" is the first of a new certificate authority")
 	return nil
 }

@@ -21,6 +21,9 @@ type Outdate struct {
 	// the archive of the move is restored a second time.
 	GoesOn bool   `json:"goes_on,omitempty"`
 	By     string `json:"by,omitempty"`
+	// Hold holds every stack, and NewServers is Restoration.NewServers. They need LevelDrift.
+	Hold       bool `json:"hold,omitempty"`
+	NewServers bool `json:"new_servers,omitempty"`
 }
 
 func (t *transition) outdate(c *Outdate) *Refusal {
@@ -36,6 +39,9 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 		running, pending = t.abandonOperations(c.Why)
 		t.doubtTrash()
 		t.abandonAsks(c.Why)
+	}
+	if c.Hold && t.Level >= LevelDrift {
+		t.holdStacks(c)
 	}
 	hosts := c.Unread
 	for address := range t.Hosts.All() {

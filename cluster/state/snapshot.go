@@ -52,6 +52,8 @@ type snapshotHead struct {
 	// Since LevelRealSize:
 	Site      *Site      `json:"site,omitempty"`
 	Authority *Authority `json:"authority,omitempty"`
+	// Since LevelDrift:
+	Restoration *Restoration `json:"restoration,omitempty"`
 }
 
 const (
@@ -100,6 +102,7 @@ func writeRows(st State, out io.Writer) error {
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
 		TurnedFrom: st.TurnedFrom, Roll: st.Roll, Site: st.Site, Authority: st.Authority,
+		Restoration: st.Restoration,
 	}
 	if err := w.write(tableHead, "", h); err != nil {
 		return err
@@ -264,6 +267,7 @@ func readHead(st *State, data []byte) error {
 	st.TokensBegun, st.Incomplete, st.Settings = h.TokensBegun, h.Incomplete, h.Settings
 	st.Epoch, st.TurnedFrom, st.Roll, st.Site = h.Epoch, h.TurnedFrom, h.Roll, h.Site
 	st.Authority = h.Authority
+	st.Restoration = h.Restoration
 	return nil
 }
 

@@ -73,6 +73,8 @@ type State struct {
 	Enrolled   Map[*Enrolled]  // by series
 	JoinTokens Map[*JoinToken] // by id
 	HostKeys   Map[string]     // public SSH keys, one in each line, by HostKeys.Host
+	// Restoration is nil unless stacks are held after a restore.
+	Restoration *Restoration
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.
 	TokensBegun bool
 	// Incomplete is set if the record was restored from an archive and no takeover has seen all hosts since. Hosts may

@@ -38,6 +38,9 @@ func (t *transition) survey(c *Survey) *Refusal {
 	}
 	t.recordGoneHosts(c)
 	t.Incomplete = t.Incomplete && !c.Whole
+	if c.Whole {
+		t.editRestoration(func(r *Restoration) { r.TakenOver = true })
+	}
 	t.trustTrash(c.Pools)
 	return nil
 }

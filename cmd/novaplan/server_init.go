@@ -137,7 +137,9 @@ func describeFounding(f *setup.Founded) string {
 			text += "Add the other servers to that list as they join, so that it outlasts this one.\n"
 		}
 	}
-	if f.NeedsSurvey {
+	if steps := operator.AdviseOnRestore(f.Record); steps != "" {
+		text += steps
+	} else if f.NeedsSurvey {
 		text += "\nThe hosts may have changed since the archive was saved: run `novaplan takeover`. Revoke again the " +
 			"tokens that were revoked since.\n"
 	}

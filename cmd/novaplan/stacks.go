@@ -15,7 +15,7 @@ func newStacks(c *cli.Context) *cobra.Command {
 	cmd.Use, cmd.Short, cmd.Args = "stacks", "List the fleet's stacks and their quotas", cli.NoSubcommand
 	cmd.Long = `A stack is the part of a fleet that belongs to one team or folder; see docs/servers/stacks.md. Without a
 subcommand, stacks does the same as stacks list.`
-	cmd.AddCommand(newStacksList(c))
+	cmd.AddCommand(newStacksList(c), newStacksResume(c))
 	return cmd
 }
 

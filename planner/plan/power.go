@@ -32,5 +32,8 @@ const ReasonSiteStart = "site-start"
 // CodeSiteDown blocks every plan while the site is shut down.
 const CodeSiteDown = "site-down"
 
+// CodeRestored warns of a plan that rests on a restored record, and that only a person may approve.
+const CodeRestored = "restored"
+
 // CodeOtherState refuses a start or stop of an instance whose block wants another state.
 const CodeOtherState = "other-state"

@@ -129,7 +129,7 @@ func (l *loop) due(st state.State, now time.Time) (due map[string][]*state.Objec
 			delete(l.open, address)
 			continue
 		}
-		if isInWork(st, e.object) {
+		if isInWork(st, e.object) || st.IsHeld(address.Tenant()) {
 			e.next, e.delay = time.Time{}, 0
 			continue
 		}

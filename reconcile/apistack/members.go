@@ -74,6 +74,9 @@ func (l *loop) findStale(st state.State, now time.Time) (stale []*staleFilter) {
 		if !ok || in == nil || have.Security == nil || o.Change != nil || !st.OwnedByAPI(o.Address.Tenant()) {
 			continue
 		}
+		if st.IsHeld(o.Address.Tenant()) {
+			continue
+		}
 		if rules, _ := members.RulesOf(in); slices.Equal(rules, have.Security.MemberRules) && !have.Security.Unsure {
 			continue
 		}

@@ -60,6 +60,7 @@ type driftController struct {
 	idleDesired   *state.Desired // as last read while no operation was open
 	settings      state.Settings
 	site          *state.Site
+	restoration   *state.Restoration
 	readAt        time.Time // when readRecord last read the record
 
 	seen           *planner.Observed      // own observations that were compared so far; may be nil
@@ -169,6 +170,7 @@ func (c *driftController) readRecord(ctx context.Context) error {
 		c.settings, c.needsRound, c.last.statusDirty = st.Settings, true, true
 	}
 	c.followSite(st.Site)
+	c.followRestoration(st.Restoration)
 	c.index, c.readAt, c.revision = st.Index, time.Now(), st.Revision
 	return nil
 }

@@ -242,6 +242,8 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 		return r.freezeMisplaced(ctx, plan, opts, out)
 	}
 	switch verdict := r.judge(plan); {
+	case st.IsHeld(""):
+		return nil
 	case !converged:
 		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run `novaplan apply`")
 		return nil
@@ -335,7 +337,7 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
 			continue
 		}
-		if op := ops[ch.Operations[0]]; op != nil && r.isBackingOff(op, out) {
+		if op := ops[ch.Operations[0]]; st.IsHeld(ch.Address.Tenant()) || op != nil && r.isBackingOff(op, out) {
 			hold = append(hold, ch.Address)
 			continue
 		}

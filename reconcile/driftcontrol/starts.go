@@ -24,6 +24,9 @@ const (
 func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *repairResult) (hold []spec.Address) {
 	early := drift.EarlyStarts(st, r.seen, plan)
 	for _, a := range slices.Sorted(maps.Keys(early)) {
+		if st.IsHeld(a.Tenant()) { // Its time to wait begins when it may be started.
+			continue
+		}
 		until, ok := r.startBy[a]
 		if !ok {
 			until = r.now.Add(dependencyWait)

@@ -58,6 +58,8 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 		return "a roll is servicing it, or it isn't claimed"
 	case recorded.Unread:
 		return "it has not been read since the record was restored"
+	case st.IsHeld(""):
+		return "the hosts' stack is held since the record was restored, so its fence devices may be others by now"
 	case s.claim != "":
 		return s.claim
 	case s.views.signOfLife() != "":

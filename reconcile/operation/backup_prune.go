@@ -17,7 +17,7 @@ import (
 func pruneBackups(ctx context.Context, r *Runner) error {
 	st, made := r.env.Record.State(), r.madeBackup()
 	want := st.Desired.Index.BackupSubject(r.op.BackedUp())
-	if made == nil || want == nil || !want.Backup.Elsewhere() {
+	if made == nil || want == nil || !want.Backup.Elsewhere() || st.IsHeld(r.op.Owner()) {
 		return nil
 	}
 	old, inspector := st.Prunable(made, want.Backup), r.newBackupInspector()

@@ -192,7 +192,8 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 	st := b.Record.State()
 	var due []*state.Trash
 	for _, trash := range st.Trash.All() {
-		if trash.Purged != nil || refused == nil && trash.Over(st.Time) && !st.AwaitsHost(trash) {
+		isOver := trash.Over(st.Time) && !st.IsHeld(trash.Instance.Tenant())
+		if trash.Purged != nil || refused == nil && isOver && !st.AwaitsHost(trash) {
 			due = append(due, trash)
 		}
 	}

@@ -26,3 +26,9 @@ func (c *Client) Catalog(ctx context.Context) (*wire.Catalog, error) {
 	out := new(wire.Catalog)
 	return out, c.call(ctx, http.MethodGet, "/v1/catalog", nil, out)
 }
+
+// ResumeStacks ends the hold that a restore has put on stacks. It may be repeated.
+func (c *Client) ResumeStacks(ctx context.Context, req wire.ResumeRequest) (*wire.Resumed, error) {
+	out := new(wire.Resumed)
+	return out, c.call(ctx, http.MethodPost, "/v1/stacks/resume", req, out)
+}

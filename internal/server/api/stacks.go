@@ -27,6 +27,7 @@ func (h *Handler) registerStackRoutes() {
 		OperationID: "catalog", Method: http.MethodGet, Path: "/v1/catalog", Tags: []string{"plan"},
 		Summary: "The blocks that stacks share, for evaluating the folder of a stack",
 	}, blocking(h, getCatalog))
+	h.registerResumeRoute()
 }
 
 // Catalog returns the blocks that stacks share, or nil if nothing was ever applied.

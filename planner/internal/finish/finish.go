@@ -43,6 +43,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		}
 	}
 	p.Changes = sortedLines(out)
+	warnOfHold(given, p)
 	estimate.Plan(given.State, given.Observed, p)
 	summarize(given, p)
 	p.Summary.LostDisks += out.ReplacedDisks

@@ -60,8 +60,9 @@ func newSnapshotRestore(c *cli.Context) *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Replace the record with that of an archive",
 		Long: `Restore replaces the record on all servers. What was applied since the archive was saved is forgotten,
-but not undone: newer guests keep running. Run novaplan takeover afterwards, which records them again. To begin new
-servers with an archive, use novaplan server init -from instead.`,
+but not undone: newer guests keep running. Run novaplan takeover afterwards, which records them again. Nothing is
+repaired in a stack until its current spec is applied. To begin new servers with an archive, use novaplan server init
+-from instead.`,
 		Example: "  novaplan operator snapshot restore fleet.snapshot",
 		Args:    cli.OneArg("the file to read"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,7 +70,7 @@ servers with an archive, use novaplan server init -from instead.`,
 			if err != nil {
 				return err
 			}
-			info, err := cluster.InspectArchive(strings.NewReader(string(archive)))
+			info, record, err := cluster.ReadArchive(strings.NewReader(string(archive)))
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -84,8 +85,9 @@ servers with an archive, use novaplan server init -from instead.`,
 					return err
 				}
 				_, err := fmt.Fprintf(c.Out,
-					"Restored: fleet %s, revision %d, %s. `novaplan plan` shows what differs.\n",
-					info.Fleet, info.Revision, render.Count(info.Instances, "instance"))
+					"Restored: fleet %s, revision %d, %s. `novaplan plan` shows what differs.\n%s",
+					info.Fleet, info.Revision, render.Count(info.Instances, "instance"),
+					adviseOnReplacedRecord(record, s.Peer.Level))
 				return err
 			})
 		},

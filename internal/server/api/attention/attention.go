@@ -60,7 +60,8 @@ type Item struct {
 
 // IsAboutStack reports whether an item is about a guest or a plan, and not about what all stacks depend on.
 func (i *Item) IsAboutStack() bool {
-	return i.Kind == PlanWaiting || i.Kind == Overridden || spec.Address(i.Subject).Kind() == "instance"
+	return i.Kind == PlanWaiting || i.Kind == Overridden || i.Kind == Restored && i.Tenant != "" ||
+		spec.Address(i.Subject).Kind() == "instance"
 }
 
 // Audience says to whom an item is shown.
@@ -111,6 +112,7 @@ func Find(in Input) List {
 	}
 	f.active, f.worked = f.findActiveDomains(), f.findLastWork()
 	f.addSiteStart()
+	f.addRestored(len(f.Members))
 	f.addServers()
 	f.addController()
 	f.addSource()

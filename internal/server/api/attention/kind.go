@@ -15,6 +15,7 @@ type Kind string
 const (
 	NoLeader        Kind = "no_leader"
 	Site            Kind = "site"
+	Restored        Kind = "restored"
 	CutOff          Kind = "cut_off"
 	Fencing         Kind = "fencing"
 	HostSilent      Kind = "host_silent"
@@ -71,6 +72,7 @@ type traits struct {
 var kinds = []traits{
 	{NoLeader, critical, CriticalDelay, "it knows a leader again"},
 	{Site, warning, 0, "the site is no longer held"},
+	{Restored, warning, shortDelay, "it is no longer held after the restore"},
 	{Fencing, warning, 0, "it is up again"},
 	{HostSilent, critical, shortDelay, "it answers again"},
 	{Evacuation, critical, CriticalDelay, "no guest waits to be evacuated any more"},
