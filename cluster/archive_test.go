@@ -298,6 +298,7 @@ func saveTo(t testing.TB, n *Node, path string) {
 
 // TestRestoreAtAnotherAddress restores on a single member whose address isn't the one in its raft configuration.
 func TestRestoreAtAnotherAddress(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
 	withCluster(t, func(t *testing.T, g *testCluster) {
 		data, _ := archiveOf(t, g.bootstrap("a"))

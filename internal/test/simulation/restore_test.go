@@ -107,6 +107,7 @@ func (s *simulation) checkOldRestore() {
 			return
 		}
 		s.endRoll()
+		s.resumeClientStacks()
 		s.deleteServers()
 		s.removeLostInstances()
 		s.rebuildRecord()
@@ -117,6 +118,20 @@ func (s *simulation) checkOldRestore() {
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
+}
+
+// resumeClientStacks ends the hold of the stacks that the API owns. An apply ends that of the others.
+func (s *simulation) resumeClientStacks() {
+	m := s.leader()
+	if m == nil {
+		return
+	}
+	st := m.node.State()
+	owned := slices.DeleteFunc(st.Tenants(), func(tenant string) bool { return !st.OwnedByAPI(tenant) })
+	resume := &state.ResumeStacks{Tenants: owned, By: "operator"}
+	if _, err := m.node.Propose(context.Background(), state.Command{ResumeStacks: resume}); err != nil {
+		s.log("the stacks of clients can't be resumed: %v", err)
+	}
 }
 
 // recoveryRounds is how many rounds of takeover and apply follow a restore.
