@@ -181,7 +181,10 @@ instance "db" {
   flavor = flavor.s
   image  = image.os
   pool   = pool.shared
-  backup { pool = pool.shared }
+  backup {
+    pool     = pool.shared
+    interval = "24h"
+  }
 }
 `
 
@@ -200,6 +203,7 @@ func (s *site) writeCheckout() {
 
 // useDailyCommands runs what both releases have.
 func (s *site) useDailyCommands() {
+	s.run("validate")
 	s.awaitOutput("plan", "instance.db")
 	for _, line := range []string{
 		"apply -auto-approve", "status", "status -all -json", "plan -out saved.plan -var guests=3",
@@ -208,8 +212,7 @@ func (s *site) useDailyCommands() {
 		"migrate db -auto-approve -var guests=2", "backup db -auto-approve -var guests=2", "backup list",
 		"restore db -auto-approve -var guests=2", "explain instance.db", "history", "diff 1 2", "inventory",
 		"trash list", "capacity", "doctor", "stacks", "approve list", "token list", "operator raft list",
-		"operator settings set -max-percent 20", "operator snapshot save fleet.snapshot",
-		"plan -detailed-exitcode -var guests=2",
+		"operator settings set -max-percent 20", "plan -detailed-exitcode -var guests=2",
 	} {
 		s.run(line)
 	}
@@ -223,6 +226,7 @@ func TestClientWorksWithThePreviousServer(t *testing.T) {
 	s.run("login " + founded.LoginToken)
 	s.writeCheckout()
 	s.useDailyCommands()
+	s.run("operator snapshot save fleet.snapshot") // A client checks the archive, so it must know the level.
 	if sinceRelease["POST /v1/stacks/resume"] != "" {
 		s.refuses("stacks resume -all", "Upgrade alpha (novaplan ")
 	}
@@ -256,7 +260,7 @@ func TestRollingUpgrade(t *testing.T) {
 		s.kill(name)
 		s.start(name)
 		s.awaitVoters(names...)
-		s.awaitOutput("operator raft transfer-leader "+name, "")
+		s.awaitOutput("operator raft transfer-leader -id "+name, "")
 		s.awaitOutput(fmt.Sprint("apply -auto-approve -var guests=", 3+i), "")
 	}
 	s.awaitOutput("history -all", fmt.Sprint("level ", state.Level))
