@@ -67,9 +67,14 @@ func Shell(line string, held *os.File) *exec.Cmd {
 	return cmd
 }
 
-// Detach keeps Ctrl-C, a hangup and other signals to this process's group from reaching a command, so that this
-// process can finish the work that depends on it. The command has no terminal to prompt on.
-func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+// IgnoreInterrupt keeps Ctrl-C from ending a command, so that this process can finish the work that depends on it. The
+// command keeps the terminal, on which a jump host may ask for a password.
+func IgnoreInterrupt(cmd *exec.Cmd) {
+	if cmd.Err == nil { // Only a shell can pass on an ignored signal without this process ignoring it too.
+		cmd.Args = append([]string{"sh", "-c", `trap '' INT; exec "$0" "$@"`, cmd.Path}, cmd.Args[1:]...)
+		cmd.Path = "/bin/sh"
+	}
+}
 
 // KillWithChildren makes the end of a command's context kill the processes that it has started, too.
 func KillWithChildren(cmd *exec.Cmd) {

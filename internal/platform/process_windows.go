@@ -103,8 +103,8 @@ func Shell(line string, _ *os.File) *exec.Cmd {
 	return cmd
 }
 
-// Detach keeps Ctrl-C from reaching a command, so that this process can finish the work that depends on it.
-func Detach(cmd *exec.Cmd) {
+// IgnoreInterrupt keeps Ctrl-C from ending a command, so that this process can finish the work that depends on it.
+func IgnoreInterrupt(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 

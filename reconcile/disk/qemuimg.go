@@ -74,7 +74,7 @@ func (s *Store) toQcow2(ctx context.Context, l layer, virtual int64, work string
 	var said bytes.Buffer
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = work, &said, time.Second
 	cmd.Env = []string{"SystemRoot=" + os.Getenv("SystemRoot")} // It reads users' files, so it gets no secrets.
-	platform.Detach(cmd)
+	platform.IgnoreInterrupt(cmd)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Run() }()
 	var tooMuch error

@@ -147,7 +147,7 @@ func startProcess(cmd *exec.Cmd, explain func(string, error) error) (*processCon
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = childIn, childOut, &c.stderr
 	// A grandchild, such as a persistent ControlMaster, may keep stderr open. Don't wait for it.
 	cmd.WaitDelay = time.Second
-	platform.Detach(cmd)
+	platform.IgnoreInterrupt(cmd)
 	err = cmd.Start()
 	childIn.Close()
 	childOut.Close()

@@ -10,13 +10,20 @@ import (
 )
 
 // Ctrl-C goes to the whole process group, and the operations that then may finish need their connections.
-func TestSSHIsOutsideOurProcessGroup(t *testing.T) {
+func TestSSHOutlastsCtrlC(t *testing.T) {
 	conn, err := startProcess(exec.Command("cat"), func(string, error) error { return io.EOF })
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if group, err := syscall.Getpgid(conn.process.Process.Pid); err != nil || group == syscall.Getpgrp() {
-		t.Errorf("its group is %d, and ours %d: %v", group, syscall.Getpgrp(), err)
+	for _, when := range []string{"before", "after"} {
+		echo := make([]byte, len(when))
+		_, _ = io.WriteString(conn, when) // The read fails too.
+		if _, err := io.ReadFull(conn, echo); err != nil {
+			t.Fatalf("%s the signal: %v", when, err)
+		}
+		if err := conn.process.Process.Signal(syscall.SIGINT); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
