@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
@@ -130,9 +129,9 @@ func (c *checker) forEach(n int, f func(int)) {
 	wait.Wait()
 }
 
-// statusOf returns the status of a finding that `novaplan status` lists too, so that both give it the same weight.
+// statusOf returns the status of a finding that `novaplan status` lists too.
 func statusOf(kind attention.Kind) planner.CheckStatus {
-	if attention.SeverityOf(kind) == wire.SeverityCritical {
+	if attention.FailsDoctor(kind) {
 		return planner.CheckFailed
 	}
 	return planner.CheckWarning

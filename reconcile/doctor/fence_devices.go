@@ -48,10 +48,18 @@ func (c *checker) checkFenceDevices(ctx context.Context, i int) (checks []planne
 	}
 	for i := range checks {
 		if checks[i].Status == planner.CheckFailed {
-			checks[i].Status = statusOf(attention.FenceDevice)
+			checks[i].Status = c.statusOfFenceFault()
 		}
 	}
 	return checks
+}
+
+// statusOfFenceFault returns the status of a device that doesn't work. It is a warning until fencing is enabled.
+func (c *checker) statusOfFenceFault() planner.CheckStatus {
+	if !c.Spec.Fencing.Enabled {
+		return planner.CheckWarning
+	}
+	return statusOf(attention.FenceDevice)
 }
 
 // adviseLeases returns the set-up of host i for leases.

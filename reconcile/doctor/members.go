@@ -154,7 +154,7 @@ func (c *checker) foldFindings(group targetGroup, names []string, found [][]find
 			check.Name += " from servers"
 			check.Detail = fmt.Sprintf("from %s: %s", members, strings.TrimPrefix(t.Device+": ", ": ")+p.Problem)
 			if t.Fence != nil {
-				check.Status = statusOf(attention.FenceDevice)
+				check.Status = c.statusOfFenceFault()
 			}
 			if t.Fence != nil || t.Host == nil || c.info(t.Host).UUID != "" || members != answered {
 				checks = append(checks, check) // A host that nobody reaches has failed its own check.

@@ -96,7 +96,7 @@ func TestEachMemberTriesWhatALeaderNeeds(t *testing.T) {
 	if diff := cmp.Diff([]string{
 		"controller hosts from servers ok: 198 of 200 in reach from servers a, b, c",
 		"host.kvm2 reachable from servers failed: from servers b, c: no key",
-		"host.kvm1 fence device from servers warning: from server b: fence_redfish: " + hypervisor.ErrNoAgent.Error(),
+		"host.kvm1 fence device from servers failed: from server b: fence_redfish: " + hypervisor.ErrNoAgent.Error(),
 		"controller backup folder from servers failed: from server c: no such folder",
 		"controller server down warning: not checked, because it doesn't answer: connection refused",
 		"controller server old warning: not checked: its version is too old for this check",

@@ -80,7 +80,8 @@ func TestDoctorAgreesWithStatus(t *testing.T) {
 		at := slices.IndexFunc(items, func(i *attention.Item) bool { return i.Kind == tc.kind })
 		if at < 0 || len(checks) != 1 {
 			t.Errorf("%s: status has %d items, number %d is the fault; doctor finds %+v", name, len(items), at, checks)
-		} else if (items[at].Severity == "critical") != (checks[0].Status == planner.CheckFailed) {
+		} else if fails := items[at].Severity == "critical" || tc.kind == attention.FenceDevice; fails !=
+			(checks[0].Status == planner.CheckFailed) {
 			t.Errorf("%s: %s in status, and %s in doctor", name, items[at].Severity, checks[0].Status)
 		}
 	}

@@ -68,7 +68,7 @@ type traits struct {
 }
 
 // kinds has the gravest first, and causes before their effects. It is the one table of severities: doctor asks
-// SeverityOf, and a test holds the alert rules to it.
+// FailsDoctor, and a test holds the alert rules to it.
 var kinds = []traits{
 	{NoLeader, critical, CriticalDelay, "it knows a leader again"},
 	{Site, warning, 0, "the site is no longer held"},
@@ -118,6 +118,12 @@ func Severities() []string { return []string{critical, warning, info} }
 
 // SeverityOf returns the severity of a kind. An item has another if it is milder or graver than is usual for its kind.
 func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
+
+// FailsDoctor reports whether doctor fails for a kind, instead of warning. Besides the critical kinds, those are the
+// protections that are set up and don't work: they wake nobody, but scripts rely on doctor to prove them.
+func FailsDoctor(kind Kind) bool {
+	return SeverityOf(kind) == critical || kind == FenceDevice || kind == BackupFailing
+}
 
 func traitsOf(kind Kind) traits {
 	for _, t := range kinds {
