@@ -34,6 +34,8 @@ const (
 func (s *server) selfChecks() []fitness.Check {
 	return []fitness.Check{
 		{Topic: fitness.TopicKey, Run: s.checkKey},
+		{Topic: "blocks of the fleet", Run: func(context.Context) []string { return s.fleetConfigProblems() }},
+		{Topic: "variables", Run: s.noteVariables},
 		{Topic: topicFolders, Run: s.checkWith((*reconcile.Controller).CheckOwnFolders), IsRelative: true},
 		{Topic: topicFencing, Run: s.checkWith((*reconcile.Controller).CheckOwnAgents), IsRelative: true},
 		{Topic: "external scheduler", Run: s.checkWith((*reconcile.Controller).CheckOwnScheduler), IsRelative: true},
@@ -47,6 +49,8 @@ func (s *server) selfChecks() []fitness.Check {
 type selfReport struct {
 	monitor atomic.Pointer[fitness.Monitor] // nil until the member has a record
 	hosts   fitness.HostTracker
+	// variables is as fitness.Variables returns it, or nil unless the servers read the spec's files themselves.
+	variables atomic.Pointer[string]
 }
 
 // checkSelf keeps this member's report current until ctx ends.
@@ -64,7 +68,7 @@ func (s *server) checkSelf(ctx context.Context) {
 	s.report.monitor.Store(monitor)
 	monitor.Start(ctx, func() any {
 		st := s.node.State()
-		return [...]any{st.Revision, st.Backups, len(s.MemberNames(ctx)), fmt.Sprint(s.keys())}
+		return [...]any{st.Revision, st.Backups, st.ConfigBlocks, len(s.MemberNames(ctx)), fmt.Sprint(s.keys())}
 	})
 	for loop.Sleep(ctx, fitness.Interval) == nil {
 		s.trackHosts(ctx)
@@ -94,9 +98,22 @@ func (s *server) encodeReport() []byte {
 	if !ok || s.keyNames.Load() == nil {
 		return nil
 	}
-	return fitness.Report{
-		Findings: findings, Hosts: s.report.hosts.Failures(), Settings: fitness.Settings(s.conf),
-	}.Encode()
+	report := fitness.Report{Findings: findings, Hosts: s.report.hosts.Failures(), Settings: fitness.Settings(s.conf)}
+	if variables := s.report.variables.Load(); variables != nil {
+		report.Settings[fitness.VariablesSetting] = *variables
+	}
+	return report.Encode()
+}
+
+// noteVariables finds nothing by itself. The leader compares what it notes with the other members' variables.
+func (s *server) noteVariables(context.Context) []string {
+	if s.conf.SpecDir == "" && s.fleet.inForce().Repository == nil {
+		s.report.variables.Store(nil)
+		return nil
+	}
+	key, _ := seal.LoadFile(s.conf.SecretsKey) // checkKey reports that.
+	s.report.variables.Store(new(fitness.Variables(s.cli.Env, key)))
+	return nil
 }
 
 // judgeMembers returns what the members lack; see fitness.Judge.

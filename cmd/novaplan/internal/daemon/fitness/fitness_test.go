@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -194,6 +195,21 @@ func TestJudge(t *testing.T) {
 	} {
 		if got := judge(c.change); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestVariablesDifferByNameAndValue(t *testing.T) {
+	key := seal.NewKey()
+	of := func(entries ...string) string { return Variables(entries, key) }
+	both := of("NOVAPLAN_VAR_a=hunter2", "NOVAPLAN_VAR_b=")
+	if other := of("HOME=/x", "NOVAPLAN_VAR_b=", "NOVAPLAN_VAR_a=hunter2"); other != both ||
+		strings.Contains(both, "hunter2") || of("HOME=/x") != absent {
+		t.Errorf("equal variables are %q and %q, and none %q", both, other, of("HOME=/x"))
+	}
+	for _, other := range []string{of("NOVAPLAN_VAR_a=hunter2"), of("NOVAPLAN_VAR_a=other", "NOVAPLAN_VAR_b=")} {
+		if other == both {
+			t.Errorf("other variables are %q too", both)
 		}
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec/lang"
 )
 
 // The values of a setting of which it only matters that a member has it. Its path may differ.
@@ -55,12 +57,39 @@ func Settings(c *config.Config) map[string]string {
 		all["public_url"] = strconv.Quote(page.PublicURL)
 	}
 	for name, value := range all {
-		if len(value) > maxValueBytes {
-			sum := sha256.Sum256([]byte(value))
-			all[name] = fmt.Sprintf("%s (digest %x)", shorten(value, maxValueBytes), sum[:4])
-		}
+		all[name] = bound(value)
 	}
 	return all
+}
+
+// VariablesSetting names the setting that Variables describes.
+const VariablesSetting = "the set of " + lang.EnvPrefix + " variables"
+
+// Variables describes the variables that an environment gives to a followed spec. Each has a short mark of its value,
+// which says nothing to somebody without the secrets key. Without a key there are only the names.
+func Variables(environment []string, key *seal.Key) string {
+	var all []string
+	for _, entry := range environment {
+		name, value, _ := strings.Cut(entry, "=")
+		if name, isVariable := strings.CutPrefix(name, lang.EnvPrefix); isVariable && key != nil {
+			all = append(all, fmt.Sprintf("%s (value %.4x)", name, key.Seal(name+"="+value).HMAC))
+		} else if isVariable {
+			all = append(all, name)
+		}
+	}
+	if len(all) == 0 {
+		return absent
+	}
+	return bound(formatSet(all))
+}
+
+// bound shortens a long value, and keeps it apart from others with the same beginning.
+func bound(value string) string {
+	if len(value) <= maxValueBytes {
+		return value
+	}
+	sum := sha256.Sum256([]byte(value))
+	return fmt.Sprintf("%s (digest %x)", shorten(value, maxValueBytes), sum[:4])
 }
 
 func formatSet(list []string) string {
@@ -73,10 +102,14 @@ func compareSettings(m member, all []member) (lacks []attention.Lack) {
 	for _, name := range slices.Sorted(maps.Keys(m.report.Settings)) {
 		own, model := m.report.Settings[name], findModel(name, all)
 		if theirs := model.report.Settings[name]; own != theirs {
+			place := "server.hcl"
+			if name == VariablesSetting {
+				place = "the service's environment"
+			}
 			lacks = append(lacks, attention.Lack{
 				Topic:   name,
 				Problem: fmt.Sprintf("%s is %s there, but %s on %s", name, own, theirs, model.ID),
-				Remedy:  "give all servers the same in server.hcl, and restart those that you change",
+				Remedy:  "give all servers the same in " + place + ", and restart those that you change",
 			})
 		}
 	}
