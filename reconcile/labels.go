@@ -123,7 +123,7 @@ func (c *Controller) writeLabels(
 		image := l.Files()[0]
 		if has := labels[disk.TrimExtension(image)]; files[disk.HolderOf(image)] &&
 			(len(has) != 1 || has[0] != l.Name()) {
-			errs = append(errs, c.writeLabelIfIdle(l, func() error { return l.Write(ctx, h, pool) }))
+			errs = append(errs, c.writeLabelIfIdle(ctx, h, pool, l))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
@@ -134,22 +134,31 @@ func (c *Controller) writeLabels(
 	return errors.Join(errs...)
 }
 
-// writeLabelIfIdle calls write, unless the label belongs to a shelved instance that has an open operation or is no
-// longer shelved. An unshelve deletes the label, which must not reappear.
-func (c *Controller) writeLabelIfIdle(l operation.Label, write func() error) error {
+// writeLabelIfIdle writes a label, unless it belongs to a shelved instance that has an open operation or is no longer
+// shelved. An unshelve deletes the label, which must not reappear.
+func (c *Controller) writeLabelIfIdle(
+	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, l operation.Label,
+) error {
 	if l.Shelved == nil {
-		return write()
+		return l.Write(ctx, h, pool)
 	}
-	c.approving.Lock()
-	defer c.approving.Unlock()
-	st, address := c.rec.State(), l.Shelved.Instance.Address
-	for _, op := range st.Operations.All() {
-		if op.Instance == address && !op.Phase.Final() {
-			return nil
+	address := l.Shelved.Instance.Address
+	isIdle := func(st state.State) bool {
+		for op := range st.Open() {
+			if op.Instance == address {
+				return false
+			}
 		}
+		now, ok := st.Shelved.Get(string(address))
+		return ok && now.Instance.UUID == l.Shelved.Instance.UUID
 	}
-	if now, ok := st.Shelved.Get(string(address)); !ok || now.Instance.UUID != l.Shelved.Instance.UUID {
-		return nil
+	isWritten := false
+	wasIdle, err := c.fleet.ChangeWhile(isIdle, func() error {
+		isWritten = true
+		return l.Write(ctx, h, pool)
+	})
+	if isWritten && !wasIdle { // The next round writes it again if the instance stays shelved.
+		return errors.Join(err, disk.DropLabels(ctx, h, pool, l.Files()[0]))
 	}
-	return write()
+	return err
 }

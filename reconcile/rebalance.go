@@ -97,6 +97,11 @@ func (c *Controller) rebalanceUnasked(ctx context.Context) error {
 	if err != nil || len(plan.Operations) == 0 || len(plan.Errors) > 0 || plan.Summary.Unseen > 0 {
 		return err
 	}
+	for op := range c.rec.State().Open() {
+		if !op.Background() { // A repair or a new spec came in between.
+			return nil
+		}
+	}
 	_, err = c.Approve(ctx, planner.Approval{
 		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "rebalance",
 		Request: "rebalance-" + uuid.NewString(),

@@ -151,21 +151,25 @@ func (c *Cache) evictImage(ctx context.Context, st state.State, image *state.Cac
 		if h, ok := st.Hosts.Get(string(address)); !ok || !h.Claimed { // A released host is no longer ours to change.
 			continue
 		}
-		if last = c.evictImageThrough(ctx, address, image); last == nil || errors.Is(last, disk.ErrInUse) {
+		last = c.evictImageThrough(ctx, address, image)
+		if last == nil || errors.Is(last, disk.ErrInUse) || errors.Is(last, disk.ErrWanted) {
 			return nil
 		}
 	}
 	return last
 }
 
-// evictImageThrough deletes an image through one host. It blocks approvals meanwhile, and keeps the image if an
-// operation that could use it was approved since the scan.
+// evictImageThrough deletes an image through one host. It keeps the image if an operation that could use it is approved
+// before the image is retired.
 func (c *Cache) evictImageThrough(ctx context.Context, address spec.Address, image *state.CachedImage) error {
-	c.Approving.Lock()
-	defer c.Approving.Unlock()
 	st := c.Record.State()
-	if now, there := st.Images.Get(image.Key()); !reach.IsSurveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
-		!st.Evictable(now) && !slices.Contains(abandonedImages(st), now) {
+	isUnwanted := func(now state.State) bool {
+		recorded, there := now.Images.Get(image.Key())
+		return reach.IsSurveyed(now) && there && !recorded.UsedAt.After(image.UsedAt) &&
+			(now.Evictable(recorded) && now.Approvals == st.Approvals ||
+				slices.Contains(abandonedImages(now), recorded))
+	}
+	if !isUnwanted(st) {
 		return nil
 	}
 	h, err := c.OpenClaimed(ctx, st, address)
@@ -180,7 +184,8 @@ func (c *Cache) evictImageThrough(ctx context.Context, address spec.Address, ima
 		Through: disk.Viewer{Name: reach.HostName(st, address), Host: h}, Pool: pool, Name: image.Volume,
 		Shared: reach.IsShared(st, image.Pool),
 	}
-	if err := disk.Evict(ctx, c.Gate(ctx, st), file); err != nil {
+	guard := func(retire func() error) (bool, error) { return c.ChangeWhile(isUnwanted, retire) }
+	if err := disk.Evict(ctx, c.Gate(ctx, st), file, guard); err != nil {
 		return err
 	}
 	c.Log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)

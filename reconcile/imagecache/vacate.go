@@ -210,10 +210,8 @@ func (v *vacating) reasonToKeep(
 
 func markerOf(image string) string { return disk.TrimExtension(image) + ".ok" }
 
-// evict deletes an image, or says why it stays. No operation that could need the image is approved meanwhile.
+// evict deletes an image, or says why it stays. It stays if its host is put back before the image is retired.
 func (v *vacating) evict(ctx context.Context, name string) (reason, error) {
-	v.c.Approving.Lock()
-	defer v.c.Approving.Unlock()
 	st := v.c.Record.State()
 	file := &disk.Target{
 		Through: disk.Viewer{Name: reach.HostName(st, v.address), Host: v.host}, Pool: disk.HostPool(v.pool),
@@ -225,7 +223,12 @@ func (v *vacating) evict(ctx context.Context, name string) (reason, error) {
 	if !reach.IsSurveyed(st) || file.Shared && v.recorded()[name] == "" {
 		return notRecorded, nil
 	}
-	err := disk.EvictForGood(ctx, v.c.Gate(ctx, st), file)
+	isUnwanted := func(now state.State) bool { return !v.isPutBack(now) && reach.IsSurveyed(now) }
+	guard := func(retire func() error) (bool, error) { return v.c.ChangeWhile(isUnwanted, retire) }
+	err := disk.EvictForGood(ctx, v.c.Gate(ctx, st), file, guard)
+	if errors.Is(err, disk.ErrWanted) && v.isPutBack(v.c.Record.State()) {
+		return none, nil
+	}
 	if errors.Is(err, disk.ErrInUse) {
 		return inUse, nil
 	}

@@ -25,6 +25,8 @@ type Sweeper struct {
 	Relocate func(context.Context, state.Instance, ...state.Command) error
 	// Salvage keeps the firmware state that a guest has left on a host that died.
 	Salvage func(ctx context.Context, h hypervisor.Host, host, instance spec.Address, uuid string) error
+
+	turns sync.Map // by host, a channel that is full while a definition is removed there
 }
 
 // Domains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
@@ -167,10 +169,19 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 }
 
 // undefineStale removes a stale definition. It first checks that the domain is still as observed and that no operation
-// on its instance has begun.
+// on its instance has begun. Removals take turns on a host, so that Destinations doesn't let an approval pass while
+// another sweep is about to remove the domain that the approved operation will define anew.
 func (w *Sweeper) undefineStale(
 	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
 ) error {
+	stored, _ := w.turns.LoadOrStore(address, make(chan struct{}, 1))
+	turn := stored.(chan struct{})
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err
@@ -190,8 +201,12 @@ func (w *Sweeper) undefineStale(
 		return err
 	}
 	if string(d.Power) != string(seen.Power) || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
-		d.Stamp.Generation != seen.Generation ||
-		w.Record.State().Busy(instance) != nil {
+		d.Stamp.Generation != seen.Generation {
+		return nil
+	}
+	now := w.Record.State()
+	if in, ok := now.Instances.Get(string(instance)); now.Busy(instance) != nil ||
+		ok && in.UUID == seen.UUID && in.Host == address {
 		return nil
 	}
 	if err := h.UndefineDomain(ctx, seen.UUID); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {

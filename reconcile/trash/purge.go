@@ -34,6 +34,8 @@ type purge struct {
 	opened    map[hostPool]disk.Viewer
 	dead      map[hostPool]bool // pools that have left the spec, and that a host which answers can't open
 	held      map[string][]state.HeldSnapshot
+	judged    state.State // the record from which objection was made
+	objection func(*state.Trash) error
 }
 
 type hostPool struct {
@@ -46,18 +48,13 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 	p := &purge{
 		bin: b, st: st, files: map[string][]*disk.Target{}, hosts: map[*disk.Target]spec.Address{},
 		left: map[string]error{}, opened: map[hostPool]disk.Viewer{}, held: st.HeldSnapshots(),
-		dead: map[hostPool]bool{},
+		dead: map[hostPool]bool{}, judged: st, objection: objectionsOf(st),
 	}
 	var all []*disk.Target
-	holder, returning := st.Holders(), st.ComesBack()
 	isDue := func(id string) bool { return slices.ContainsFunc(due, func(t *state.Trash) bool { return t.ID == id }) }
 	for _, trash := range due {
-		if returning(trash) != nil {
-			p.left[trash.ID] = fmt.Errorf("%w: it is coming back", errKept)
-		} else if in, ok := st.Instances.Get(string(trash.Instance)); ok && in.Why == state.Unresolved {
-			p.left[trash.ID] = fmt.Errorf("%w: its guest is frozen; %s", errKept, advise.Resolve(in.Address))
-		} else if has := holder(trash); has != "" {
-			p.left[trash.ID] = fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
+		if err := p.objection(trash); err != nil {
+			p.left[trash.ID] = err
 		} else if err := p.checkSnapshots(trash, isDue); err != nil {
 			p.left[trash.ID] = err
 		} else if trash.Doubted || trash.Pool.Shared && !reach.IsSurveyed(st) {
@@ -73,6 +70,41 @@ func (b *Bin) preparePurge(ctx context.Context, st state.State, due []*state.Tra
 	}
 	p.batch = b.Gate(ctx, st).Open(all...)
 	return p
+}
+
+// objectionsOf returns a function that says why the record needs the files of an entry again, or returns nil.
+func objectionsOf(st state.State) func(*state.Trash) error {
+	holder, returning := st.Holders(), st.ComesBack()
+	return func(trash *state.Trash) error {
+		if returning(trash) != nil {
+			return fmt.Errorf("%w: it is coming back", errKept)
+		}
+		if in, ok := st.Instances.Get(string(trash.Instance)); ok && in.Why == state.Unresolved {
+			return fmt.Errorf("%w: its guest is frozen; %s", errKept, advise.Resolve(in.Address))
+		}
+		if has := holder(trash); has != "" {
+			return fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
+		}
+		return nil
+	}
+}
+
+// checkStillDue judges an entry by the record as it is now. Repairs and applies go on while a batch is deleted.
+func (p *purge) checkStillDue(trash *state.Trash) error {
+	st := p.bin.Record.State()
+	now, ok := st.Trash.Get(trash.ID)
+	switch {
+	case !ok || !now.At.Equal(trash.At):
+		return fmt.Errorf("%w: it has left the trash", errKept)
+	case now.Doubted, now.Purged == nil && (st.AwaitsHost(now) || !now.Over(st.Time)):
+		return fmt.Errorf("%w: it is no longer due", errKept)
+	}
+	// The search of all instances is repeated only if something that it reads has changed.
+	if was := p.judged; st.Instances != was.Instances || st.Operations != was.Operations || st.Volumes != was.Volumes ||
+		st.Snapshots != was.Snapshots || st.Shelved != was.Shelved {
+		p.judged, p.objection = st, objectionsOf(st)
+	}
+	return p.objection(now)
 }
 
 // isAbandoned reports whether an entry that can't be reached is on a host that has left the fleet for good.
@@ -261,8 +293,8 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 	if _, err := p.bin.OpenClaimed(ctx, p.st, p.hosts[f]); err != nil {
 		return err
 	}
-	if now, ok := p.bin.Record.State().Trash.Get(trash.ID); !ok || !now.At.Equal(trash.At) {
-		return fmt.Errorf("%w: it has left the trash", errKept)
+	if err := p.checkStillDue(trash); err != nil {
+		return err
 	}
 	if disk.MayBeLabelled(f.Name) {
 		if err := disk.DropLabels(ctx, f.Through.Host, f.Pool, f.Name); err != nil {

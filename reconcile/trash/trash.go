@@ -130,22 +130,18 @@ func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeR
 func (b *Bin) commitConfirmation(
 	ctx context.Context, e planner.PurgeRequest, kept map[string]string,
 ) ([]*state.Trash, error) {
-	b.Approving.Lock() // No undelete may be approved meanwhile.
-	defer b.Approving.Unlock()
 	st := b.Record.State()
 	var chosen []*state.Trash
-	returning := st.ComesBack()
 	for _, id := range e.Trash {
-		trash, ok := st.Trash.Get(id)
-		switch {
-		case !ok: // The entry is already gone.
-		case returning(trash) != nil:
-			kept[id] = "it is coming back"
-		default:
+		if trash, ok := st.Trash.Get(id); ok {
 			chosen = append(chosen, trash)
 		}
 	}
-	chosen = b.withoutUsed(ctx, st, chosen, kept)
+	chosen = b.withoutUsed(ctx, st, withoutReturning(st, chosen, kept), kept) // It reads hosts, so it holds no lock.
+	// No undelete may be approved from here on.
+	b.Approving.Lock()
+	defer b.Approving.Unlock()
+	chosen = withoutReturning(b.Record.State(), chosen, kept)
 	if len(chosen) == 0 {
 		return nil, nil
 	}
@@ -154,6 +150,22 @@ func (b *Bin) commitConfirmation(
 		confirmation.Trash = append(confirmation.Trash, trash.ID)
 	}
 	return chosen, commit.One(ctx, b.Record, state.Command{EmptyTrash: confirmation})
+}
+
+// withoutReturning omits the entries that are coming back or have left the trash, and adds the former to kept.
+func withoutReturning(st state.State, chosen []*state.Trash, kept map[string]string) []*state.Trash {
+	returning := st.ComesBack()
+	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
+		now, ok := st.Trash.Get(trash.ID)
+		if !ok || !now.At.Equal(trash.At) {
+			return true
+		}
+		if returning(now) == nil {
+			return false
+		}
+		kept[trash.ID] = "it is coming back"
+		return true
+	})
 }
 
 // withoutUsed omits the entries that a domain or overlay uses, unless that overlay is deleted too. It adds the reasons

@@ -8,8 +8,10 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -82,6 +84,7 @@ func (f *Fleet) OpenClaimed(
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", HostName(st, address), err)
 	}
+	task.Progress(ctx) // Chores come here for each file, guest or pool.
 	if claim.Cluster != st.ClusterID {
 		return nil, fmt.Errorf("%s: %w: cluster %s", HostName(st, address), hypervisor.ErrClaimed, claim.Cluster)
 	}
@@ -90,6 +93,24 @@ func (f *Fleet) OpenClaimed(
 			commit.ErrNotLeader, HostName(st, address), claim.Epoch)
 	}
 	return h, nil
+}
+
+// longestHold is how long a chore may keep repairs, evacuations and applies from being approved.
+const longestHold = 2 * time.Second
+
+// ChangeWhile makes a small change on a host if the record allows it, and reports whether the record still does
+// afterwards. It holds off approvals meanwhile, so that is nearly always so. But a host that takes longer than
+// longestHold doesn't delay them, and the caller must then cope with a change that is no longer allowed.
+func (f *Fleet) ChangeWhile(isAllowed func(state.State) bool, change func() error) (bool, error) {
+	f.Approving.Lock()
+	unlock := sync.OnceFunc(f.Approving.Unlock)
+	defer unlock()
+	defer time.AfterFunc(longestHold, unlock).Stop()
+	if !isAllowed(f.Record.State()) {
+		return false, nil
+	}
+	err := change()
+	return isAllowed(f.Record.State()), err
 }
 
 // ForEachHost calls do for each host, with at most f.Parallel calls running at once.
