@@ -85,25 +85,33 @@ func (a actionsAdapter) Freeze(ctx context.Context, before state.State, freezes 
 
 func (a actionsAdapter) DecideOffer(
 	ctx context.Context, o driftcontrol.Offer, policy planner.Policy, cutOff string, meter driftcontrol.Meter,
-) (driftcontrol.Decision, error) {
-	return a.c.decideOffer(ctx, o, policy, cutOff, meter)
+) (out driftcontrol.Decision, err error) {
+	err = a.c.Tasks().Do(ctx, offersTask, func(ctx context.Context) (err error) {
+		out, err = a.c.decideOffer(ctx, o, policy, cutOff, meter)
+		return err
+	})
+	return out, err
 }
 
-func (a actionsAdapter) Housekeeping(ctx context.Context) error {
-	return a.c.Housekeeping(ctx)
+func (a actionsAdapter) Housekeeping(ctx context.Context, mayBegin func() bool) error {
+	return a.c.runChores(ctx, mayBegin)
 }
 
 func (a actionsAdapter) Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
-	if err := a.c.checkLeader(); err != nil {
-		return err
-	}
-	st := a.c.rec.State()
-	if behind, _ := planner.Behind(st, seen); len(behind) > 0 {
-		return ErrOldCopy
-	}
-	return a.c.sweeper.Definitions(ctx, st, seen, hosts)
+	return a.c.Tasks().Do(ctx, sweepTask, func(ctx context.Context) error {
+		if err := a.c.checkLeader(); err != nil {
+			return err
+		}
+		st := a.c.rec.State()
+		if behind, _ := planner.Behind(st, seen); len(behind) > 0 {
+			return ErrOldCopy
+		}
+		return a.c.excuseSilence(a.c.sweeper.Definitions(ctx, st, seen, hosts))
+	})
 }
 
 func (a actionsAdapter) Rebalance(ctx context.Context) error {
-	return a.c.rebalanceUnasked(ctx)
+	return a.c.Tasks().Do(ctx, rebalanceTask, func(ctx context.Context) error {
+		return a.c.excuseSilence(a.c.rebalanceUnasked(ctx))
+	})
 }

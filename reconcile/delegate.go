@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -109,6 +110,7 @@ func (c *Controller) RunDriftController(ctx context.Context, opts driftcontrol.O
 		Record: c.rec, Hosts: hostsAdapter{c}, Observer: observerAdapter{c}, Actions: actionsAdapter{c},
 		Approving: c.approving, Publish: c.driftStatus.Store, Log: c.log,
 	}
+	defer c.Tasks().List(c.driftTasks(cmp.Or(opts.Housekeeping, driftcontrol.DefaultHousekeeping))...)()
 	return driftcontrol.Run(ctx, env, opts)
 }
 

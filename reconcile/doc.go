@@ -9,7 +9,7 @@
 //     imagecache).
 //   - [Controller.RunDriftController], [Controller.Takeover] and [Controller.Doctor] run the packages driftcontrol,
 //     takeover and doctor.
-//   - [Controller.Lead] runs all loops of a leader, in the server and in the simulation.
+//   - [Controller.Lead] runs all tasks of a leader (package task), in the server and in the simulation.
 //
 // The controller has no state that it can't afford to lose: everything that matters is in the record or on the hosts.
 // The record always comes first. An operation is started in the record, under this leader's epoch, before any host is

@@ -4,42 +4,127 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Housekeeping removes stale definitions, updates labels and copies of firmware state, and deletes expired trash and
-// unused cached images. It continues after errors and returns them together. The next call retries the rest.
+// Housekeeping runs each chore once: it removes stale definitions, updates labels and copies of firmware state, and
+// deletes expired trash and unused cached images. It continues after errors and returns them together. The next call
+// retries the rest.
 func (c *Controller) Housekeeping(ctx context.Context) error {
+	return c.runChores(ctx, func() bool { return true })
+}
+
+// runChores is Housekeeping that begins a chore only while mayBegin allows it.
+func (c *Controller) runChores(ctx context.Context, mayBegin func() bool) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	err := c.sweepHosts(ctx)
-	if errors.Is(err, ErrOldCopy) {
-		return err
-	}
-	err = errors.Join(err, c.tendBlocklists(ctx))
-	err = errors.Join(err, c.installCephLogins(ctx), c.refreshFirmware(ctx), c.checkReservations(ctx))
-	err = errors.Join(err, c.notePCI(ctx, c.LastObservation()))
-	// The next calls read the trash, so they come before it is emptied.
-	noted := errors.Join(c.trash.IdentifyOlder(ctx), c.images.RecordUse(ctx))
-	labels := c.syncLabels(ctx)
-	_, returns := c.site.NoteReturns(ctx) // An apply may have finished the start of the site.
-	return errors.Join(err, noted, labels, returns, c.trash.PurgeDue(ctx), c.pruneFirmware(ctx), c.images.Evict(ctx))
+	return c.Tasks().Pass(ctx, mayBegin, c.chores(0)...)
 }
 
-// sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy.
+// chores returns the tasks of housekeeping. They run beside approvals and operations, so each must read the record
+// again before it changes a host, and none may hold c.approving while it waits for one.
+func (c *Controller) chores(every time.Duration) []task.Task {
+	after := func(names ...string) []string { return names }
+	notePCI := func(ctx context.Context) error { return c.notePCI(ctx, c.LastObservation()) }
+	noteReturns := func(ctx context.Context) error { // An apply may have finished the start of the site.
+		_, err := c.site.NoteReturns(ctx)
+		return err
+	}
+	const hosts, pools = "check the hosts with `novaplan doctor`", "check the pools with `novaplan doctor`"
+	all := []task.Task{
+		{Name: "survey", About: "reads all hosts, removes stale definitions", Round: c.sweepHosts, Advice: hosts},
+		{Name: "ceph-blocklists", About: "lets returned hosts back into Ceph", Round: c.tendBlocklists,
+			After: after("survey"), Advice: hosts},
+		{Name: "ceph-logins", About: "gives hosts their logins for Ceph", Round: c.installCephLogins,
+			After: after("ceph-blocklists"), Advice: pools},
+		{Name: "firmware-copies", About: "copies UEFI variables and TPM state", Round: c.refreshFirmware,
+			After: after("survey"), Advice: "check that the key file for secrets is there, then " + hosts},
+		{Name: "dhcp-check", About: "reads back DHCP in libvirt networks", Round: c.checkReservations,
+			After: after("survey"), Advice: hosts},
+		{Name: "pci-addresses", About: "records the addresses of devices", Round: notePCI, After: after("survey")},
+		{Name: "site-returns", About: "notes guests that are back after an outage", Round: noteReturns,
+			After: after("survey")},
+		// The next three read the trash, so they come before it is emptied.
+		{Name: "trash-identities", About: "identifies adopted files in the trash", Round: c.trash.IdentifyOlder,
+			After: after("ceph-logins")},
+		{Name: "image-use", About: "records which cached images are in use", Round: c.images.RecordUse,
+			After: after("ceph-logins"), Advice: pools},
+		{Name: "labels", About: "labels snapshots and volumes in pools", Round: c.syncLabels,
+			After: after("ceph-logins"), Advice: pools},
+		{Name: "trash-purge", About: "deletes expired trash", Round: c.trash.PurgeDue,
+			After:  after("trash-identities", "image-use", "labels"),
+			Advice: "see what is left with `novaplan trash list`"},
+		{Name: "firmware-prune", About: "drops unused copies of firmware state", Round: c.pruneFirmware,
+			After: after("firmware-copies", "trash-purge")},
+		{Name: "image-eviction", About: "deletes unused cached images", Round: c.images.Evict,
+			After: after("trash-purge"), Advice: pools},
+	}
+	for i := range all {
+		round := all[i].Round
+		all[i].Every, all[i].Round = every, func(ctx context.Context) error { return c.excuseSilence(round(ctx)) }
+	}
+	return all
+}
+
+// The names of the tasks whose rounds the drift controller starts, besides the chores.
+const (
+	offersTask    = "offers"
+	sweepTask     = "sweep"
+	rebalanceTask = "rebalance"
+)
+
+// driftTasks returns the tasks whose rounds the drift controller starts. housekeeping is the period of the chores.
+func (c *Controller) driftTasks(housekeeping time.Duration) []task.Task {
+	return append(c.chores(housekeeping),
+		task.Task{Name: offersTask, About: "decides about new specs", HasOwnAlert: true},
+		task.Task{Name: sweepTask, About: "removes stale definitions once seen", HasOwnAlert: true}, // that of survey
+		task.Task{Name: rebalanceTask, About: "carries out the rebalance block"},
+	)
+}
+
+// excuseSilence postpones a task's round if it failed only because hosts don't answer. Those need attention already.
+func (c *Controller) excuseSilence(err error) error {
+	seen := c.LastObservation()
+	isSilent := func(h *planner.HostObservation) bool { return !h.Reachable }
+	if err != nil && seen != nil && isOnlySilence(err) &&
+		slices.ContainsFunc(slices.Collect(maps.Values(seen.Hosts)), isSilent) {
+		return task.Postpone(err)
+	}
+	return err
+}
+
+// joinType is the type of errors.Join's result. An error of fmt.Errorf may wrap several too, but is a single failure.
+var joinType = reflect.TypeOf(errors.Join(ErrOldCopy))
+
+// isOnlySilence reports whether each of the errors that err joins is a call without an answer.
+func isOnlySilence(err error) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && reflect.TypeOf(err) == joinType {
+		return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnlySilence(part) })
+	}
+	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
+}
+
+// sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy. No other chore may
+// run then.
 func (c *Controller) sweepHosts(ctx context.Context) error {
 	seen, err := c.Observe(asFollowUp(ctx), nil)
 	if err != nil {
-		return err
+		return task.Halt(err)
 	}
 	st := c.rec.State()
 	if hosts, epoch := planner.Behind(st, seen); len(hosts) > 0 {
-		return fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts))
+		return task.Halt(fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts)))
 	}
 	return errors.Join(commit.All(ctx, c.rec, refreshCommands(st, seen)), c.sweeper.Domains(ctx, st, seen))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -46,6 +47,8 @@ type Options struct {
 	Images  operation.Images // if nil, the controller can only observe and plan
 	Sizes   Sizes            // if nil, plans show no image sizes
 	Cluster Cluster          // nil without a server
+	// Tasks is the table in which the controller runs its tasks. By default it has one of its own.
+	Tasks *task.Table
 	// Prefetch gets images ready before their operations start. If it is nil, that is a step of those.
 	Prefetch operation.Prefetcher
 	// CheckSource, if not nil, refuses the URLs that tenants may not use.
@@ -78,6 +81,9 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
+	if o.Tasks == nil {
+		o.Tasks = &task.Table{}
+	}
 	if o.Parallelism <= 0 {
 		o.Parallelism = 10
 	}

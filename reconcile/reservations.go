@@ -19,7 +19,7 @@ func (c *Controller) RunReservations(ctx context.Context) error {
 	isStale := func(address spec.Address, want []hypervisor.Reservation, _ *planner.HostObservation) bool {
 		return !c.env.DHCP.IsCurrent(address, want)
 	}
-	dhcp.Follow(ctx, c.rec, func() error { return c.syncReservations(ctx, isStale) },
+	dhcp.Follow(ctx, c.rec, func() error { return c.excuseSilence(c.syncReservations(ctx, isStale)) },
 		func(err error) { c.log.Warn("DHCP", "error", err) })
 	return ctx.Err()
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -67,7 +67,10 @@ func (s *siteLab) elect() {
 	stopDrift := s.startDriftController(driftcontrol.Options{})
 	ctx, stop := context.WithCancel(s.t.Context())
 	ended := make(chan error)
-	go func() { ended <- loop.RunAll(ctx, s.c.RunFencing, s.c.RunSite) }()
+	go func() {
+		ended <- s.c.Tasks().Run(ctx, task.Task{Name: "fencing", Loop: s.c.RunFencing, IsVital: true},
+			task.Task{Name: "site", Loop: s.c.RunSite, IsVital: true})
+	}()
 	s.resign = func() { stop(); <-ended; stopDrift(); s.kill() }
 }
 

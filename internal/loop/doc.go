@@ -1,3 +1,3 @@
-// Package loop has the building blocks of long-running loops: a cancellable Sleep, a Backoff between retries, and
-// RunAll for loops that end together.
+// Package loop has the building blocks of long-running loops: a cancellable Sleep, and a Backoff between retries.
+// Package task runs such loops.
 package loop

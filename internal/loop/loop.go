@@ -2,8 +2,6 @@ package loop
 
 import (
 	"context"
-	"errors"
-	"sync"
 	"time"
 )
 
@@ -17,20 +15,4 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// RunAll runs loops concurrently. When one returns, it cancels the others and waits for them.
-func RunAll(ctx context.Context, loops ...func(context.Context) error) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	errs := make([]error, len(loops))
-	var running sync.WaitGroup
-	for i, do := range loops {
-		running.Go(func() {
-			defer stop()
-			errs[i] = do(ctx)
-		})
-	}
-	running.Wait()
-	return errors.Join(errs...)
 }

@@ -95,7 +95,8 @@ func TestVitalLoopEndsTheOthersAndItsCrashesAddUp(t *testing.T) {
 		crash := func(context.Context) error { time.Sleep(20 * time.Second); return errBroken }
 		for range 3 {
 			err := table.Run(t.Context(), task.Task{Name: "core", Loop: crash, IsVital: true},
-				task.Task{Name: "other", Loop: untilEnd}, task.Task{Name: "late", Loop: crash, Ready: make(chan struct{})},
+				task.Task{Name: "other", Loop: untilEnd},
+				task.Task{Name: "late", Loop: crash, Ready: make(chan struct{})},
 				task.Task{Name: "unconfigured", Loop: task.Forever(func(context.Context) {})})
 			if err != errBroken {
 				t.Fatal(err)

@@ -85,6 +85,15 @@ func Begin(ctx context.Context) {
 	update(ctx, func(e *entry) { e.status.RoundBegan, e.progressed = time.Now(), time.Now() })
 }
 
+// SetPeriod sets the period of the context's task, for a loop whose settings change while it runs. Once end is called,
+// the task has no work, and its failures no longer count.
+func SetPeriod(ctx context.Context, every time.Duration) (end func()) {
+	update(ctx, func(e *entry) { e.status.Every = every })
+	return func() {
+		update(ctx, func(e *entry) { e.status.Every, e.status.Failures, e.status.RoundBegan = 0, 0, time.Time{} })
+	}
+}
+
 // Progress notes that a long round is getting on.
 func Progress(ctx context.Context) {
 	update(ctx, func(e *entry) { e.progressed = time.Now() })

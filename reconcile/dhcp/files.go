@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/durable"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // Record is the record as any member has it.
@@ -32,7 +33,9 @@ const (
 func Follow(ctx context.Context, rec Record, round func() error, report func(error)) {
 	for failing := false; ; {
 		changes := rec.Changes()
+		task.Begin(ctx)
 		err := round()
+		task.Report(ctx, err)
 		if err != nil && !failing && ctx.Err() == nil {
 			report(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -24,7 +25,7 @@ func Run(ctx context.Context, env Env, opts Options) error {
 		env: env, opts: opts.withDefaults(env.Record), epoch: env.Record.Term(),
 		events:         make(chan spec.Address),
 		observations:   make(chan observation, 64),
-		results:        make(chan roundResult),
+		finished:       make(chan func()),
 		hosts:          map[spec.Address]*watchedHost{},
 		sharedListedAt: map[string]time.Time{},
 		sharedBasis:    map[string]state.State{},
@@ -38,7 +39,7 @@ func Run(ctx context.Context, env Env, opts Options) error {
 }
 
 // driftController is the state of one Run. The main loop's goroutine owns it. Other goroutines observe hosts, listen
-// for events or run a round, and report back through its channels.
+// for events or run a round or a chore, and report back through its channels.
 type driftController struct {
 	env     Env
 	opts    Options
@@ -47,7 +48,7 @@ type driftController struct {
 
 	events       chan spec.Address
 	observations chan observation
-	results      chan roundResult
+	finished     chan func() // what the main loop is to do at the end of a round or chore
 
 	hosts    map[spec.Address]*watchedHost
 	schedule schedule
@@ -76,15 +77,20 @@ type driftController struct {
 	ended     endedCache
 
 	ledger         *ledger
-	inRound        bool
+	inRound        bool           // a repair round is running
+	offerBegan     time.Time      // zero unless an offer is being decided
 	ready          bool           // every host has been observed in this term
-	notBefore      time.Time      // earliest start of the next repair or housekeeping round
+	notBefore      time.Time      // earliest start of the next repair round or chore
 	last           roundState     // results of the last repair round
 	needsRound     bool           // a change since that round calls for another
 	housekeepingAt time.Time      // when housekeeping is next due
 	unswept        []spec.Address // hosts that may have stale definitions
-	cutOff         string         // why this controller considers itself cut off from the fleet, or ""
-	gapsAt         time.Time      // when the gaps or cutOff last changed
+	sweeping       bool
+	rebalancing    bool
+	rebalanced     time.Time   // when the last rebalance ended
+	isCutOff       atomic.Bool // cutOff isn't empty; for the chores' goroutines
+	cutOff         string      // why this controller considers itself cut off from the fleet, or ""
+	gapsAt         time.Time   // when the gaps or cutOff last changed
 }
 
 // These constants pace the main loop.
@@ -110,6 +116,7 @@ func (c *driftController) run(ctx context.Context) error {
 		c.opts.Offers.checkSubmission(c.env.Record.State(), conditions{c.opts.Policy(), c.cutOff, c.gapsAt})
 		c.mergeObservations()
 		c.startObservations(ctx)
+		c.startDueChores(ctx)
 		c.startDueRound(ctx)
 		c.publishStatus()
 		wait := c.nextWake()
@@ -127,8 +134,8 @@ func (c *driftController) run(ctx context.Context) error {
 			for range len(c.observations) { // A batch costs little more than a single one.
 				c.acceptObservation(<-c.observations)
 			}
-		case done := <-c.results:
-			c.finishRound(done)
+		case finish := <-c.finished:
+			finish()
 		case <-c.opts.Offers.wake:
 		case <-changes:
 		case <-timer.C:
@@ -203,6 +210,7 @@ func (c *driftController) nextWake() time.Duration {
 	if c.observing < c.opts.Parallel {
 		sooner(c.schedule.next())
 	}
+	sooner(c.nextChoreAt(now))
 	if !c.inRound {
 		sooner(c.nextRoundAt(now))
 	}

@@ -14,8 +14,10 @@
 //
 // # Rounds
 //
-// Changes are made in rounds, one at a time: an offer first, then housekeeping, then repairs (round.go). Repairs take
-// turns with sweeps, which remove stale definitions from the hosts on which they were just seen (sweep.go).
+// Urgent changes are made in rounds, one at a time: an offer first, then repairs (round.go). Repairs wait only a few
+// seconds for an offer, and then go on beside it. Chores always run beside the rounds, so that none waits for a
+// deletion, a scan or a copy (chores.go): housekeeping, rebalancing, and sweeps, which remove stale definitions from
+// the hosts on which they were just seen (sweep.go).
 //
 // A repair round plans for the whole fleet (repair.go). It therefore runs only when a difference has appeared,
 // disappeared or been confirmed, when operations have ended, or when postponed work is due. The pause after it is ten

@@ -60,7 +60,7 @@ type Observer interface {
 	Merge(parts ...observe.Partial)
 }
 
-// Actions are the changes that a round can make.
+// Actions are the changes that rounds and chores can make.
 type Actions interface {
 	// Approve commits the plan that recompute returns, if it matches the approval. The caller holds Env.Approving.
 	Approve(ctx context.Context, a planner.Approval, recompute PlanFunc) (planner.Approved, error)
@@ -71,8 +71,9 @@ type Actions interface {
 	// DecideOffer approves, submits or refuses an offer, and calls its Done. A cutOff that is not empty is a reason
 	// against approving it automatically.
 	DecideOffer(ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter) (Decision, error)
-	// Housekeeping deletes stale definitions, expired trash and unused images.
-	Housekeeping(ctx context.Context) error
+	// Housekeeping deletes stale definitions, expired trash and unused images. It asks mayBegin before each chore.
+	// Calls may overlap.
+	Housekeeping(ctx context.Context, mayBegin func() bool) error
 	// Sweep deletes the stale definitions that were seen on some hosts.
 	Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error
 	// Rebalance makes one round of the spec's rebalance block.

@@ -1,13 +1,13 @@
 package driftcontrol
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,46 +23,48 @@ type roundState struct {
 	hasPlan        bool      // a round of this term has looked for gaps
 	next           time.Time // when postponed work becomes due
 	statusDirty    bool      // the status has to be published again
-	rebalanced     time.Time // when the last rebalancing round ended
-	swept          bool      // the last round was a sweep
 }
 
-// roundResult is sent to the main loop when a round ends.
+// roundResult is sent to the main loop when a repair round ends.
 type roundResult struct {
-	repair     *repairResult // nil unless it was a repair round
-	rebalanced bool
-	swept      bool
-	err        error
+	repair *repairResult
+	err    error
 }
 
-// startDueRound starts a round if one is due and none is running. An offer comes first, then housekeeping, then
-// sweeps and repairs in turn, then a rebalance.
+// offerHeadStart is how long repairs wait for the decision about an offer, which may make them needless. An offer can
+// take far longer, if an image has to be downloaded for its digest.
+const offerHeadStart = 5 * time.Second
+
+// startDueRound starts a round if one is due and no repair round is running. An offer comes before repairs.
 func (c *driftController) startDueRound(ctx context.Context) {
 	now := time.Now()
 	if c.inRound || !c.isRoundDue(now) {
 		return
 	}
 	c.updateCutOff()
-	if offer, ok := c.opts.Offers.take(now, c.recordVersion()); ok {
-		c.startOfferRound(ctx, offer)
-		return
+	if c.offerBegan.IsZero() {
+		if offer, ok := c.opts.Offers.take(now, c.recordVersion()); ok {
+			c.startOfferRound(ctx, offer)
+			return
+		}
 	}
-	if c.startHousekeeping(ctx, now) || c.startSweep(ctx, now) || !c.needsRound && c.startRebalance(ctx, now) {
-		return
-	}
-	c.needsRound = false
+	c.needsRound, c.inRound = false, true
 	r := c.newRepairRound(now)
-	c.startRound(ctx, func() roundResult {
+	var done roundResult
+	c.startWork(ctx, func() {
+		task.Begin(ctx)
 		result, err := r.run(ctx)
-		return roundResult{repair: &result, err: err}
-	})
+		task.Report(ctx, err)
+		done = roundResult{repair: &result, err: err}
+	}, func() { c.finishRound(done) })
 }
 
 // startOfferRound starts a round that decides about an offer. After an error the offer is queued again, with its own
 // backoff.
 func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 	policy, cutOff, version := c.opts.Policy(), c.cutOff, c.recordVersion()
-	c.startRound(ctx, func() roundResult {
+	c.offerBegan = time.Now()
+	c.startWork(ctx, func() {
 		out, err := c.env.Actions.DecideOffer(ctx, offer, policy, cutOff, c.opts.Meter)
 		as := submission{out.Waiting, out.Revision, conditions{policy, cutOff, version.gapsAt}}
 		switch {
@@ -76,8 +78,7 @@ func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
 		case out.Waiting != "":
 			c.opts.Offers.requeueSubmitted(offer, as)
 		}
-		return roundResult{}
-	})
+	}, func() { c.offerBegan, c.needsRound, c.last.statusDirty = time.Time{}, true, true }) // It may have left repairs.
 }
 
 // recordVersion returns the version against which offers are currently judged.
@@ -85,54 +86,12 @@ func (c *driftController) recordVersion() recordVersion {
 	return recordVersion{c.revision, c.idleApprovals, c.gapsAt}
 }
 
-// startHousekeeping starts a housekeeping round if one is due, and reports whether it did. It is a separate round
-// because it takes long, and the input of a repair round would be out of date afterwards.
-func (c *driftController) startHousekeeping(ctx context.Context, now time.Time) bool {
-	if now.Before(c.housekeepingAt) {
-		return false
-	}
-	c.housekeepingAt = now.Add(jitter(c.opts.Housekeeping))
-	if c.cutOff != "" {
-		return false
-	}
-	c.startRound(ctx, func() roundResult {
-		if err := c.env.Actions.Housekeeping(ctx); err != nil && ctx.Err() == nil {
-			c.env.Log.Warn("housekeeping", "error", err)
-		}
-		return roundResult{}
-	})
-	return true
-}
-
-// nextRebalance returns when the spec's rebalance block is due, or the zero time if there is none.
-func (c *driftController) nextRebalance() time.Time {
-	rule := c.env.Record.State().Whole().Scheduler.Rebalance
-	if rule == nil {
-		return time.Time{}
-	}
-	return c.last.rebalanced.Add(max(time.Minute, cmp.Or(rule.Interval, spec.DefaultRebalanceInterval)))
-}
-
-// startRebalance starts a rebalancing round if one is due, and reports whether it did.
-func (c *driftController) startRebalance(ctx context.Context, now time.Time) bool {
-	if at := c.nextRebalance(); at.IsZero() || now.Before(at) {
-		return false
-	}
-	c.startRound(ctx, func() roundResult {
-		if err := c.env.Actions.Rebalance(ctx); err != nil && ctx.Err() == nil {
-			c.env.Log.Warn("can't rebalance", "error", err)
-		}
-		return roundResult{rebalanced: true}
-	})
-	return true
-}
-
-func (c *driftController) startRound(ctx context.Context, do func() roundResult) {
-	c.inRound = true
+// startWork calls do in a goroutine of its own. The main loop then calls finish.
+func (c *driftController) startWork(ctx context.Context, do, finish func()) {
 	c.workers.Go(func() {
-		done := do()
+		do()
 		select {
-		case c.results <- done:
+		case c.finished <- finish:
 		case <-ctx.Done():
 		}
 	})
@@ -146,28 +105,37 @@ func (c *driftController) isRoundDue(now time.Time) bool {
 
 // nextRoundAt returns when the next round is due, or the zero time if that is not known yet.
 func (c *driftController) nextRoundAt(now time.Time) time.Time {
-	if !c.ready {
-		return time.Time{} // A new leader observes all hosts first.
-	}
-	if c.site.Holds() {
+	if !c.mayAct() {
 		return time.Time{}
 	}
-	at := c.housekeepingAt
-	if c.needsRound || len(c.unswept) > 0 {
-		at = now
+	at := c.last.next
+	if c.needsRound {
+		at = earliest(at, now)
 	}
-	sooner := func(t time.Time) {
-		if !t.IsZero() && t.Before(at) {
-			at = t
-		}
+	at = noSooner(at, c.notBefore)
+	if !c.offerBegan.IsZero() {
+		return noSooner(at, c.offerBegan.Add(offerHeadStart))
 	}
-	sooner(c.last.next)
-	sooner(c.nextRebalance())
-	if at.Before(c.notBefore) {
-		at = c.notBefore
+	return earliest(at, c.opts.Offers.due(now, c.recordVersion()))
+}
+
+// mayAct reports whether rounds and chores may begin. A new leader observes all hosts first.
+func (c *driftController) mayAct() bool { return c.ready && !c.site.Holds() }
+
+// noSooner delays a time to limit. The zero time stays.
+func noSooner(at, limit time.Time) time.Time {
+	if !at.IsZero() && at.Before(limit) {
+		return limit
 	}
-	sooner(c.opts.Offers.due(now, c.recordVersion()))
 	return at
+}
+
+// earliest returns the earlier of two times, of which a zero one doesn't count.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }
 
 func (c *driftController) hasObservedAll() bool {
@@ -212,6 +180,7 @@ func (c *driftController) updateCutOff() {
 		c.last.statusDirty, c.gapsAt = true, time.Now()
 	}
 	c.cutOff = reason
+	c.isCutOff.Store(reason != "")
 }
 
 // newRepairRound gathers the input of a repair round.
@@ -241,21 +210,11 @@ func (c *driftController) newRepairRound(now time.Time) *repairRound {
 	return r
 }
 
-// finishRound applies the result of a round.
+// finishRound applies the result of a repair round.
 func (c *driftController) finishRound(done roundResult) {
-	if c.inRound, c.last.swept = false, done.swept; done.swept {
-		return
-	}
-	c.last.statusDirty = true
+	c.inRound, c.last.statusDirty = false, true
 	now := time.Now()
-	if done.rebalanced {
-		c.last.rebalanced = now
-	}
 	result := done.repair
-	if result == nil {
-		c.needsRound = true // An offer or housekeeping may have left work for a repair round.
-		return
-	}
 	c.ledger.requeueNotes(result.unwritten)
 	for kind, n := range result.approved {
 		c.opts.Meter.RepairsApproved(kind, n)

@@ -3,7 +3,6 @@ package driftcontrol
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -31,21 +30,18 @@ func (c *driftController) noteLeftDomains(st state.State, host spec.Address, o *
 	}
 }
 
-// startSweep starts a round for the hosts that noteLeftDomains has found, and reports whether it did. What is left of
-// their definitions is found again by the next observation.
-func (c *driftController) startSweep(ctx context.Context, now time.Time) bool {
-	if isRepairDue := c.needsRound || !c.last.next.IsZero() && !now.Before(c.last.next); isRepairDue && c.last.swept {
-		return false
-	}
+// startSweep sweeps the hosts that noteLeftDomains has found. What is left of their definitions is found again by the
+// next observation.
+func (c *driftController) startSweep(ctx context.Context) {
 	hosts, seen := c.unswept, c.seen
-	if c.unswept = nil; len(hosts) == 0 || c.cutOff != "" {
-		return false
+	c.unswept = nil
+	if c.cutOff != "" {
+		return
 	}
-	c.startRound(ctx, func() roundResult {
+	c.sweeping = true
+	c.startWork(ctx, func() {
 		if err := c.env.Actions.Sweep(ctx, seen, hosts); err != nil { // Housekeeping warns of what lasts.
 			c.env.Log.Debug("can't remove a stale definition", "error", err)
 		}
-		return roundResult{swept: true}
-	})
-	return true
+	}, func() { c.sweeping = false })
 }

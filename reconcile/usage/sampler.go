@@ -5,6 +5,7 @@ package usage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -137,6 +139,9 @@ func (s *Sampler) beginRound() (due []*host) {
 // sample reads a host, and returns how many guests it has.
 func (s *Sampler) sample(ctx context.Context, h *host) int {
 	all, err := s.read(ctx, h.Address)
+	if !errors.Is(err, hypervisor.ErrUnreachable) { // A silent host needs attention already.
+		task.Report(ctx, err)
+	}
 	at := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

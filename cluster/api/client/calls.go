@@ -192,6 +192,12 @@ func (c *Client) SetSettings(ctx context.Context, s wire.Settings) error {
 	return c.call(ctx, http.MethodPut, "/v1/settings", s, new(wire.Settings))
 }
 
+// Tasks returns the background tasks of the members.
+func (c *Client) Tasks(ctx context.Context) (*wire.Tasks, error) {
+	out := new(wire.Tasks)
+	return out, c.call(ctx, http.MethodGet, "/v1/tasks", nil, out)
+}
+
 // Members returns the members of the cluster.
 func (c *Client) Members(ctx context.Context) (*wire.Members, error) {
 	out := new(wire.Members)

@@ -26,6 +26,9 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 	if h.FolderDiffers != nil && in.Folder != nil && !in.Folder.Good.IsZero() {
 		in.MatchesFolder = func() bool { return !h.FolderDiffers(st) }
 	}
+	if h.Tasks != nil {
+		in.Tasks = h.Tasks.KnownTasks()
+	}
 	if h.Servers != nil {
 		in.Members, in.Outlook = h.Servers()
 	}

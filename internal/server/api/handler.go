@@ -130,6 +130,7 @@ func (h *Handler) registerRoutes() {
 	h.registerSessionRoutes()
 	h.registerLoginRoutes()
 	h.registerMemberRoutes()
+	h.registerTaskRoute()
 	h.registerNoteRoutes()
 	h.registerCertificateRoutes()
 	h.registerSecretRoutes()

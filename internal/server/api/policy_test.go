@@ -31,6 +31,7 @@ var policies = map[string]string{
 	"GET /v1/operations": "viewer", "GET /v1/operations/{id}": "viewer", "GET /v1/requests/{request}/events": "viewer",
 	"GET /v1/events": "viewer", "GET /v1/history": "viewer", "GET /v1/revisions": "viewer",
 	"GET /v1/revisions/{from}/diff/{to}": "viewer",
+	"GET /v1/tasks":                      "viewer",
 	"GET /v1/plans":                      "viewer", "GET /v1/settings": "viewer", "GET /v1/members": "viewer",
 	"POST /v1/operations/cancel": "operator",
 	"POST /v1/apply":             "operator", "POST /v1/cancel": "operator", "POST /v1/console": "operator",

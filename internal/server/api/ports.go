@@ -66,6 +66,8 @@ type Ports struct {
 	DriftStatus func() (drift.Status, bool)
 	// Servers returns the members, and the outlook if there is one. It is nil without a server.
 	Servers func() ([]attention.Member, *attention.Outlook)
+	// Tasks lists the background tasks. It may be nil.
+	Tasks TaskLister
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
 	LastObservation func() *planner.Observed
 	// UsageHistory returns what an instance or a host's guests have used in a span that ends now. It may be nil.

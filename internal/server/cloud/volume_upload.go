@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -112,6 +113,7 @@ func (c *Cloud) advanceUploads(ctx context.Context, tenant string) {
 		if err == nil {
 			err = v.advanceUpload(ctx, o.ID)
 		}
+		task.Report(ctx, err)
 		if err != nil && ctx.Err() == nil {
 			c.Uploads.Log.Warn("the upload of a volume is tried again", "snapshot", string(o.Address), "error", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
+	background "github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -99,7 +100,8 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 			m.setController(c, term)
 			defer m.setController(nil, 0)
 			return c.Lead(ctx, reconcile.LeadOptions{
-				Drift: driftcontrol.Options{Offers: m.offers}, Loops: []func(context.Context) error{w.watch},
+				Drift: driftcontrol.Options{Offers: m.offers},
+				Tasks: []background.Task{{Name: "witness", Loop: w.watch, IsVital: true}},
 			})
 		})
 	}

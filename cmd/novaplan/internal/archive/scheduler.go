@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 const day = 24 * time.Hour
@@ -57,7 +58,6 @@ type Scheduler struct {
 
 	newest   atomic.Int64 // Unix time of the newest archive; 0: there is none
 	failures atomic.Uint64
-	lastErr  atomic.Pointer[error]
 }
 
 // NewScheduler returns a scheduler that saves the record under the name of a member.
@@ -71,19 +71,13 @@ func (s *Scheduler) NewestUnix() int64 { return s.newest.Load() }
 // Failures returns how often saving an archive or deleting old ones has failed.
 func (s *Scheduler) Failures() uint64 { return s.failures.Load() }
 
-// Err returns why the last attempt has failed, or nil.
-func (s *Scheduler) Err() error {
-	if err := s.lastErr.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
 // Run saves archives until ctx ends.
 func (s *Scheduler) Run(ctx context.Context) {
+	defer task.SetPeriod(ctx, s.Interval)()
 	for {
+		task.Begin(ctx)
 		wait, err := s.saveIfDue(ctx)
-		s.lastErr.Store(&err)
+		task.Report(ctx, s.judgeRound(err))
 		if err != nil && ctx.Err() == nil {
 			s.failures.Add(1)
 			s.log.Error("archiving failed and is tried again: the server must be able to write to the folder "+
@@ -94,6 +88,17 @@ func (s *Scheduler) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// errNotCurrent is why no archive is saved on a member that has no leader, or is behind it.
+var errNotCurrent = errors.New("an archive is due, but this member's record isn't known to be current")
+
+// judgeRound returns the result of a round for the table of tasks. It has succeeded only if no archive is overdue.
+func (s *Scheduler) judgeRound(err error) error {
+	if err == nil && time.Since(time.Unix(s.NewestUnix(), 0)) > s.Interval+time.Second {
+		return task.Postpone(errNotCurrent)
+	}
+	return err
 }
 
 // saveIfDue saves an archive if one is due, and returns how long to wait before the next call.

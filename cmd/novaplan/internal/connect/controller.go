@@ -23,7 +23,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/escape"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
@@ -141,6 +140,7 @@ func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc L
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
 		Folder: loc.FolderStatus, DriftStatus: c.DriftStatus, Sealer: sealFunc(opts.Seal),
+		Tasks: localTasks{c.Tasks()},
 	})
 	return c
 }
@@ -299,7 +299,7 @@ func (c *Controller) EnableDriftControl(opts driftcontrol.Options) {
 	repairing, stopRepairs := context.WithCancel(context.Background())
 	c.stopRepairs = stopRepairs
 	c.run = func(ctx context.Context) error {
-		return loop.RunAll(ctx, c.Controller.Run, c.RunSite, c.RunReservations, func(ctx context.Context) error {
+		return c.Watch(ctx, func(ctx context.Context) error {
 			driftCtx, stop := context.WithCancel(ctx)
 			defer stop()
 			defer context.AfterFunc(repairing, stop)()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 )
 
@@ -18,7 +19,11 @@ func (c *Controller) keepDHCPFiles(recordDir string) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var following sync.WaitGroup
-	following.Go(func() { dhcp.Follow(ctx, c.Record, c.writeDHCPFiles, func(error) {}) }) // Housekeeping reports.
+	follow := func(ctx context.Context) { dhcp.Follow(ctx, c.Record, c.writeDHCPFiles, func(error) {}) }
+	following.Go(func() { // The table keeps its errors, and Housekeeping prints them.
+		_ = c.Tasks().Run(ctx,
+			task.Task{Name: "dhcp-files", About: "writes the files for dnsmasq", Loop: task.Forever(follow)})
+	})
 	c.closers = append(c.closers, func() error {
 		stop()
 		following.Wait()

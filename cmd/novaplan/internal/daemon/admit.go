@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/setup"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 var _ api.Admitter = (*memberAPI)(nil)
@@ -83,8 +84,13 @@ func (s *server) keepKnownHosts(ctx context.Context) {
 	var written state.Map[string]
 	for {
 		changes := s.node.Changes() // Subscribe before reading, so that no change is missed.
+		var retry <-chan time.Time
 		if now := s.node.State().HostKeys; now != written {
-			if err := setup.WriteTrustedHosts(dir, now.All()); err != nil {
+			task.Begin(ctx)
+			err := setup.WriteTrustedHosts(dir, now.All())
+			task.Report(ctx, err)
+			if err != nil {
+				retry = time.After(time.Minute)
 				s.log.Error("the SSH keys of hosts can't be written", "error", err)
 			} else {
 				written = now
@@ -92,6 +98,7 @@ func (s *server) keepKnownHosts(ctx context.Context) {
 		}
 		select {
 		case <-changes:
+		case <-retry:
 		case <-ctx.Done():
 			return
 		}

@@ -2,10 +2,8 @@ package daemon
 
 import (
 	"context"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
@@ -52,13 +50,12 @@ func (s *server) outlook() *attention.Outlook {
 	})
 }
 
-// refreshOutlook keeps the outlook recent until ctx ends, because the status of a large fleet doesn't wait for it.
-func (s *server) refreshOutlook(ctx context.Context) {
-	for loop.Sleep(ctx, time.Minute) == nil {
-		if s.node.State().Whole().Fencing.Enabled {
-			s.outlook()
-		}
+// refreshOutlook keeps the outlook recent, because the status of a large fleet doesn't wait for it.
+func (s *server) refreshOutlook(context.Context) error {
+	if s.node.State().Whole().Fencing.Enabled {
+		s.outlook()
 	}
+	return nil
 }
 
 // Glance implements api.Glancer.

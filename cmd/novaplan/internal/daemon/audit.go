@@ -1,14 +1,14 @@
 package daemon
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
+	"strings"
 	"syscall"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/auditlog"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // auditSinks returns the configured audit logs by the name of their attribute.
@@ -33,14 +33,16 @@ func (s *server) checkAuditLogs() error {
 	return nil
 }
 
-// writeAuditLogs copies the history to the audit logs until ctx ends.
-func (s *server) writeAuditLogs(ctx context.Context) {
-	var running sync.WaitGroup
+// auditTasks returns a task for each audit log, which copies the history to it.
+func (s *server) auditTasks() (all []task.Task) {
 	for name, sink := range s.auditSinks() {
 		f := auditlog.Follower{
 			Record: s.node.State, Sink: sink, CursorFile: filepath.Join(s.conf.DataDir, name+".cursor"), Log: s.log,
 		}
-		running.Go(func() { f.Run(ctx) })
+		all = append(all, task.Task{
+			Name: strings.ReplaceAll(name, "_", "-"), About: "copies the history to " + name, Loop: task.Forever(f.Run),
+			Advice: "let the server write to " + name + " again, before the events leave the history",
+		})
 	}
-	running.Wait()
+	return all
 }

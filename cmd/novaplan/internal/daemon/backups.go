@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // backupCheckInterval is how often a member looks whether it could make the backups.
@@ -29,6 +30,7 @@ func (s *server) logBackupProblems(ctx context.Context) {
 					s.log.Warn("a backup block won't work", "instance", string(p.Instance), "why", p.Why)
 				}
 			}
+			task.Report(ctx, nil)
 			known, wait = now, backupCheckInterval
 		}
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fleetconfig"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 )
 
-// fleetConfigProblems returns what this member lacks to carry out the fleet's blocks, each as "what; remedy". It looks
-// at local files, but contacts nobody.
+// fleetConfigProblems returns what this member lacks to carry out the fleet's blocks, as fitness.Check wants it. It
+// looks at local files, but contacts nobody. Archives that fail are reported by their task.
 func (s *server) fleetConfigProblems() []string {
 	now := s.fleet.inForce()
 	problems := slices.Clone(now.Problems)
@@ -26,23 +26,17 @@ func (s *server) fleetConfigProblems() []string {
 	if repo := now.Repository; repo != nil {
 		problems = append(problems, lacksForSignatures(repo)...)
 		if err := s.fleet.unreachable.Load(); err != nil && s.node.Term() == 0 {
-			add("it couldn't follow %s: %v; see to it that git ls-remote reads the repository there without a "+
+			add("it couldn't follow %s: %v\nsee to it that git ls-remote reads the repository there without a "+
 				"question, for the user that runs novaplan", repo, *err)
 		}
 		if s.conf.SpecDir != "" {
-			add("its spec_dir is ignored, because the fleet follows a repository; remove spec_dir from its " +
+			add("its spec_dir is ignored, because the fleet follows a repository\nremove spec_dir from its " +
 				"server.hcl and restart it, or run `novaplan operator config delete repository`")
 		}
 	}
 	for _, r := range now.Receivers {
 		if c, ok := r.Transport.(*notify.Command); ok && !canRun(c.Program) {
-			add("it can't run %s for notify %q; install the program there", c.Program, r.Name)
-		}
-	}
-	if a := s.fleet.archiver.Load(); a != nil {
-		if err := a.Err(); err != nil {
-			add("it can't save archives in %s: %v; let the server write to that folder (under systemd, with "+
-				"ReadWritePaths)", a.Dir, render.WithoutPath(err))
+			add("it can't run %s for notify %q\ninstall the program there", c.Program, r.Name)
 		}
 	}
 	return problems
@@ -55,7 +49,7 @@ func canRun(program string) bool {
 
 // lacksForSignatures returns what keeps this member from checking signatures. It would refuse every commit.
 func lacksForSignatures(repo *config.Repository) (problems []string) {
-	const lack = "it can't check the signatures of commits without %s; %s"
+	const lack = "it can't check the signatures of commits without %s\n%s"
 	for _, path := range []string{repo.AllowedSigners, repo.GPGHome} {
 		if _, err := os.Stat(path); path != "" && err != nil {
 			problems = append(problems, fmt.Sprintf(lack, path, "copy that from another server"))
@@ -91,6 +85,7 @@ func (s *server) probeRepository(ctx context.Context) {
 			if err == nil {
 				err = mirror.Probe(ctx)
 			}
+			task.Report(ctx, err)
 			if err == nil || errors.Is(err, gitsource.ErrNoBranch) { // That is not this member's fault.
 				s.fleet.unreachable.Store(nil)
 				wait = probeInterval

@@ -244,7 +244,7 @@ func (s *server) serveAPI() {
 		Verify: s.node.Verify, LastContact: s.node.LastContact, IsCatchingUp: s.node.Behind, Forward: s.http.forward,
 		Shared: true, Log: s.log, Folder: s.folderStatus, DriftStatus: s.backend.Standing,
 		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(), Page: s.pageConfig(),
-		SignOn: s.fleet.signOn, Servers: s.describeServers,
+		SignOn: s.fleet.signOn, Servers: s.describeServers, Tasks: s,
 		Identity: wire.Identity{
 			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
 			Cluster: st.ClusterID,

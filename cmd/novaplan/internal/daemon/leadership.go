@@ -33,16 +33,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer stop()
-	tasks.Go(func() { s.countOperations(taskCtx) })
-	tasks.Go(func() { s.watchOtherLeaders(taskCtx) })
-	tasks.Go(func() { s.watchSpec(taskCtx) })
-	tasks.Go(func() { s.tokenUses.Run(taskCtx) })
-	tasks.Go(func() { s.keepDHCPFiles(taskCtx) })
-	tasks.Go(func() { s.keepCertificate(taskCtx) })
-	tasks.Go(func() { s.keepKnownHosts(taskCtx) })
-	tasks.Go(func() { s.runArchiver(taskCtx) })
-	tasks.Go(func() { s.logBackupProblems(taskCtx) })
-	tasks.Go(func() { s.checkSelf(taskCtx) })
+	tasks.Go(func() { _ = s.tasks.Run(taskCtx, s.memberTasks()...) }) // None is vital, so it ends with taskCtx.
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {
@@ -141,31 +132,32 @@ func (s *server) lead(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer stop(nil)
-	tasks.Go(func() { s.sampleUsage(ctx, active) })
-	tasks.Go(func() { s.followRepository(ctx) })
-	tasks.Go(func() { s.newCloud().RunVolumeUploads(ctx) })
-	go func() {
-		select {
-		case <-active.aborted:
-			wait, done := context.WithTimeout(ctx, abortTimeout)
-			defer done()
-			// The next controller takes over any that remain.
-			_ = active.AwaitOperations(wait, connect.RunningOperations(s.node.State()))
-			stop(errAborted)
-		case <-ctx.Done():
-		}
-	}()
+	tasks.Go(func() { _ = s.tasks.Run(ctx, s.leaderTasks(active, stop)...) }) // None is vital, so it ends with ctx.
 	err := active.Lead(ctx, reconcile.LeadOptions{
 		Drift:         driftcontrol.Options{Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics},
 		AwaitSettings: s.seedSettings,
-		Loops:         []func(context.Context) error{s.resealSecrets},
+		Tasks:         s.settledLeaderTasks(),
 	})
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+// endAfterAbort ends the leader's controller once its operations were aborted and have had time to end.
+func (s *server) endAfterAbort(ctx context.Context, active *activeController, stop context.CancelCauseFunc) {
+	select {
+	case <-active.aborted:
+		wait, done := context.WithTimeout(ctx, abortTimeout)
+		defer done()
+		// The next controller takes over any that remain.
+		_ = active.AwaitOperations(wait, connect.RunningOperations(s.node.State()))
+		stop(errAborted)
+	case <-ctx.Done():
+	}
 }
 
 func (s *server) controllerOptions() reconcile.Options {
 	return reconcile.Options{
 		Log: s.log, Endpoint: s.port.Address(), CheckSource: s.images.Sources.Check, Cluster: s, Seal: s.sealer.Seal,
+		Tasks: &s.tasks,
 	}
 }
 

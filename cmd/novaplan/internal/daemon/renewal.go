@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // renewOutdated replaces a certificate that the server can't start with, as after a long time switched off. The port
@@ -70,6 +71,14 @@ func (s *server) renewIfDue(st state.State) (bool, error) {
 	return true, nil
 }
 
+// renewalInterval returns how often the certificate is looked at, or 0 if this member doesn't renew it.
+func (s *server) renewalInterval() time.Duration {
+	if !s.conf.Renewal.Enabled {
+		return 0
+	}
+	return min(s.conf.WantedCertificate().Life/20, time.Minute)
+}
+
 // keepCertificate renews the certificate until ctx ends. A failure is logged once an hour, and leaves half a term to
 // mend it.
 func (s *server) keepCertificate(ctx context.Context) {
@@ -77,11 +86,13 @@ func (s *server) keepCertificate(ctx context.Context) {
 		return
 	}
 	var logged time.Time
-	for interval := min(s.conf.WantedCertificate().Life/20, time.Minute); ; {
+	for interval := s.renewalInterval(); ; {
+		task.Begin(ctx)
 		renewed, err := s.renewIfDue(s.node.State())
 		if renewed {
 			err = s.certs.Reload()
 		}
+		task.Report(ctx, err)
 		if err != nil && time.Since(logged) > time.Hour && !s.node.Behind() {
 			logged = time.Now()
 			s.log.Error("the certificate can't be renewed", "error", err)

@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 )
@@ -60,6 +61,7 @@ func (s *server) awaitMirror(ctx context.Context, repo *config.Repository) (gits
 
 func (s *server) followBranch(ctx context.Context, repo *config.Repository) {
 	defer s.beginSource()()
+	defer task.SetPeriod(ctx, repo.Interval)()
 	mirror, ok := s.awaitMirror(ctx, repo)
 	if !ok {
 		return

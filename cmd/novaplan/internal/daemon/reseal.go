@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // resealInterval is how often the record is searched again while the file has older keys. A request may commit secrets
@@ -32,6 +33,7 @@ func (s *server) resealSecrets(ctx context.Context) error {
 				err = errors.Join(err, result.Refused)
 			}
 		}
+		task.Report(ctx, err)
 		if err == nil {
 			done, doneAt = key.Keys()[0].ID, time.Now()
 		} else if ctx.Err() == nil {

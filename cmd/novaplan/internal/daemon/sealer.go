@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -15,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -82,8 +84,14 @@ const keyPollInterval = 2 * time.Second
 // pollKeys refreshes keyNames until ctx ends, so that callers of keys never wait for a hanging disk.
 func (s *server) pollKeys(ctx context.Context) {
 	for {
+		task.Begin(ctx)
 		names := s.sealer.keyIDs()
 		s.keyNames.Store(&names)
+		if _, err := os.Stat(s.conf.SecretsKey); len(names) > 0 || errors.Is(err, os.ErrNotExist) {
+			task.Report(ctx, nil) // A fleet without secrets needs no key.
+		} else {
+			task.Report(ctx, fmt.Errorf("%s can't be read as a key file", s.conf.SecretsKey))
+		}
 		if loop.Sleep(ctx, keyPollInterval) != nil {
 			return
 		}

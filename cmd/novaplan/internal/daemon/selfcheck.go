@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/fenceagent"
@@ -72,6 +73,7 @@ func (s *server) checkSelf(ctx context.Context) {
 	})
 	for loop.Sleep(ctx, fitness.Interval) == nil {
 		s.trackHosts(ctx)
+		task.Report(ctx, nil) // What it finds is in the report.
 	}
 }
 

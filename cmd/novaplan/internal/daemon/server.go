@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
@@ -24,6 +25,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -59,6 +61,9 @@ type server struct {
 	tokenUses *tokenuse.Recorder
 	fleet     fleetConfig
 	receivers chan []notify.Receiver // the notify blocks, whenever those in force change
+
+	tasks       task.Table
+	othersTasks atomic.Pointer[[]wire.Task] // nil unless this member leads; see pollTasks
 
 	outlooks attention.OutlookCache
 	stopping atomic.Bool
@@ -187,11 +192,11 @@ func (s *server) metricSources() metrics.Sources {
 		AllInstances: s.conf.InstanceMetrics == config.InstancesAll,
 		Node:         s.node, Port: s.port, Certificate: s.certs, Archives: s.fleet.archiver.Load,
 		Folder: s.folderStatus, Leader: s.controllers.leading, Sampler: s.controllers.sampler,
-		Attention: s.attentionInput,
+		Attention: s.attentionInput, Tasks: &s.tasks,
 	}
 }
 
-// runUntilStopped runs the background loops until ctx ends or the node fails. A second signal cuts the grace period
+// runUntilStopped runs the background tasks until ctx ends or the node fails. A second signal cuts the grace period
 // short.
 func (s *server) runUntilStopped(ctx context.Context) error {
 	hangup := make(chan os.Signal, 1)
@@ -202,17 +207,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	defer running.Wait()
 	defer stop()
 	ended := make(chan error, 1)
-	running.Go(func() { ended <- s.followLeadership(work) })
-	running.Go(func() { s.notify.feedWatchdog(work, s.isAlive) })
-	running.Go(func() { s.disconnectRevoked(work) })
-	running.Go(func() { s.writeAuditLogs(work) })
-	running.Go(func() { s.sendNotifications(work) })
-	running.Go(func() { s.refreshOutlook(work) })
-	running.Go(func() { s.pollKeys(work) })
-	running.Go(func() { s.keepFleetConfig(work) })
-	running.Go(func() { s.probeRepository(work) })
-	running.Go(func() { s.uploads.Run(work) })
-	running.Go(func() { s.sweepImages(work) })
+	running.Go(func() { ended <- s.tasks.Run(work, s.processTasks()...) })
 	for {
 		select {
 		case <-hangup:

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/machine"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -19,10 +18,13 @@ const (
 	electionTime = 45 * time.Second
 )
 
-// answerMember answers a question of the leader.
+// answerMember answers a question of another member.
 func (s *server) answerMember(ctx context.Context, question []byte) []byte {
 	if answer, ok := s.answerPublish(ctx, question); ok {
 		return answer
+	}
+	if string(question) == tasksQuestion {
+		return s.encodeTasks()
 	}
 	if string(question) != machineQuestion {
 		return s.controllers.answerMember(ctx, question)
@@ -66,13 +68,12 @@ func (s *server) TransferLeadership(ctx context.Context, name string) error {
 	return s.node.TransferLeadership(ctx, name)
 }
 
-// watchOtherLeaders notes until ctx ends when this member last heard another one lead.
-func (s *server) watchOtherLeaders(ctx context.Context) {
-	for loop.Sleep(ctx, time.Second) == nil {
-		if id, _ := s.node.Leader(); id != "" && id != s.conf.Name {
-			s.noteLeader()
-		}
+// noteOtherLeader notes the time if this member hears another one lead.
+func (s *server) noteOtherLeader(context.Context) error {
+	if id, _ := s.node.Leader(); id != "" && id != s.conf.Name {
+		s.noteLeader()
 	}
+	return nil
 }
 
 func (s *server) noteLeader() { s.lastLed.Store(new(time.Now())) }

@@ -29,6 +29,6 @@ that runs there. Commands that change something need the role admin.`,
 		Args: cli.NoSubcommand, RunE: cmd.RunE,
 	}
 	snapshot.AddCommand(newSnapshotSave(c), newSnapshotRestore(c), newSnapshotInspect(c), newSnapshotDrill(c))
-	cmd.AddCommand(raft, snapshot, newSettings(c), newConfig(c), newMove(c), newDebug(c))
+	cmd.AddCommand(raft, snapshot, newSettings(c), newConfig(c), newTasks(c), newMove(c), newDebug(c))
 	return cmd
 }

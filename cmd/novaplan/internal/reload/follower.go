@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 	"github.com/novaplan/novaplan/spec/watch"
@@ -64,7 +65,9 @@ func (f *Follower) Run(ctx context.Context) {
 	retry := loop.NewBackoff()
 	defer retry.Reset()
 	for delivered := ""; ; {
+		task.Begin(ctx)
 		commit, err := f.mirror.Fetch(ctx)
+		task.Report(ctx, err)
 		switch {
 		case ctx.Err() != nil:
 			return

@@ -34,6 +34,9 @@ type Input struct {
 	// IsUnattended is set if no process carries out operations, as in a folder between two commands.
 	IsUnattended bool
 
+	// Tasks are the background tasks of this process, and on a leader also those of the other members.
+	Tasks []wire.Task
+
 	// Only a server has these.
 	Members []Member
 	Outlook *Outlook
@@ -115,6 +118,7 @@ func Find(in Input) List {
 	f.addRestored(len(f.Members))
 	f.addServers()
 	f.addController()
+	f.addTasks()
 	f.addSource()
 	f.addOverrides()
 	if in.State.Desired != nil {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
@@ -133,6 +134,12 @@ func TestFind(t *testing.T) {
 		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} }, ""},
 		"no room":                {func(f *fleet) { f.strand(plan.WaitsRoom); f.spec.Fencing.Enabled = true }, "warning failover host.a"},
 		"local":                  {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
+		"failing tasks": {func(f *fleet) {
+			f.Tasks = []wire.Task{
+				{Member: "x", Name: "archives", Failures: 3, Failing: true}, {Member: "x", Name: "labels", Failures: 1},
+				{Member: "y", Name: "audit-file", Failing: true, Hanging: true},
+			}
+		}, "warning task_failing server x, warning task_failing server y"},
 		"no leader": {func(f *fleet) {
 			f.Seen, f.Members = nil, []attention.Member{{ID: "x", Problem: "alone"}, {ID: "y", Problem: "?", IsSilent: true}}
 		}, "critical no_leader fleet, warning member_unhealthy server y"},

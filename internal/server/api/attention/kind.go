@@ -39,6 +39,7 @@ const (
 	MemberUnfit     Kind = "member_unfit"
 	TooFewServers   Kind = "too_few_servers"
 	Certificate     Kind = "certificate"
+	TaskFailing     Kind = "task_failing"
 	Repository      Kind = "repository"
 	Overridden      Kind = "overridden"
 	SpecRefused     Kind = "spec_refused"
@@ -97,6 +98,7 @@ var kinds = []traits{
 	{TooFewServers, warning, longDelay, "it has as many servers as it needs"},
 	{MemberUnfit, warning, longDelay, "it no longer falls short in this, or was removed"},
 	{Certificate, warning, 0, "its certificate was renewed, or it was removed"},
+	{TaskFailing, warning, shortDelay, "the task works again, or no longer runs there"},
 	{Repository, warning, shortDelay, "its branch is followed again, or no longer should be"},
 	{Overridden, warning, shortDelay, "no apply from elsewhere is known to override its source any more"},
 	{SpecRefused, warning, longDelay, "it is no longer refused"},

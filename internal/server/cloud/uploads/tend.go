@@ -2,6 +2,7 @@ package uploads
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -97,6 +99,9 @@ func (s *Store) Run(ctx context.Context) {
 		s.sweep()
 		s.dropIdleParcels()
 		s.fetchMissing(ctx, retries)
+		if len(retries) == 0 {
+			task.Report(ctx, nil)
+		}
 		select {
 		case <-time.After(rest):
 		case <-ctx.Done():
@@ -134,6 +139,7 @@ func (s *Store) fetchMissing(ctx context.Context, retries map[string]retry) {
 		}
 		if last.delay > 0 && certain { // The first try may come before the leader has put the file in its place.
 			s.Log.Warn("this member lacks an uploaded image", "digest", digest, "error", err)
+			task.Report(ctx, fmt.Errorf("the uploaded image %s is missing: %w", digest, err))
 		}
 		delay := min(max(2*last.delay, rest), maxRetry)
 		retries[digest] = retry{time.Now().Add(delay), delay}

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/history"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // interval is the time between two looks at the record.
@@ -50,7 +51,9 @@ func (f *Follower) Run(ctx context.Context) {
 		case <-ctx.Done():
 		case <-time.After(interval):
 		}
+		task.Begin(ctx)
 		err := f.catchUp(f.Record())
+		task.Report(ctx, err)
 		if err != nil && !failing {
 			f.Log.Error("the audit log can't be written; trying again", "error", err)
 		} else if err == nil && failing {

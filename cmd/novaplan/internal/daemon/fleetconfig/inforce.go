@@ -21,7 +21,8 @@ type InForce struct {
 	SignOn     *sso.Provider      // nil without single sign-on
 	Archive    archive.Schedule   // zero if no archives are scheduled
 	Receivers  []notify.Receiver
-	// Problems say where the member can't go by the record, or its file differs from it, each with the remedy.
+	// Problems say where the member can't go by the record, or its file differs from it, each with its remedy
+	// after a line break.
 	Problems []string
 
 	replaced chan struct{}
@@ -128,7 +129,7 @@ func (k *Keeper) install(next *InForce) {
 
 // choose returns the block that the member goes by, which may be none, and what is wrong.
 func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummary string) (parsedBlock, string) {
-	const wayOut = "; remove the block there and reload, and to put it in force, add it and reload once more"
+	const wayOut = "\nremove the block there and reload, and to put it in force, add it and reload once more"
 	p, err := k.parse(name, s.record)
 	switch {
 	case err == nil && (s.file == "" || s.file == s.record || k.differsOnlyInFolder(p)):
@@ -139,7 +140,7 @@ func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummar
 		return p, fmt.Sprintf("its server.hcl has another block %s than the one in force, which is from server %s%s",
 			name, b.Member, wayOut)
 	}
-	problem := fmt.Sprintf("it can't use the block %s from server %s: %v; or end the block with %s",
+	problem := fmt.Sprintf("it can't use the block %s from server %s: %v, or end the block with %s",
 		name, b.Member, err, advise.Command("operator config delete %s", name))
 	// Another branch, or one with other keys, could have what the fleet's repository refuses.
 	if s.file == "" || name == config.RepositoryBlock && ownSummary != b.Summary {
@@ -165,20 +166,20 @@ func (k *Keeper) parse(name, text string) (parsedBlock, error) {
 	case "":
 		return parsedBlock{}, nil
 	case unreadable:
-		return parsedBlock{}, errors.New("its secrets key doesn't open it; copy secrets_key from that server")
+		return parsedBlock{}, errors.New("its secrets key doesn't open it\ncopy secrets_key from that server")
 	case config.CommandText:
 		for _, r := range k.file.Notify {
 			if _, runs := r.Transport.(*notify.Command); runs && config.NotifyPrefix+r.Name == name {
 				return parsedBlock{text: text, conf: &config.Config{Notify: []notify.Receiver{r}}}, nil
 			}
 		}
-		return parsedBlock{}, errors.New("it runs a program; copy the block and the program to this server, and reload")
+		return parsedBlock{}, errors.New("it runs a program\ncopy the block and the program to this server, and reload")
 	case known.text:
 		return known, nil
 	}
 	conf, err := k.file.ReadBlock(text)
 	if err != nil {
-		return parsedBlock{}, fmt.Errorf("%w; give this server the same files and version of novaplan", err)
+		return parsedBlock{}, fmt.Errorf("%w\ngive this server the same files and version of novaplan", err)
 	}
 	return parsedBlock{text: text, conf: conf, signOn: sso.New(conf.OIDC)}, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 // Cluster is what a Keeper needs of its member's cluster.
@@ -98,6 +99,7 @@ func (k *Keeper) HasTried() bool { return k.hasTried.Load() }
 
 // Run keeps the record and InForce up to date until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
+	defer task.SetPeriod(ctx, checkInterval)()
 	for ctx.Err() == nil {
 		before, wait := k.Cluster.State(), catchUpInterval
 		if k.compare(ctx) {
@@ -140,6 +142,7 @@ func (k *Keeper) compare(ctx context.Context) bool {
 		}
 		k.failure = err
 		k.hasTried.Store(true)
+		task.Report(ctx, err)
 	}
 	k.hasCaughtUp = k.hasCaughtUp || isCurrent
 	k.resolve(own, isAlone)

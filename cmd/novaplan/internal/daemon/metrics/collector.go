@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/usage"
 	"github.com/novaplan/novaplan/spec"
@@ -33,6 +34,7 @@ type Sources struct {
 	Port        *transport.Port
 	Certificate *pki.CertReloader         // nil without TLS
 	Archives    func() *archive.Scheduler // returns nil if no archives are scheduled
+	Tasks       *task.Table
 
 	// Folder returns the status of spec_dir, or nil if there is none.
 	Folder func() *wire.Folder
@@ -109,6 +111,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.collectUsage(st, out)
 	c.collectArchives(out, set)
 	collectTokens(st, set)
+	collectTasks(c.Tasks, set)
 	stats := c.Port.Stats()
 	for result, n := range map[string]uint64{
 		"accepted": stats.Accepted, "failed": stats.Failed, "refused": stats.Refused,

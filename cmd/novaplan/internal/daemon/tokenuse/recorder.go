@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
 )
 
 const day = 24 * time.Hour
@@ -94,7 +95,9 @@ func (r *Recorder) flush(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	if err := r.record.UseTokens(ctx, ids); err != nil {
+	err := r.record.UseTokens(ctx, ids)
+	task.Report(ctx, err)
+	if err != nil {
 		r.log.Debug("the use of tokens is recorded later", "error", err)
 		for _, id := range ids {
 			r.add(id, 0)

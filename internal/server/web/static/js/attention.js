@@ -43,7 +43,7 @@ const titles = {
   site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % is held',
   member_unfit: 'Not fit to lead: %', too_few_servers: 'No server can be spared',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
-  restored: 'Restored from an archive: %',
+  restored: 'Restored from an archive: %', task_failing: 'A task of % fails',
 };
 
 /** The views of the kinds whose subject has none of its own. @type {Record<string, string | undefined>} */
