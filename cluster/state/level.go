@@ -51,6 +51,8 @@ const (
 	// LevelDrift adds what it takes to follow changes by hand: the action PutBack, and the autostart of guests that
 	// novaplan built. It also adds the names and sources of variables, an operation that takes the address which an
 	// earlier one frees, a migration that begins with a shrunk guest, and backups that follow a shelved guest's rename.
+	// For servers that are left alone it adds ConfigBlocks, recorded stops, the hold of restored stacks, and the sealed
+	// password of an instance.
 	LevelDrift uint32 = 13
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/overview"

@@ -32,7 +32,7 @@ var layers = []string{
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
 	"reconcile/{backup,baseline,dhcp,fenceagent,internal,newest,sharedpool,usage,verdict}",
-	"reconcile/disk cluster/{api/client,enroll,transport} spec/{lang,watch} internal/server/api/attention",
+	"reconcile/disk cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",
 
 	"planner",
 	"planner/internal",
@@ -107,7 +107,7 @@ func checkImport(dir, imported string) error {
 	case isPure(dir) && !isPure(target) && target != "internal/mutant":
 		return fmt.Errorf("%s is pure, and %s is not", dir, target)
 	case under(dir, "internal/server") && under(target, "reconcile") && target != "reconcile/disk",
-		under(dir, "reconcile") && under(target, "internal/server") && target != "internal/server/api/attention":
+		under(dir, "reconcile") && under(target, "internal/server"):
 		return fmt.Errorf("the server and the controller meet only through interfaces, not by importing %s", target)
 	case under(dir, "reconcile/hypervisor") && !under(target, "reconcile/hypervisor") && !under(target, "internal") &&
 		target != "spec" && target != "spec/hardware": // They have types that the planner needs too.

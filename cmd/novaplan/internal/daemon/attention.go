@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fitness"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // AdviseOnRestore lists what is left to do for a record that was just restored, or returns "" if no stack is held.

@@ -27,6 +27,11 @@ const previousRelease = "8f62e9a8"
 var sinceRelease = map[string]string{
 	"Provenance.variables":   "it is sent only from level 13 on",
 	"POST /v1/stacks/resume": "only a new command uses it",
+	"GET /v1/tasks":          "only a new command uses it",
+	"GET /v1/config":         "only a new command uses it",
+	"DELETE /v1/config/{id}": "only a new command uses it",
+	"Ask.record":             "it is sent only from level 13 on",
+	"Ask.reason":             "it is sent only from level 13 on",
 }
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")

@@ -3,7 +3,7 @@ package scope
 import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // Attention returns the items that the caller sees. A tenant sees only its own. An operator who selects a stack also

@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec/lang"
 )

@@ -3,7 +3,7 @@ package metrics
 import (
 	"strings"
 
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // The metrics of what needs attention. Only the leader exports them.

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/usage"

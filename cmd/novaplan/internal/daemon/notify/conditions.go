@@ -7,7 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // condition is an item that needs attention, with the time at which this member first found it.

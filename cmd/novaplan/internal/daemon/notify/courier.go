@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // maxBytes keeps the conditions of a message within an entry of the record, and within what web servers take.

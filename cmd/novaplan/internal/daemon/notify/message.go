@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/escape"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
 )
 
 // Kind is what a notice is about.

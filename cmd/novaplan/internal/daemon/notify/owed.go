@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // Besides the keys of conditions, state.Receiver.Open has entries that begin with a mark. An older member takes them

@@ -14,7 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // Transport delivers messages. Send returns when ctx ends, and its errors contain no secret.

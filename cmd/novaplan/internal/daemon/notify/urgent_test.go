@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 // kindsOfAlerts has the kind of each rule that doesn't read novaplan_attention, or "" if status lists nothing like it.
@@ -35,7 +35,7 @@ type rule struct {
 func readRules(t *testing.T) (all []rule) {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []rule } }
-	text, err := os.ReadFile("../../../../packaging/prometheus/alerts.yml")
+	text, err := os.ReadFile("../../packaging/prometheus/alerts.yml")
 	if err == nil {
 		err = yaml.Unmarshal(text, &file)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/attention"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
