@@ -28,11 +28,7 @@ func (d offerDecider) goAheadInPart(ctx context.Context, p *plannedOffer, reason
 	// A guest that the offer would terminate still has to leave a draining host, since the approval may never come.
 	superseded := slices.DeleteFunc(slices.Clone(p.plan.Cancel), func(id string) bool {
 		op, ok := p.proposed.Operations.Get(id)
-		if !ok || op.Action != state.Migrate {
-			return false
-		}
-		from := p.proposed.Desired.Index.Hosts[op.From]
-		return from != nil && from.Mode == spec.ModeDrain
+		return ok && op.Action == state.Migrate && p.proposed.HostMode(op.From) == spec.ModeDrain
 	})
 	if p.provenance.OrNone().Branch == "" || len(superseded) == 0 || d.policy.Auto == planner.AutoNone {
 		return false, nil

@@ -106,24 +106,6 @@ func (t *transition) applyCommand(c Command) *Refusal {
 // applyAdminCommand dispatches the commands that administer the cluster, such as those for tokens and settings.
 func (t *transition) applyAdminCommand(c Command) *Refusal {
 	switch {
-	case c.CreateToken != nil:
-		return t.createToken(c.CreateToken)
-	case c.RevokeToken != nil:
-		return t.revokeToken(c.RevokeToken)
-	case c.PutAccessKey != nil:
-		return t.putAccessKey(c.PutAccessKey)
-	case c.RevokeAccessKey != nil:
-		return t.revokeAccessKey(c.RevokeAccessKey)
-	case c.UseTokens != nil:
-		return t.useTokens(c.UseTokens)
-	case c.CreateSession != nil:
-		return t.createSession(c.CreateSession)
-	case c.EndSession != nil:
-		return t.endSession(c.EndSession)
-	case c.RevokeCertificate != nil:
-		return t.revokeCertificate(c.RevokeCertificate)
-	case c.Enroll != nil:
-		return t.enroll(c.Enroll)
 	case c.SubmitPlan != nil:
 		return t.submitPlan(c.SubmitPlan)
 	case c.DropPlan != nil:
@@ -162,6 +144,31 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.changePool(c.ChangePool)
 	case c.NoteDelivery != nil:
 		return t.noteDelivery(c.NoteDelivery)
+	}
+	return t.applyAccessCommand(c)
+}
+
+// applyAccessCommand applies the commands about credentials.
+func (t *transition) applyAccessCommand(c Command) *Refusal {
+	switch {
+	case c.CreateToken != nil:
+		return t.createToken(c.CreateToken)
+	case c.RevokeToken != nil:
+		return t.revokeToken(c.RevokeToken)
+	case c.PutAccessKey != nil:
+		return t.putAccessKey(c.PutAccessKey)
+	case c.RevokeAccessKey != nil:
+		return t.revokeAccessKey(c.RevokeAccessKey)
+	case c.UseTokens != nil:
+		return t.useTokens(c.UseTokens)
+	case c.CreateSession != nil:
+		return t.createSession(c.CreateSession)
+	case c.EndSession != nil:
+		return t.endSession(c.EndSession)
+	case c.RevokeCertificate != nil:
+		return t.revokeCertificate(c.RevokeCertificate)
+	case c.Enroll != nil:
+		return t.enroll(c.Enroll)
 	}
 	return refuse(Invalid, "an empty command")
 }

@@ -50,15 +50,7 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if refused := t.cancelReplaced(c); refused != nil {
 		return refused
 	}
-	if c.Manifest != nil {
-		refused = t.adoptRevision(c)
-	} else if c.SameSpec != nil {
-		refused = t.noteCommit(c.SameSpec)
-	}
-	if refused == nil {
-		refused = t.setStops(c.Stops, Event{By: c.By, Request: c.Request, From: c.From})
-	}
-	if refused != nil {
+	if refused := t.recordIntent(c); refused != nil {
 		return refused
 	}
 	t.applyDiscards(c)
@@ -89,6 +81,19 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn",
 			t.Head(c.TenantName()), len(ops), len(c.Cancel))})
 	return nil
+}
+
+// recordIntent puts in force what an approval says is wanted: its revision or commit, and its stops.
+func (t *transition) recordIntent(c *Approve) (refused *Refusal) {
+	if c.Manifest != nil {
+		refused = t.adoptRevision(c)
+	} else if c.SameSpec != nil {
+		refused = t.noteCommit(c.SameSpec)
+	}
+	if refused != nil {
+		return refused
+	}
+	return t.setStops(c.Stops, Event{By: c.By, Request: c.Request, From: c.From})
 }
 
 // collectOperations returns the operations of an approval: those in chunks, then the inline ones.

@@ -13,6 +13,7 @@ var modeUsers = map[string]string{
 	"assume":           "it edits the spec for a what-if plan",
 	"showModeChange":   "it shows the edit of the attribute",
 	"findHosts":        "it reads the word in a block that drain is about to edit",
+	"withoutDrains":    "it reads the files of a watcher, which may have no record at hand",
 	"targetsOf":        "it works without a record",
 	"IsDeclaredFenced": "it tells an operator's word from a recorded fencing, for a host that ModeOf calls fenced",
 }

@@ -25,13 +25,16 @@ const previousRelease = "8f62e9a8"
 // sinceRelease lists what a request may have that the previous release refuses, with the reason why no user meets that
 // refusal after approving a plan, or in a command that used to work.
 var sinceRelease = map[string]string{
-	"Provenance.variables":   "it is sent only from level 13 on",
-	"POST /v1/stacks/resume": "only a new command uses it",
-	"GET /v1/tasks":          "only a new command uses it",
-	"GET /v1/config":         "only a new command uses it",
-	"DELETE /v1/config/{id}": "only a new command uses it",
-	"Ask.record":             "it is sent only from level 13 on",
-	"Ask.reason":             "it is sent only from level 13 on",
+	"Provenance.variables":                  "it is sent only from level 13 on",
+	"POST /v1/stacks/resume":                "only a new command uses it",
+	"GET /v1/tasks":                         "only a new command uses it",
+	"GET /v1/config":                        "only a new command uses it",
+	"DELETE /v1/config/{id}":                "only a new command uses it",
+	"Ask.record":                            "it is sent only from level 13 on",
+	"Ask.reason":                            "it is sent only from level 13 on",
+	"POST /v1/certificates/revoked?derived": "only a new flag sends it",
+	"DELETE /v1/join/tokens/{id}?derived":   "only a new flag sends it",
+	"DELETE /v1/tokens/{id}?derived":        "only a new flag sends it",
 }
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")
