@@ -24,10 +24,12 @@ type courier struct {
 	*Service
 	Receiver
 	pace
+	size  sizer
 	count func(error)
 
 	followed    *view
 	owed        conditions // the urgent ones that are yet to be told
+	dropped     int        // how many of them were given up, of which the receiver doesn't know yet
 	flaps       flaps
 	uncommitted *state.NoteDelivery
 	gaveWay     bool // the last attempt was broken off for an urgent notice
@@ -40,6 +42,7 @@ type courier struct {
 func (s *Service) newCourier(name string) *courier {
 	return &courier{
 		Service: s, count: s.Meter(name), pace: pace{retry: loop.NewBackoff()}, owed: conditions{}, flaps: flaps{},
+		size: sizer{limit: maxBytes},
 	}
 }
 
@@ -82,8 +85,8 @@ func (c *courier) tell(ctx context.Context) {
 		c.commit(ctx, &state.NoteDelivery{Receiver: c.Name, Event: st.LastEvent})
 		c.Log.Info("notifications begin", "notify", c.Name, "after_event", st.LastEvent)
 	default:
-		for c.tellNews(ctx, term) {
-			c.urgentAt = time.Time{}
+		for isRest := false; c.tellNews(ctx, term, isRest); {
+			isRest = true
 		}
 	}
 }
@@ -126,11 +129,18 @@ func (c *courier) handOver(ctx context.Context, st state.State) {
 			}
 		}
 	}
-	if len(c.owed) == 0 {
-		return
-	}
-	if d := c.compose(st, 0); len(d.Notices) > 0 {
-		c.deliver(ctx, d.Message, d.paid)
+	for goesOn := true; goesOn && len(c.owed) > 0; {
+		d := c.compose(st, 0)
+		if len(d.Notices) == 0 {
+			break
+		} else if !c.deliver(ctx, d.Message, d.paid) {
+			goesOn = c.size.mayRetry
+			continue
+		}
+		for _, key := range d.paid {
+			delete(c.owed, key)
+		}
+		goesOn, c.dropped = d.isCut, c.dropped-d.dropped
 	}
 	if ctx.Err() == nil {
 		clear(c.owed)
@@ -138,10 +148,10 @@ func (c *courier) handOver(ctx context.Context, st state.State) {
 }
 
 // tellNews sends what the receiver doesn't know yet, if the pace allows it. It reports whether more is to follow at
-// once.
-func (c *courier) tellNews(ctx context.Context, term uint64) bool {
+// once. That rest waits for no pause.
+func (c *courier) tellNews(ctx context.Context, term uint64, isRest bool) bool {
 	c.shareOwed(ctx)
-	if !c.allowsUrgent() && !c.allowsOrdinary() {
+	if !isRest && !c.allowsUrgent() && !c.allowsOrdinary() {
 		return false
 	}
 	st := c.Node.State()
@@ -150,7 +160,7 @@ func (c *courier) tellNews(ctx context.Context, term uint64) bool {
 		(len(d.note.Ended) > 0 || d.note.Event-told.Event >= maxSkipped) {
 		c.commit(ctx, d.note)
 	}
-	if !c.allows(d.Message) {
+	if len(d.Notices) == 0 || !isRest && !c.allows(d.Message) {
 		return false
 	}
 	if before := len(c.owed); d.hasUrgent() {
@@ -160,8 +170,9 @@ func (c *courier) tellNews(ctx context.Context, term uint64) bool {
 		}
 	}
 	if !c.deliver(ctx, d.Message, d.paid) {
-		return c.gaveWay
+		return c.gaveWay || c.size.mayRetry
 	}
+	c.dropped -= d.dropped
 	for _, key := range d.paid {
 		if delete(c.owed, key); key != siteKey {
 			c.flaps.noteBeginning(key)
@@ -174,12 +185,18 @@ func (c *courier) tellNews(ctx context.Context, term uint64) bool {
 // deliver makes one attempt, and reports whether the message has arrived. paid is as in draft.
 func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
 	start, wasHeld := time.Now(), c.followed.conditions[siteKey].text != ""
+	c.size.mayRetry = false
 	err := c.attempt(ctx, m, paid)
 	if err != nil && (ctx.Err() != nil || c.gaveWay) {
 		return false
 	}
 	c.count(err)
 	hasArrived := err == nil || errors.Is(err, errPartly)
+	if hasArrived {
+		c.size.noteSuccess(m)
+	} else {
+		c.size.noteFailure(m, err)
+	}
 	switch {
 	case err == nil:
 		c.noteSuccess(m, start)

@@ -11,26 +11,15 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 )
 
-// maxBytes keeps the conditions of a message within an entry of the record, and within what web servers take.
-const maxBytes = 400 << 10
-
-// budget is what is left of maxBytes.
-type budget int
-
-// take reports whether a condition fits, with its notice and all its entries. After one that doesn't, none does.
-func (b *budget) take(key, text string) bool {
-	const fields = 150
-	*b -= budget(5*len(key) + len(text) + fields)
-	return *b >= 0
-}
-
 // draft is a message, and the command that records its delivery.
 type draft struct {
 	*Message
 	note  *state.NoteDelivery
 	room  budget
 	paid  []string // the keys of the owed conditions that it tells
-	isCut bool     // more is owed than fits
+	isCut bool     // the rest is to follow at once
+
+	dropped int // the part of courier.dropped that it tells
 }
 
 // compose returns what a receiver doesn't know yet. term is 0 for a member that has lost the lead, which tells only
@@ -40,16 +29,21 @@ func (c *courier) compose(st state.State, term uint64) *draft {
 	if !known {
 		told = &state.Receiver{}
 	}
-	d := &draft{Message: c.newMessage(), room: maxBytes}
+	d := &draft{Message: c.newMessage(), room: c.size.limit}
 	d.note = &state.NoteDelivery{Receiver: c.Name, Version: told.Version, Event: st.LastEvent}
-	if term != 0 {
-		c.addEvents(d.Message, st, told.Event)
+	isSmall := d.room < maxBytes // What is owed then comes first.
+	if term != 0 && !isSmall {
+		c.addEvents(d, st, told.Event)
 	}
 	c.addOwed(d, told)
+	if term != 0 && isSmall {
+		c.addEvents(d, st, told.Event)
+	}
 	if v := c.followed; term != 0 && v.term == term {
 		c.addEnded(d, st, v, told)
 		c.addBegun(d, v, told)
 	}
+	d.cost, d.isCut = c.size.limit-d.room, d.isCut || isSmall && d.room <= 0
 	d.seal(st.ClusterID, c.Name, told.Version, d.note.Begun, d.note.Ended)
 	return d
 }
@@ -59,7 +53,7 @@ var kindsOfOutcomes = map[state.EventOutcome]Kind{
 	state.OutcomeRestarted: guestRestarted,
 }
 
-func (c *courier) addEvents(m *Message, st state.State, after uint64) {
+func (c *courier) addEvents(d *draft, st state.State, after uint64) {
 	missing := st.LastEvent - after
 	for e := range st.EventsAfter(after) {
 		missing--
@@ -75,12 +69,19 @@ func (c *courier) addEvents(m *Message, st state.State, after uint64) {
 		if n.Kind == guestRestarted {
 			n.Text = "it was found off or paused, and runs again: " + n.Text
 		}
-		if c.wants(n.Kind) {
-			m.add(n)
+		switch before := len(d.Notices); {
+		case !c.wants(n.Kind):
+		case d.room <= 0:
+			d.note.Event, d.isCut = min(d.note.Event, e.Seq-1), true
+			d.precedesUrgent = d.precedesUrgent || n.isUrgent()
+		default:
+			if d.add(n); len(d.Notices) > before { // Otherwise it has replaced another.
+				d.room.take("", n.Subject+shorten(n.Text, maxNoticeText))
+			}
 		}
 	}
 	if missing > 0 {
-		m.add(Notice{Kind: gap, Status: happened, Subject: "history", At: m.Timestamp,
+		d.add(Notice{Kind: gap, Status: happened, Subject: "history", At: d.Timestamp,
 			Text: fmt.Sprintf("%d events of unknown kinds were dropped before they could be told", missing)})
 	}
 }
@@ -108,6 +109,11 @@ func (d *draft) begin(key string, found condition) {
 }
 
 func (c *courier) addOwed(d *draft, told *state.Receiver) {
+	d.dropped = c.dropped
+	if d.dropped > 0 {
+		d.add(Notice{Kind: gap, Status: happened, Subject: "critical items", At: d.Timestamp,
+			Text: fmt.Sprintf("%d more began and ended before they could be told", d.dropped)})
+	}
 	recorded := owedEntries(told)
 	for _, key := range gravestFirst(slices.Collect(maps.Keys(c.owed))) {
 		if !d.room.take(key, c.owed[key].text) {
@@ -134,11 +140,15 @@ func (c *courier) addEnded(d *draft, st state.State, v *view, told *state.Receiv
 		}
 		k := splitKey(key)
 		_, lasts := v.conditions[key]
-		if (lasts || v.list.IsUndecided(k) || !c.flaps.mayEnd(key)) && c.wants(k.Kind) || !d.room.take(key, "") {
+		if (lasts || v.list.IsUndecided(k) || !c.flaps.mayEnd(key)) && c.wants(k.Kind) {
 			continue
 		}
 		_, isOwed := c.owed[key]
 		isOwed = isOwed || has(told, urgentMark+key)
+		if !d.room.take(key, "") {
+			d.precedesUrgent = d.precedesUrgent || isOwed && c.wants(k.Kind)
+			continue
+		}
 		d.note.Ended = append(d.note.Ended, key)
 		if isOwed {
 			d.note.Ended = append(d.note.Ended, urgentMark+key)

@@ -97,9 +97,14 @@ type Message struct {
 	URL       string       `json:"url,omitempty"`
 	Notices   []Notice     `json:"notices"`
 	Omitted   map[Kind]int `json:"omitted,omitempty"` // counts the older notices that aren't listed
+
+	cost           budget // what it has taken of its draft's room
+	precedesUrgent bool   // an urgent notice didn't fit, and waits for this message
 }
 
-func (m *Message) hasUrgent() bool { return slices.ContainsFunc(m.Notices, Notice.isUrgent) }
+func (m *Message) hasUrgent() bool {
+	return m.precedesUrgent || slices.ContainsFunc(m.Notices, Notice.isUrgent)
+}
 
 func (m *Message) hasOrdinary() bool {
 	return slices.ContainsFunc(m.Notices, func(n Notice) bool { return !n.isUrgent() })

@@ -21,6 +21,8 @@ const (
 const (
 	maxOwedText   = 200 // bytes in the record
 	recordTimeout = time.Second
+	// maxOwed bounds a receiver's entries with owedMark. As many more conditions that have ended are kept in memory.
+	maxOwed = 2000
 )
 
 // siteKey is the shutdown of the site. It waits for no pause, because the servers are about to lose their power.
@@ -87,8 +89,12 @@ func (c *courier) shareOwed(ctx context.Context) {
 			}
 		}
 	}
+	c.dropOldest(recorded)
 	note, room := &state.NoteDelivery{Receiver: c.Name, Version: told.Version, Event: told.Event}, budget(maxBytes)
 	for _, key := range slices.Sorted(maps.Keys(c.owed)) {
+		if len(recorded)+len(note.Begun) >= maxOwed {
+			break
+		}
 		if text := shorten(c.owed[key].text, maxOwedText); recorded[key] == "" && room.take(key, text) {
 			note.Begun = append(note.Begun, owedMark+text+"\n"+key)
 		}
@@ -97,5 +103,23 @@ func (c *courier) shareOwed(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 		defer cancel()
 		_, _ = c.Node.Propose(ctx, state.Command{NoteDelivery: note}) // The next turn tries again.
+	}
+}
+
+// dropOldest bounds what is owed to a receiver that stays down. Conditions that last are never dropped.
+func (c *courier) dropOldest(recorded map[string]string) {
+	var ended []string
+	for key := range c.owed {
+		if recorded[key] == "" && c.followed.conditions[key].text == "" {
+			ended = append(ended, key)
+		}
+	}
+	if len(ended) <= maxOwed {
+		return
+	}
+	slices.SortFunc(ended, func(a, b string) int { return c.owed[b].since.Compare(c.owed[a].since) })
+	for _, key := range ended[maxOwed:] {
+		delete(c.owed, key)
+		c.dropped++
 	}
 }
