@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
@@ -26,8 +27,8 @@ func (s *server) fleetConfigProblems() []string {
 	if repo := now.Repository; repo != nil {
 		problems = append(problems, lacksForSignatures(repo)...)
 		if err := s.fleet.unreachable.Load(); err != nil && s.node.Term() == 0 {
-			add("it couldn't follow %s: %v\nsee to it that git ls-remote reads the repository there without a "+
-				"question, for the user that runs novaplan", repo, *err)
+			add("it couldn't follow %s: %s\nsee to it that git ls-remote reads the repository there without a "+
+				"question, for the user that runs novaplan", repo, strings.Join(strings.Fields((*err).Error()), " "))
 		}
 		if s.conf.SpecDir != "" {
 			add("its spec_dir is ignored, because the fleet follows a repository\nremove spec_dir from its " +

@@ -180,7 +180,11 @@ func TestJudge(t *testing.T) {
 		"a follower's lack":        {func(s site) { s.report["b"].Findings = agent }, "a, b agent, c"},
 		"the leader's lack too": {func(s site) {
 			s.report["a"].Findings, s.report["b"].Findings = agent, agent
-		}, "a, b, c"},
+		}, "a agent, b agent, c"},
+		"only the leader's lack": {func(s site) { s.report["a"].Findings = agent }, "a agent, b, c"},
+		"a lack of all that are known": {func(s site) {
+			s.report["a"].Findings, s.report["b"].Findings, s.report["c"] = agent, agent, nil
+		}, "a, b"},
 		"a key that isn't in use": {func(s site) { s.info["b"].Keys = []string{"k1", "k2"} }, "a, b, c"},
 		"keys that differ": {func(s site) {
 			s.info["b"].Keys, s.info["c"].Keys = nil, []string{"k2", "k1"}
@@ -221,5 +225,18 @@ func TestALongReportStillFits(t *testing.T) {
 	}
 	if text := string(r.Encode()); len(text) > cluster.MaxReportBytes || !strings.Contains(text, `"why"`) {
 		t.Errorf("%d bytes: %.100s", len(text), text)
+	}
+}
+
+func TestEachProblemKeepsItsRemedy(t *testing.T) {
+	var m member
+	long := strings.Repeat("x", 2*maxLineBytes)
+	for _, line := range []string{"no git\ninstall it", "no gpg\ninstall it", long + "\ncopy the key"} {
+		m.report.Findings = append(m.report.Findings, Finding{Topic: "blocks", Line: shortenLine(line)})
+	}
+	got := listFindings(m, nil)
+	if len(got) != 1 || !strings.HasPrefix(got[0].Problem, "no git; no gpg; xx") ||
+		got[0].Remedy != "install it; also copy the key" {
+		t.Errorf("got %q", got)
 	}
 }

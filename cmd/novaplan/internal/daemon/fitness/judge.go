@@ -44,29 +44,33 @@ func Judge(members []cluster.MemberInfo, isUp func(spec.Address) bool) map[strin
 	}
 	all := map[string][]attention.Lack{}
 	for _, m := range known {
-		all[m.ID] = slices.Concat(listFindings(m, *leader), compareKeys(m, *leader), listHosts(m, isUp),
+		all[m.ID] = slices.Concat(listFindings(m, known), compareKeys(m, *leader), listHosts(m, isUp),
 			compareSettings(m, known))
 	}
 	return all
 }
 
-// listFindings returns one lack for each topic of a member's findings.
-func listFindings(m, leader member) (lacks []attention.Lack) {
+// listFindings returns one lack for each topic of a member's findings. The verdict doesn't depend on who leads.
+func listFindings(m member, all []member) (lacks []attention.Lack) {
 	for _, f := range m.report.Findings {
-		if f.IsRelative && slices.Contains(leader.report.Findings, f) {
+		isSpared := func(other member) bool { return !slices.Contains(other.report.Findings, f) }
+		if f.IsRelative && !slices.ContainsFunc(all, isSpared) {
 			continue
 		}
 		problem, remedy, _ := strings.Cut(f.Line, "\n")
 		if f.Line == hangLine {
 			problem = "its own check of its " + f.Topic + " doesn't end"
 		}
-		if last := len(lacks) - 1; last >= 0 && lacks[last].Topic == f.Topic {
-			lacks[last].Problem += "; " + problem
+		remedy = cmp.Or(remedy, "mend that on server "+m.ID)
+		if len(lacks) == 0 || lacks[len(lacks)-1].Topic != f.Topic {
+			lacks = append(lacks, attention.Lack{Topic: f.Topic, Problem: problem, Remedy: remedy})
 			continue
 		}
-		lacks = append(lacks, attention.Lack{
-			Topic: f.Topic, Problem: problem, Remedy: cmp.Or(remedy, "mend that on server "+m.ID),
-		})
+		last := &lacks[len(lacks)-1]
+		last.Problem += "; " + problem
+		if !strings.Contains(last.Remedy, remedy) {
+			last.Remedy += "; also " + remedy
+		}
 	}
 	return lacks
 }

@@ -18,8 +18,8 @@ type Check struct {
 	Topic string // a noun, such as "secrets key"
 	// Run returns a line for each thing that this member lacks. A line may have its remedy after a line break.
 	Run func(context.Context) []string
-	// IsRelative is set if a line counts only where the leader doesn't have it too. What a leader lacks of such things
-	// makes its work fail, and is reported there.
+	// IsRelative is set if a line counts only where some member doesn't have it. What all lack of such things makes the
+	// leader's work fail, and is reported there.
 	IsRelative bool
 }
 
@@ -114,7 +114,7 @@ func (m *Monitor) Findings() (all []Finding, ok bool) {
 			return nil, false
 		}
 		for _, line := range r.lines {
-			all = append(all, Finding{m.checks[i].Topic, shorten(line, maxLineBytes), m.checks[i].IsRelative})
+			all = append(all, Finding{m.checks[i].Topic, shortenLine(line), m.checks[i].IsRelative})
 		}
 	}
 	return all, true
@@ -133,6 +133,12 @@ func (r Report) Encode() []byte {
 			r.Findings = r.Findings[:len(r.Findings)-1]
 		}
 	}
+}
+
+// shortenLine bounds a problem and its remedy each, so that a long error doesn't displace the remedy.
+func shortenLine(line string) string {
+	problem, remedy, _ := strings.Cut(line, "\n")
+	return strings.TrimSuffix(shorten(problem, maxLineBytes)+"\n"+shorten(remedy, maxLineBytes), "\n")
 }
 
 func shorten(text string, bytes int) string {

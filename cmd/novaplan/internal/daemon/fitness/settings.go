@@ -105,6 +105,7 @@ func compareSettings(m member, all []member) (lacks []attention.Lack) {
 			place := "server.hcl"
 			if name == VariablesSetting {
 				place = "the service's environment"
+				own, theirs = strings.Replace(own, absent, "empty", 1), strings.Replace(theirs, absent, "empty", 1)
 			}
 			lacks = append(lacks, attention.Lack{
 				Topic:   name,
