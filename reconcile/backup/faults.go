@@ -25,6 +25,7 @@ func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Add
 		}
 	}
 	faults, checked := map[spec.Address]string{}, map[string]error{}
+	readable := map[access]bool{}
 	for _, in := range instances {
 		k := key{folder: state.FolderStore(in.Backup.Folder, in.Address.Tenant()).Folder, tenant: in.Address.Tenant()}
 		err, known := checked[k.folder]
@@ -37,7 +38,7 @@ func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Add
 			last = newest[key{k.folder, k.tenant, have.UUID}]
 		}
 		if err == nil && last != nil && last.Damage == "" {
-			err = f.checkReadable(last)
+			err = f.checkReadable(last, readable)
 		}
 		if err != nil {
 			faults[in.Address] = err.Error()
@@ -74,17 +75,49 @@ func (f Folders) checkWritable(folder string) error {
 	return nil
 }
 
+// access is what decides whether this user can read a file.
+type access struct {
+	dir      string
+	uid, gid int
+	mode     fs.FileMode
+}
+
+// probe returns why a file is missing or can't be read. It opens only one file of each access, since an open
+// is a round trip on NFS, and there may be thousands.
+func probe(dir, name string, readable map[access]bool) error {
+	path := filepath.Join(dir, name)
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	uid, gid := platform.OwnerOf(info)
+	like := access{dir, uid, gid, info.Mode()}
+	if _, known := readable[like]; !known {
+		file, err := os.Open(path)
+		if err == nil {
+			_ = file.Close() // Nothing was written.
+		} else if !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		readable[like] = err == nil
+	}
+	if !readable[like] {
+		return fs.ErrPermission
+	}
+	return nil
+}
+
 // checkReadable returns an error if the folder of a backup has none of its files, or this user can't read them.
-func (f Folders) checkReadable(b *state.Backup) error {
+func (f Folders) checkReadable(b *state.Backup, readable map[access]bool) error {
 	dir, _, _ := f.locate(b.Store.Folder) // checkWritable has located it.
 	names := []string{manifestFile(b.ID)}
 	for n := range b.Disks {
 		names = append(names, FileOf(b, n))
 	}
 	for _, name := range names {
-		switch file, err := os.Open(filepath.Join(dir, name+suffixOf(b.Store))); {
+		switch err := probe(dir, name+suffixOf(b.Store), readable); {
 		case err == nil:
-			return file.Close()
+			return nil
 		case errors.Is(err, fs.ErrPermission):
 			return fmt.Errorf("the controller's user (uid %d) can't read the backups in %s: give the servers' "+
 				"users one uid, or one group and then run chgrp -R GROUP and chmod -R g+rwX on backup_dir",

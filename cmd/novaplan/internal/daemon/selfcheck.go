@@ -69,7 +69,8 @@ func (s *server) checkSelf(ctx context.Context) {
 	s.report.monitor.Store(monitor)
 	monitor.Start(ctx, func() any {
 		st := s.node.State()
-		return [...]any{st.Revision, st.Backups, st.ConfigBlocks, len(s.MemberNames(ctx)), fmt.Sprint(s.keys())}
+		hasBackups := st.Backups.Len() > 0 // The backups themselves change all the time in a large fleet.
+		return [...]any{st.Revision, hasBackups, st.ConfigBlocks, len(s.MemberNames(ctx)), fmt.Sprint(s.keys())}
 	})
 	for loop.Sleep(ctx, fitness.Interval) == nil {
 		s.trackHosts(ctx)
