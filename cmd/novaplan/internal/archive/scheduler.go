@@ -29,6 +29,8 @@ type Schedule struct {
 	Interval  time.Duration
 	Keep      int // how many of the newest archives to keep
 	KeepDaily int // for how many days to also keep the day's last archive
+	// SpareBefore is a Unix time. Older archives were saved under another schedule, and are never deleted.
+	SpareBefore int64
 }
 
 const (
@@ -194,7 +196,7 @@ func (s Schedule) expired(times []time.Time) (old []time.Time) {
 		if lastOfDay {
 			days++
 		}
-		if i >= s.Keep && (!lastOfDay || days > s.KeepDaily) {
+		if i >= s.Keep && (!lastOfDay || days > s.KeepDaily) && at.Unix() >= s.SpareBefore {
 			old = append(old, at)
 		}
 	}

@@ -98,3 +98,11 @@ func TestArchivesOnSchedule(t *testing.T) {
 		}
 	})
 }
+
+func TestArchivesOfAnotherScheduleAreSpared(t *testing.T) {
+	now := time.Now()
+	times := []time.Time{now, now.Add(-day), now.Add(-2 * day)}
+	if got := (Schedule{Keep: 1, SpareBefore: times[1].Unix()}).expired(times); len(got) != 1 || got[0] != times[1] {
+		t.Errorf("%v have expired", got)
+	}
+}

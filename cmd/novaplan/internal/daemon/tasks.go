@@ -48,7 +48,8 @@ func (s *server) memberTasks() []task.Task {
 		{Name: "known-hosts", About: "writes the SSH keys of hosts", Loop: task.Forever(s.keepKnownHosts),
 			Advice: "let the server write to the file that the error names"},
 		{Name: "archives", About: "saves archives of the record", Loop: task.Forever(s.runArchiver),
-			Advice: "let the server write to the folder of its archive block (under systemd, see ReadWritePaths)"},
+			Advice: "on that server, make the folder with `install -d -m 0700 -o novaplan -g novaplan FOLDER`, " +
+				"add ReadWritePaths=FOLDER under [Service] with `systemctl edit novaplan`, and restart it"},
 		{Name: "self-check", About: "checks that this server could lead", Loop: task.Forever(s.checkSelf),
 			Every: fitness.Interval},
 		{Name: "backup-check", About: "checks that backups would work from here",

@@ -152,7 +152,8 @@ func (c *Config) FleetBlocks() map[string]Block {
 	if repo := c.Repository; repo != nil {
 		p := c.portable[RepositoryBlock]
 		if repo.AllowedSigners != "" {
-			if signers, err := carryPublicFile(repo.AllowedSigners); err == nil {
+			c.signers = cmp.Or(c.signers, &signersFile{})
+			if signers, ok := c.signers.read(repo.AllowedSigners); ok {
 				p.values["allowed_signers"] = cty.StringVal(signers)
 			}
 		}

@@ -95,6 +95,7 @@ type Config struct {
 	dir    string // of the file
 	// portable has the blocks that belong to the fleet, by name.
 	portable map[string]*portable
+	signers  *signersFile // nil until FleetBlocks has read allowed_signers
 }
 
 // Summary describes the configuration in one line.

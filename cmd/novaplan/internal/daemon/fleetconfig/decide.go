@@ -9,6 +9,9 @@ type standing struct {
 	isFirst  bool // the member has never compared its file, or can't read what it saw then
 	isAuthor bool // what is in force came from this member
 	isAlone  bool // the cluster has no other member
+
+	onlySignersChanged bool // file and seen differ at most in the content of allowed_signers
+	hasLostSigners     bool // allowed_signers can't be read, so file has no keys
 }
 
 // unreadable stands for a text that this member's key doesn't open. It is the text of no block.
@@ -33,6 +36,8 @@ func (s standing) decide() action {
 			return publish
 		}
 	case s.file == s.seen:
+	case s.onlySignersChanged && s.seen != s.record: // Nobody has asked for the rest of this old block.
+	case s.onlySignersChanged && s.hasLostSigners && !s.isAuthor: // The keys in force are from another member's file.
 	case s.file != "":
 		return publish
 	case s.isAuthor && s.seen == s.record:

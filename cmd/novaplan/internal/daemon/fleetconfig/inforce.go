@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -70,6 +71,8 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 		s, b := k.standingOf(name, own[name].Text, st, isAlone)
 		if st.Level < state.LevelDrift || s.decide() != leave {
 			s.record = s.file // The member goes by its edit before the others can.
+		} else if s.hasLostSigners && config.EqualButForSigners(s.file, s.record) {
+			s.record = s.file // It accepts no commit.
 		}
 		p, problem := k.choose(name, s, b, own[name].Summary)
 		if problem != "" {
@@ -80,15 +83,14 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 			next.add(p)
 		}
 	}
-	if k.file.Archive != nil && next.Archive.Dir != "" {
-		next.Archive.Dir = k.file.Archive.Dir // Another member's folder may not exist on this machine.
-	}
-	if !k.hasCaughtUp {
-		next.Archive = archive.Schedule{} // The first archive must have the blocks that are about to be published.
+	next.Archive = k.adaptSchedule(next.Archive)
+	if err := k.file.SignersError(); err != nil {
+		next.Problems = append(next.Problems, fmt.Sprintf("it can't read its allowed_signers, so no key in that file "+
+			"counts: %v\nput the file back, and let the server's user read it", err))
 	}
 	if k.failure != nil && time.Since(k.failingSince) > failureGrace {
 		next.Problems = append(next.Problems, "the other servers don't get the blocks of its server.hcl: "+
-			k.failure.Error())
+			strings.ReplaceAll(k.failure.Error(), "\n", " ")+"\nmend what the error names, and the server tries again")
 	}
 	k.parsed = parsed
 	k.install(next)
@@ -119,7 +121,8 @@ func (k *Keeper) install(next *InForce) {
 	}
 	for _, problem := range next.Problems {
 		if k.hasCaughtUp && !slices.Contains(k.logged, problem) {
-			k.Log.Warn("this server's configuration is not the fleet's", "why", problem)
+			why, remedy, _ := strings.Cut(problem, "\n")
+			k.Log.Warn("this server's configuration needs attention", "why", why, "remedy", remedy)
 		}
 	}
 	if k.hasCaughtUp {
@@ -129,7 +132,7 @@ func (k *Keeper) install(next *InForce) {
 
 // choose returns the block that the member goes by, which may be none, and what is wrong.
 func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummary string) (parsedBlock, string) {
-	const wayOut = "\nremove the block there and reload, and to put it in force, add it and reload once more"
+	wayOut := "\nremove the block " + name + " there and reload (to put it in force, then add it and reload again)"
 	p, err := k.parse(name, s.record)
 	switch {
 	case err == nil && (s.file == "" || s.file == s.record || k.differsOnlyInFolder(p)):
@@ -147,7 +150,7 @@ func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummar
 		return parsedBlock{}, problem
 	}
 	p, _ = k.parse(name, s.file) // If that fails too, there is nothing to go by.
-	return p, problem + "; meanwhile it goes by its own file"
+	return p, strings.Replace(problem, "\n", ", so it goes by its own file\n", 1)
 }
 
 // differsOnlyInFolder reports whether a block is the file's archive block with another dir.

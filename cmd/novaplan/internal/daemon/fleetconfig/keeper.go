@@ -60,6 +60,8 @@ type Keeper struct {
 	logged       []string // the problems at the last look
 	failure      error    // of the last attempt to publish
 	failingSince time.Time
+
+	archivesSince int64 // as in sinceFile; 0 if that hasn't been read
 }
 
 const (
@@ -178,6 +180,9 @@ func names(own map[string]config.Block, st state.State) []string {
 // standingOf also returns the block in the record, or an empty one.
 func (k *Keeper) standingOf(name, text string, st state.State, isAlone bool) (standing, *state.ConfigBlock) {
 	s := standing{file: text, seen: k.memory.texts[name], isFirst: k.memory.texts == nil, isAlone: isAlone}
+	if name == config.RepositoryBlock {
+		s.onlySignersChanged, s.hasLostSigners = config.EqualButForSigners(s.file, s.seen), k.file.SignersError() != nil
+	}
 	b, known := st.ConfigBlocks.Get(name)
 	if !known {
 		return s, &state.ConfigBlock{}
