@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -84,10 +85,12 @@ func (a actionsAdapter) Freeze(ctx context.Context, before state.State, freezes 
 }
 
 func (a actionsAdapter) DecideOffer(
-	ctx context.Context, o driftcontrol.Offer, policy planner.Policy, cutOff string, meter driftcontrol.Meter,
+	ctx context.Context, o driftcontrol.Offer, terms driftcontrol.TermsFunc, meter driftcontrol.Meter,
 ) (out driftcontrol.Decision, err error) {
-	err = a.c.Tasks().Do(ctx, offersTask, func(ctx context.Context) (err error) {
-		out, err = a.c.decideOffer(ctx, o, policy, cutOff, meter)
+	_ = a.c.Tasks().Do(ctx, offersTask, func(ctx context.Context) error { // The caller gets err.
+		if out, err = a.c.decideOffer(ctx, o, terms, meter); errors.Is(err, driftcontrol.ErrObsolete) {
+			return nil
+		}
 		return err
 	})
 	return out, err

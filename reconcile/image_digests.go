@@ -20,36 +20,33 @@ func compatibleSpec(st state.State, s *spec.Spec) *spec.Spec {
 	return s
 }
 
-// resolveImageDigests fetches the digests of the images that the plan could not compare with those of existing
-// instances. It returns the spec with the digests added, or nil if it found none.
+// unknownImages returns the indexes of the images that a plan could not compare with those of existing instances.
+func unknownImages(desired *spec.Spec, plan *planner.Plan) (indexes []int) {
+	for i := range desired.Images {
+		if slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
+			return m.Code == planner.CodeImageUnknown && m.Address == desired.Images[i].Address
+		}) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// resolveImageDigests fetches some images of a spec, and returns a copy of it with the digests that it has found.
 //
 // Only offered specs, which come from a local folder, are resolved here. A client that requests a plan fetches its
 // images itself; otherwise anyone with read access could make this machine fetch any URL.
-func (c *Controller) resolveImageDigests(ctx context.Context, desired *spec.Spec, plan *planner.Plan) *spec.Spec {
-	if c.opts.Contents == nil || desired == nil {
-		return nil
+func (c *Controller) resolveImageDigests(ctx context.Context, desired *spec.Spec, indexes []int) *spec.Spec {
+	resolved := *desired
+	resolved.Images = slices.Clone(desired.Images)
+	for _, i := range indexes {
+		if digest, err := c.opts.Contents(ctx, desired.Images[i]); err == nil {
+			resolved.Images[i].Digest = digest
+		} else if ctx.Err() == nil {
+			c.log.Warn("the content of an image can't be known", "image", desired.Images[i].Address, "error", err)
+		}
 	}
-	var resolved *spec.Spec
-	for _, m := range plan.Errors {
-		i := slices.IndexFunc(desired.Images, func(image spec.Image) bool {
-			return m.Code == planner.CodeImageUnknown && image.Address == m.Address
-		})
-		if i < 0 {
-			continue
-		}
-		digest, err := c.opts.Contents(ctx, desired.Images[i])
-		if err != nil {
-			c.log.Warn("the content of an image can't be known", "image", m.Address, "error", err)
-			continue
-		}
-		if resolved == nil {
-			with := *desired
-			with.Images = slices.Clone(desired.Images)
-			resolved = &with
-		}
-		resolved.Images[i].Digest = digest
-	}
-	return resolved
+	return &resolved
 }
 
 // withKnownDigests returns an offered spec with the image digests that are known by now, so that a later approval

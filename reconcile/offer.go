@@ -21,7 +21,7 @@ import (
 func (c *Controller) Offer(
 	ctx context.Context, o driftcontrol.Offer, policy planner.Policy,
 ) (driftcontrol.Decision, error) {
-	return c.decideOffer(ctx, o, policy, "", nil)
+	return c.decideOffer(ctx, o, func() (planner.Policy, string) { return policy, "" }, nil)
 }
 
 // offerTries is how often a plan is computed for an offer before the decision fails.
@@ -29,11 +29,13 @@ const offerTries = 5
 
 // decideOffer implements Offer and driftcontrol.Actions.DecideOffer. meter may be nil.
 func (c *Controller) decideOffer(
-	ctx context.Context, o driftcontrol.Offer, policy planner.Policy, cutOff string, meter driftcontrol.Meter,
+	ctx context.Context, o driftcontrol.Offer, terms driftcontrol.TermsFunc, meter driftcontrol.Meter,
 ) (out driftcontrol.Decision, err error) {
-	if o.Done != nil {
-		defer func() { o.Done(out, err) }()
-	}
+	defer func() {
+		if o.Done != nil && !errors.Is(err, driftcontrol.ErrObsolete) {
+			o.Done(out, err)
+		}
+	}()
 	if err := c.checkLeader(); err != nil {
 		return driftcontrol.Decision{}, err
 	}
@@ -42,15 +44,20 @@ func (c *Controller) decideOffer(
 			return driftcontrol.Decision{}, fmt.Errorf("seal the secrets of %s: %w", o.Folder, err)
 		}
 	}
-	d := offerDecider{c: c, policy: policy, cutOff: cutOff, meter: meter, held: new([]string)}
-	for try := range offerTries {
+	d := offerDecider{c: c, meter: meter, held: new([]string), fetch: &digestFetch{}}
+	defer d.fetch.release(o)
+	for try := 0; try < offerTries; try++ {
 		scope := partOrWhole
 		if try > offerTries/2 { // However many parts go ahead, the whole offer gets a decision in the end.
 			scope = wholeOnly
 		}
+		d.policy, d.cutOff = terms()
 		out, again, err := d.decide(ctx, o, scope)
 		if err != nil || !again {
 			return out, err
+		}
+		if resolved := d.fetch.takeResult(); resolved != nil { // The decision begins anew.
+			o.Spec, try = resolved, -1
 		}
 	}
 	return driftcontrol.Decision{}, fmt.Errorf("the plan for %s was stale %d times in a row", o.Folder, offerTries)
@@ -72,7 +79,8 @@ type offerDecider struct {
 	meter  driftcontrol.Meter
 	// held has the reasons for which the offer needed approval before its hosts' modes went ahead. They still count,
 	// because later plans leave out what happens to the guests that are being moved.
-	held *[]string
+	held  *[]string
+	fetch *digestFetch
 }
 
 // plannedOffer is an offer with its plan.
@@ -103,7 +111,7 @@ func (p *plannedOffer) head() uint64 { return p.before.Head(p.Spec.TenantName())
 func (p *plannedOffer) part() *spec.Spec { return p.proposed.Part(p.Spec.TenantName()) }
 
 // decide plans an offer and decides about it. again is true if it has to be planned again, because the plan became
-// stale or a part of it was approved.
+// stale, a part of it was approved, or images were fetched.
 func (d offerDecider) decide(
 	ctx context.Context, o driftcontrol.Offer, scope offerScope,
 ) (out driftcontrol.Decision, again bool, err error) {
@@ -122,6 +130,14 @@ func (d offerDecider) decide(
 	}
 	if o.Review != nil {
 		p.provenance, p.objections = o.Review(ctx, p.before, p.plan)
+	}
+	switch {
+	case o.IsWithdrawn():
+		return driftcontrol.Decision{}, false, driftcontrol.ErrObsolete
+	case d.c.rec.State().Head(o.Spec.TenantName()) != p.head(): // The offer was reviewed against an older revision.
+		return driftcontrol.Decision{}, true, nil
+	case d.fetch.isNeeded(ctx, d.c, p):
+		return driftcontrol.Decision{}, true, d.awaitDigests(ctx, p, scope)
 	}
 	same, err := isInForce(p.before, p.part())
 	switch {
@@ -143,19 +159,12 @@ func (d offerDecider) decide(
 	return d.approveOrSubmit(ctx, p, scope)
 }
 
-// planOffer computes an offer's plan. It fetches missing image digests here, where no user is waiting for the result.
-// The result is never nil.
+// planOffer computes an offer's plan. The result is never nil.
 func (d offerDecider) planOffer(ctx context.Context, o driftcontrol.Offer) (p *plannedOffer, err error) {
 	p = &plannedOffer{Offer: o, before: d.c.rec.State()}
 	p.opts = drift.RepairOptions(p.before.Settings)
 	begun := time.Now()
 	p.plan, _, p.proposed, err = d.c.computePlan(ctx, p.Spec, p.opts)
-	if err == nil {
-		if resolved := d.c.resolveImageDigests(ctx, p.Spec, p.plan); resolved != nil {
-			p.Spec = resolved
-			p.plan, _, p.proposed, err = d.c.computePlan(ctx, p.Spec, p.opts)
-		}
-	}
 	if d.meter != nil {
 		d.meter.Planned(driftcontrol.ForOffers, time.Since(begun), err)
 	}

@@ -77,7 +77,10 @@ func (c *Controller) approveModes(
 
 // commitPart approves the plan for the targets or exclusions of a.
 func (c *Controller) commitPart(ctx context.Context, a planner.Approval, part *planner.Plan) (tried bool, _ error) {
-	a.Base, a.Digest, a.Request = part.Base, part.Digest, uuid.NewString()
+	if part.Base != a.Base { // The offer has to be reviewed against the new revision.
+		return true, nil
+	}
+	a.Digest, a.Request = part.Digest, uuid.NewString()
 	a.Message += partialSuffix
 	approved, err := c.Approve(ctx, a)
 	if err == nil && !approved.Stale {

@@ -67,6 +67,7 @@ type Options struct {
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,
 	// offers must bring their own digests.
+	// Concurrent calls for one image should share the download.
 	Contents      func(context.Context, spec.Image) (string, error)
 	Endpoint      string        // address of this cluster's API, written into claims
 	Parallelism   int           // limit on running operations, on top of the record's limits; default 10

@@ -43,7 +43,7 @@ func (c *driftController) startHousekeeping(ctx context.Context, now time.Time) 
 		c.needsRound = true
 		return
 	}
-	mayBegin := func() bool { return !c.isCutOff.Load() && !c.env.Record.State().Site.Holds() }
+	mayBegin := func() bool { return c.readCutOff() == "" && !c.env.Record.State().Site.Holds() }
 	c.startWork(ctx, func() {
 		if err := c.env.Actions.Housekeeping(ctx, mayBegin); err != nil && ctx.Err() == nil {
 			c.env.Log.Warn("housekeeping", "error", err)
@@ -63,17 +63,22 @@ func (c *driftController) nextSweep(now time.Time) time.Time {
 // repairs and offers come first.
 func (c *driftController) nextRebalance() time.Time {
 	rule := c.env.Record.State().Whole().Scheduler.Rebalance
-	if rule == nil || c.rebalancing || c.inRound || c.needsRound || !c.offerBegan.IsZero() {
+	isOff := rule == nil || rule.MaxMoves <= 0
+	switch {
+	case isOff && c.rebalanceErr == nil, c.rebalancing, c.inRound, c.needsRound, !c.offerBegan.IsZero():
 		return time.Time{}
+	case isOff: // A round with nothing to do ends the failures of the task.
+		return c.rebalanced
 	}
 	return c.rebalanced.Add(max(time.Minute, cmp.Or(rule.Interval, spec.DefaultRebalanceInterval)))
 }
 
 func (c *driftController) startRebalance(ctx context.Context) {
 	c.rebalancing = true
+	var err error
 	c.startWork(ctx, func() {
-		if err := c.env.Actions.Rebalance(ctx); err != nil && ctx.Err() == nil {
+		if err = c.env.Actions.Rebalance(ctx); err != nil && ctx.Err() == nil {
 			c.env.Log.Warn("can't rebalance", "error", err)
 		}
-	}, func() { c.rebalancing, c.rebalanced, c.needsRound = false, time.Now(), true })
+	}, func() { c.rebalancing, c.rebalanced, c.rebalanceErr, c.needsRound = false, time.Now(), err, true })
 }

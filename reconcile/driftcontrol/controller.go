@@ -87,10 +87,11 @@ type driftController struct {
 	unswept        []spec.Address // hosts that may have stale definitions
 	sweeping       bool
 	rebalancing    bool
-	rebalanced     time.Time   // when the last rebalance ended
-	isCutOff       atomic.Bool // cutOff isn't empty; for the chores' goroutines
-	cutOff         string      // why this controller considers itself cut off from the fleet, or ""
-	gapsAt         time.Time   // when the gaps or cutOff last changed
+	rebalanced     time.Time    // when the last rebalance ended
+	rebalanceErr   error        // that of the last rebalance
+	sharedCutOff   atomic.Value // see readCutOff
+	cutOff         string       // why this controller considers itself cut off from the fleet, or ""
+	gapsAt         time.Time    // when the gaps or cutOff last changed
 }
 
 // These constants pace the main loop.

@@ -3,6 +3,7 @@ package driftcontrol
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -31,7 +32,30 @@ type Offer struct {
 	Done func(Decision, error)
 	// WasInForce is set by the SpecQueue once the spec has come into force. The offer then never replaces another.
 	WasInForce bool
+	// The SpecQueue sets these too. Superseded is closed at its next Put or Clear: the decision then waits for no
+	// download, but otherwise goes on, so that a series of saves can't keep all of them from being applied. Withdrawn
+	// is closed at its next Clear, after which no approval or submission may begin.
+	Superseded, Withdrawn <-chan struct{}
 }
+
+// ErrObsolete means that an offer gets no decision, because it was superseded or withdrawn. Its Done isn't called.
+var ErrObsolete = errors.New("the offer is obsolete")
+
+// IsWithdrawn reports whether the source of the offer is no longer followed.
+func (o Offer) IsWithdrawn() bool { return isClosed(o.Withdrawn) }
+
+func isClosed(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
+// TermsFunc returns the terms on which an offer is decided now. A cutOff that is not empty is a reason against
+// approving it automatically.
+type TermsFunc func() (policy planner.Policy, cutOff string)
 
 // Decision is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was
 // approved.

@@ -68,9 +68,9 @@ type Actions interface {
 	RecordInventory(ctx context.Context, seen *planner.Observed) error
 	// Freeze freezes instances, except those that have changed in the record since before.
 	Freeze(ctx context.Context, before state.State, freezes []state.Freeze) error
-	// DecideOffer approves, submits or refuses an offer, and calls its Done. A cutOff that is not empty is a reason
-	// against approving it automatically.
-	DecideOffer(ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter) (Decision, error)
+	// DecideOffer approves, submits or refuses an offer, and calls its Done. It calls terms before each plan, from the
+	// caller's goroutine.
+	DecideOffer(ctx context.Context, o Offer, terms TermsFunc, meter Meter) (Decision, error)
 	// Housekeeping deletes stale definitions, expired trash and unused images. It asks mayBegin before each chore.
 	// Calls may overlap.
 	Housekeeping(ctx context.Context, mayBegin func() bool) error

@@ -2,12 +2,14 @@ package driftcontrol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/task"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -62,12 +64,18 @@ func (c *driftController) startDueRound(ctx context.Context) {
 // startOfferRound starts a round that decides about an offer. After an error the offer is queued again, with its own
 // backoff.
 func (c *driftController) startOfferRound(ctx context.Context, offer Offer) {
-	policy, cutOff, version := c.opts.Policy(), c.cutOff, c.recordVersion()
+	version := c.recordVersion()
 	c.offerBegan = time.Now()
 	c.startWork(ctx, func() {
-		out, err := c.env.Actions.DecideOffer(ctx, offer, policy, cutOff, c.opts.Meter)
-		as := submission{out.Waiting, out.Revision, conditions{policy, cutOff, version.gapsAt}}
+		judged := conditions{gapsAt: version.gapsAt}
+		out, err := c.env.Actions.DecideOffer(ctx, offer, func() (planner.Policy, string) {
+			judged.policy, judged.cutOff = c.opts.Policy(), c.readCutOff()
+			return judged.policy, judged.cutOff
+		}, c.opts.Meter)
+		as := submission{out.Waiting, out.Revision, judged}
 		switch {
+		case errors.Is(err, ErrObsolete):
+			c.env.Log.Info("an offered spec became obsolete before it was decided", "folder", offer.Folder)
 		case err != nil:
 			c.opts.Offers.requeueFailed(offer, time.Now())
 			c.env.Log.Warn("can't process the offered spec", "folder", offer.Folder, "error", err)
@@ -180,7 +188,13 @@ func (c *driftController) updateCutOff() {
 		c.last.statusDirty, c.gapsAt = true, time.Now()
 	}
 	c.cutOff = reason
-	c.isCutOff.Store(reason != "")
+	c.sharedCutOff.Store(reason)
+}
+
+// readCutOff returns c.cutOff to any goroutine.
+func (c *driftController) readCutOff() string {
+	reason, _ := c.sharedCutOff.Load().(string)
+	return reason
 }
 
 // newRepairRound gathers the input of a repair round.

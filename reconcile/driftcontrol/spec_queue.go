@@ -20,6 +20,8 @@ type SpecQueue struct {
 	refusedAt *recordVersion
 	// submitted is set while next is a pending plan, or in force.
 	submitted *submission
+	// superseded and withdrawn are the channels of those names in the newest offer.
+	superseded, withdrawn chan struct{}
 }
 
 // submission identifies the pending plan of an offer.
@@ -44,11 +46,21 @@ type recordVersion struct {
 }
 
 // NewSpecQueue returns an empty queue.
-func NewSpecQueue() *SpecQueue { return &SpecQueue{wake: make(chan struct{}, 1)} }
+func NewSpecQueue() *SpecQueue {
+	return &SpecQueue{wake: make(chan struct{}, 1), superseded: make(chan struct{}), withdrawn: make(chan struct{})}
+}
+
+// renew closes a channel and returns its successor.
+func renew(signal chan struct{}) chan struct{} {
+	close(signal)
+	return make(chan struct{})
+}
 
 // Put queues an offer, replacing the previous one.
 func (q *SpecQueue) Put(offer Offer) {
 	q.mu.Lock()
+	q.superseded = renew(q.superseded)
+	offer.Superseded, offer.Withdrawn = q.superseded, q.withdrawn
 	q.next, q.failures, q.notBefore, q.refusedAt, q.submitted = &offer, 0, time.Time{}, nil, nil
 	q.mu.Unlock()
 	select {
@@ -57,10 +69,12 @@ func (q *SpecQueue) Put(offer Offer) {
 	}
 }
 
-// Clear forgets the queued offer. One that is being judged just then may be queued again.
+// Clear forgets the queued offer, and withdraws the one that is being judged.
 func (q *SpecQueue) Clear() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.withdrawn = renew(q.withdrawn)
+	q.superseded = renew(q.superseded)
 	q.next, q.refusedAt, q.submitted = nil, nil, nil
 }
 
@@ -107,11 +121,11 @@ const (
 	maxOfferBackoff = time.Minute
 )
 
-// requeueFailed queues an offer again after an error, unless there is a newer one.
+// requeueFailed queues an offer again after an error, unless it is superseded.
 func (q *SpecQueue) requeueFailed(offer Offer, now time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.next != nil {
+	if isClosed(offer.Superseded) {
 		return
 	}
 	q.next = &offer
@@ -119,21 +133,21 @@ func (q *SpecQueue) requeueFailed(offer Offer, now time.Time) {
 	q.failures++
 }
 
-// requeueRefused keeps a refused offer, unless there is a newer one. It is judged again when the version changes, and
+// requeueRefused keeps a refused offer, unless it is superseded. It is judged again when the version changes, and
 // at the latest at retryAt, because the cause may lie on a host.
 func (q *SpecQueue) requeueRefused(offer Offer, version recordVersion, retryAt time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.next == nil {
+	if !isClosed(offer.Superseded) {
 		q.next, q.refusedAt, q.notBefore = &offer, &version, retryAt
 	}
 }
 
-// requeueSubmitted keeps an offer while its plan is pending, unless there is a newer one.
+// requeueSubmitted keeps an offer while its plan is pending, unless it is superseded.
 func (q *SpecQueue) requeueSubmitted(offer Offer, as submission) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.next == nil {
+	if !isClosed(offer.Superseded) {
 		q.next, q.submitted = &offer, &as
 	}
 }

@@ -18,10 +18,24 @@ func TestSpecQueueBacksOffUntilANewOffer(t *testing.T) {
 			t.Fatalf("taken: %v, backoff %s, want %s", ok, got, seconds*time.Second)
 		}
 	}
+	old, _ := q.take(now.Add(time.Hour), recordVersion{})
 	q.Put(Offer{Message: "new"})
-	q.requeueFailed(Offer{Message: "old"}, now)
+	q.requeueFailed(old, now)
 	if offer, _ := q.take(now, recordVersion{}); offer.Message != "new" {
 		t.Errorf("got offer %q, want the new one without delay", offer.Message)
+	}
+}
+
+func TestClearedOfferIsNotQueuedAgain(t *testing.T) {
+	q, now := NewSpecQueue(), time.Unix(1000, 0)
+	q.Put(Offer{})
+	offer, _ := q.take(now, recordVersion{})
+	q.Clear()
+	q.requeueFailed(offer, now)
+	q.requeueRefused(offer, recordVersion{}, now)
+	q.requeueInForce(offer, submission{})
+	if q.judgeAgain(); !q.due(now, recordVersion{}).IsZero() || !offer.IsWithdrawn() {
+		t.Error("the offer has outlasted its source")
 	}
 }
 
