@@ -48,6 +48,11 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
+	return c.replanAndApprove(ctx, a)
+}
+
+// replanAndApprove is the part of Approve for which the caller holds c.approving.
+func (c *Controller) replanAndApprove(ctx context.Context, a planner.Approval) (planner.Approved, error) {
 	before := c.rec.State()
 	if first, ok := before.RequestOf(a.Tenant(), a.Request); ok && first.Digest == a.Digest {
 		c.loop.wake()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -95,24 +94,43 @@ func (c *Controller) driftTasks(housekeeping time.Duration) []task.Task {
 
 // excuseSilence postpones a task's round if it failed only because hosts don't answer. Those need attention already.
 func (c *Controller) excuseSilence(err error) error {
-	seen := c.LastObservation()
-	isSilent := func(h *planner.HostObservation) bool { return !h.Reachable }
-	if err != nil && seen != nil && isOnlySilence(err) &&
-		slices.ContainsFunc(slices.Collect(maps.Values(seen.Hosts)), isSilent) {
+	if err != nil && isOnly(err, effectsOfSilence(c.rec.State(), c.LastObservation())) {
 		return task.Postpone(err)
 	}
 	return err
 }
 
+// effectsOfSilence returns the errors that the silent hosts explain. A host that is fenced, gone or being serviced may
+// be off for months, and is sent no changes, so it doesn't explain a change that got no answer.
+func effectsOfSilence(st state.State, seen *planner.Observed) (effects []error) {
+	if seen == nil {
+		return nil
+	}
+	for address, h := range seen.Hosts {
+		if h.Reachable {
+			continue
+		}
+		effects = []error{hypervisor.ErrUnreachable}
+		recorded, _ := st.Hosts.Get(string(address))
+		if mode := st.HostMode(address); mode == "" || mode == spec.ModeFenced || recorded == nil || recorded.Gone {
+			continue
+		}
+		if !st.Roll.StageOf(st.Desired.Index.Hosts[address]).IsOutOfService() {
+			return append(effects, hypervisor.ErrUnknown)
+		}
+	}
+	return effects
+}
+
 // joinType is the type of errors.Join's result. An error of fmt.Errorf may wrap several too, but is a single failure.
 var joinType = reflect.TypeOf(errors.Join(ErrOldCopy))
 
-// isOnlySilence reports whether each of the errors that err joins is a call without an answer.
-func isOnlySilence(err error) bool {
+// isOnly reports whether each of the errors that err joins is one of some kinds.
+func isOnly(err error, kinds []error) bool {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && reflect.TypeOf(err) == joinType {
-		return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnlySilence(part) })
+		return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnly(part, kinds) })
 	}
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy. No other chore may

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // tasksWhere returns the names of the controller's tasks that meet a condition.
@@ -63,6 +64,53 @@ func TestSilentHostMakesNoChoreFail(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFencedHostExcusesNoTimeoutOfOthers(t *testing.T) {
+	withExpiringTrash(t, func(l *lab) {
+		l.world.SetCondition("kvm3", sim.Down)
+		l.setMode(3, spec.ModeFenced)
+		l.apply()
+	}, func(l *lab) {
+		l.must(l.world.Do("delay kvm2 DeleteVolume 24h"))
+		time.Sleep(2 * time.Hour)
+		if got := l.tasksWhere(isFailing); !slices.Equal(got, []string{"trash-purge"}) {
+			l.t.Errorf("failing: %v of %+v", got, l.c.Tasks().Statuses())
+		}
+	})
+}
+
+// withUnevenHosts runs a test on two hosts of which the second is empty, with a rebalance block.
+func withUnevenHosts(t *testing.T, by spec.Measure, test func(*lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(12)
+		l.setMode(2, spec.ModeCordon)
+		l.apply()
+		l.setMode(2, spec.ModeActive)
+		l.spec.Scheduler.Rebalance = &spec.Rebalance{By: by, MaxMoves: 2}
+		l.apply()
+		test(l)
+	})
+}
+
+func TestRemovedRebalanceBlockNoLongerFails(t *testing.T) {
+	withUnevenHosts(t, spec.ByLoad, func(l *lab) {
+		l.must(l.world.Do("fail * GuestUse err=refused"))
+		defer l.startDriftController(driftcontrol.Options{})()
+		time.Sleep(4 * time.Hour)
+		if got := l.tasksWhere(isFailing); !slices.Equal(got, []string{"rebalance"}) {
+			l.t.Fatalf("failing: %v", got)
+		}
+		l.spec.Scheduler.Rebalance = nil
+		l.apply()
+		time.Sleep(time.Minute)
+		if got := l.tasksWhere(isFailing); len(got) > 0 {
+			l.t.Errorf("failing without the block: %v", got)
+		}
+	})
 }
 
 // While one chore is stuck in a call, repairs and the chores that don't come after it go on.

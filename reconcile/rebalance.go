@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -79,9 +81,8 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 	return loads, err
 }
 
-// rebalanceUnasked makes one round of the spec's rebalance block, provided that the fleet is whole and at rest.
-func (c *Controller) rebalanceUnasked(ctx context.Context) error {
-	st := c.rec.State()
+// dueRebalance returns the spec's rebalance block if a round of it may begin, and otherwise nil.
+func dueRebalance(st state.State) *spec.Rebalance {
 	rule := st.Whole().Scheduler.Rebalance
 	if rule == nil || rule.MaxMoves <= 0 || st.Roll != nil || st.Restoration != nil {
 		return nil
@@ -92,17 +93,29 @@ func (c *Controller) rebalanceUnasked(ctx context.Context) error {
 			return nil
 		}
 	}
+	return rule
+}
+
+// rebalanceUnasked makes one round of the spec's rebalance block, provided that the fleet is whole and at rest.
+func (c *Controller) rebalanceUnasked(ctx context.Context) error {
+	rule := dueRebalance(c.rec.State())
+	if rule == nil {
+		return nil
+	}
 	opts := planner.Options{Rebalance: rule, Unasked: true}
 	plan, _, err := c.Plan(ctx, nil, opts)
 	if err != nil || len(plan.Operations) == 0 || len(plan.Errors) > 0 || plan.Summary.Unseen > 0 {
 		return err
 	}
-	for op := range c.rec.State().Open() {
-		if !op.Background() { // A repair or a new spec came in between.
-			return nil
-		}
+	c.approving.Lock()
+	defer c.approving.Unlock()
+	if err := c.checkLeader(); err != nil {
+		return err
 	}
-	_, err = c.Approve(ctx, planner.Approval{
+	if !reflect.DeepEqual(dueRebalance(c.rec.State()), rule) { // A repair, a roll or a new spec came in between.
+		return nil
+	}
+	_, err = c.replanAndApprove(ctx, planner.Approval{
 		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "rebalance",
 		Request: "rebalance-" + uuid.NewString(),
 	})

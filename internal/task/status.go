@@ -46,7 +46,7 @@ type entry struct {
 	status       Status
 	hasOwnAlert  bool
 	isListed     bool
-	progressed   time.Time
+	progressed   time.Time // zero in a round that watches its own progress
 	failingSince time.Time
 	crashed      time.Time // when its vital loop last ended unasked
 	isDead       bool      // its loop has failed, and nothing starts it again
@@ -88,7 +88,7 @@ func (e *entry) read() (s Status, isListed bool) {
 	defer e.mu.Unlock()
 	e.forgetOldCrashes()
 	s = e.status
-	s.IsHanging = !s.RoundBegan.IsZero() && time.Since(e.progressed) > patience
+	s.IsHanging = !s.RoundBegan.IsZero() && !e.progressed.IsZero() && time.Since(e.progressed) > patience
 	keepsFailing := s.Failures >= failuresInARow && time.Since(e.failingSince) >= failingFor
 	s.IsFailing = s.IsHanging || e.isDead || keepsFailing && !e.hasOwnAlert
 	return s, e.isListed || !e.crashed.IsZero()

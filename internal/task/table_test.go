@@ -42,6 +42,18 @@ func TestWhenATaskIsFailing(t *testing.T) {
 		}
 		return nil
 	}
+	watched := func(ctx context.Context) error {
+		task.BeginWatched(ctx)
+		return untilEnd(ctx)
+	}
+	switchedOff := func(ctx context.Context) error {
+		for range 5 {
+			task.Report(ctx, errBroken)
+			time.Sleep(time.Minute)
+		}
+		task.Rest(ctx)
+		return untilEnd(ctx)
+	}
 	for name, c := range map[string]struct {
 		task  task.Task
 		after time.Duration
@@ -55,6 +67,8 @@ func TestWhenATaskIsFailing(t *testing.T) {
 		"slow":              {task.Task{Round: untilEnd}, 20 * time.Minute, false},
 		"hanging":           {task.Task{Round: untilEnd, HasOwnAlert: true}, time.Hour, true},
 		"getting on":        {task.Task{Round: progressing}, 5 * time.Hour, false},
+		"watching itself":   {task.Task{Loop: watched}, 5 * time.Hour, false},
+		"switched off":      {task.Task{Loop: switchedOff}, time.Hour, false},
 		"a quiet loop":      {task.Task{Loop: untilEnd}, 5 * time.Hour, false},
 		"a dead loop":       {task.Task{Loop: failing}, time.Second, true},
 	} {

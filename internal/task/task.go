@@ -85,12 +85,23 @@ func Begin(ctx context.Context) {
 	update(ctx, func(e *entry) { e.status.RoundBegan, e.progressed = time.Now(), time.Now() })
 }
 
+// BeginWatched is Begin for a round that fails by itself when it stalls. It may take any time.
+func BeginWatched(ctx context.Context) {
+	update(ctx, func(e *entry) { e.status.RoundBegan, e.progressed = time.Now(), time.Time{} })
+}
+
+// Rest notes that the context's task has no work, so that its failures no longer count.
+func Rest(ctx context.Context) {
+	update(ctx, func(e *entry) { e.status.Failures, e.status.IsPostponed, e.status.RoundBegan = 0, false, time.Time{} })
+}
+
 // SetPeriod sets the period of the context's task, for a loop whose settings change while it runs. Once end is called,
 // the task has no work, and its failures no longer count.
 func SetPeriod(ctx context.Context, every time.Duration) (end func()) {
 	update(ctx, func(e *entry) { e.status.Every = every })
 	return func() {
-		update(ctx, func(e *entry) { e.status.Every, e.status.Failures, e.status.RoundBegan = 0, 0, time.Time{} })
+		update(ctx, func(e *entry) { e.status.Every = 0 })
+		Rest(ctx)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -83,7 +84,7 @@ func Open(conf Config) (*Backend, error) {
 	b := newLibvirt(conf, dir)
 	b.Source = store
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
-		file, err := store.Fetch(ctx, image, nil)
+		file, err := store.Fetch(ctx, image, func(_, _ int64) { task.Progress(ctx) })
 		return file.Digest, err
 	}
 	cached := &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}

@@ -20,7 +20,11 @@ func (s *server) resealSecrets(ctx context.Context) error {
 	var doneAt time.Time
 	for loop.Sleep(ctx, keyPollInterval) == nil {
 		names := s.keys()
-		if len(names) < 2 || names[0] == done && time.Since(doneAt) < resealInterval {
+		if len(names) < 2 {
+			task.Rest(ctx)
+			continue
+		}
+		if names[0] == done && time.Since(doneAt) < resealInterval {
 			continue
 		}
 		key, err := s.sealer.loadKey()

@@ -65,7 +65,7 @@ func (f *Follower) Run(ctx context.Context) {
 	retry := loop.NewBackoff()
 	defer retry.Reset()
 	for delivered := ""; ; {
-		task.Begin(ctx)
+		task.BeginWatched(ctx) // The mirror ends a git that reports no progress.
 		commit, err := f.mirror.Fetch(ctx)
 		task.Report(ctx, err)
 		switch {
