@@ -46,6 +46,9 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 			planner.Message{Summary: "it only assumes that hosts are lost or draining"},
 		}
 	}
+	if a.Options.RecordsStops() && (a.Spec != nil || a.Options.Destroy) { // The plan wouldn't show what else changes.
+		return planner.Approved{}, blockedError{planner.Message{Summary: "a recorded stop is for the spec in force"}}
+	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	return c.replanAndApprove(ctx, a)

@@ -33,6 +33,9 @@ func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (plan
 	if o.IsMaintenance() && part != nil {
 		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a rebalance or a roll is for the spec in force"}
 	}
+	if o.RecordsStops() && (part != nil || o.Destroy) {
+		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a recorded stop is for the spec in force"}
+	}
 	if o = o.Within(s.Tenant); !s.Confined {
 		return o, nil
 	}

@@ -75,3 +75,17 @@ func TestATenantCancelsOnlyItsOwnRequests(t *testing.T) {
 		t.Errorf("it may cancel %v", got)
 	}
 }
+
+func TestRecordedStopTakesNoSpec(t *testing.T) {
+	stop := planner.Options{Asks: []planner.Ask{{Action: planner.AskStop, Instance: "instance.a", Record: true}}}
+	if _, err := (Scope{}).Options(state.State{}, stop, nil); err != nil {
+		t.Errorf("alone: %v", err)
+	}
+	if _, err := (Scope{}).Options(state.State{}, stop, &spec.Spec{}); err == nil {
+		t.Error("it is accepted with a spec")
+	}
+	stop.Destroy = true
+	if _, err := (Scope{}).Options(state.State{}, stop, nil); err == nil {
+		t.Error("it is accepted with a destroy")
+	}
+}
