@@ -16,7 +16,7 @@ func (t *transition) start(c *Start) *Refusal {
 		return refuse(Unknown, "there is no operation %s", c.Operation)
 	}
 	if op.Phase == Pending {
-		op = t.withCurrentSize(t.withCurrentSource(op))
+		op = t.withCurrentHost(t.withCurrentSize(t.withCurrentSource(op)))
 	}
 	next := *op
 	next.Epoch = c.Epoch

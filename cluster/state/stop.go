@@ -164,6 +164,19 @@ func (t *transition) stopAfterCreate(op *Operation) *RecordedStop {
 	return op.Build.RecordedStop
 }
 
+// withCurrentHost returns a pending stop with the host that its guest is on now, if the guest is to be off wherever it
+// is. The stop may have waited for a migration, which can end on either host.
+func (t *transition) withCurrentHost(op *Operation) *Operation {
+	if op.Action != Stop || t.Level < LevelDrift {
+		return op
+	}
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && (in.RecordedStop != nil || t.isStoppedBySpec(in.Address)) {
+		op = new(*op)
+		op.From = in.Host
+	}
+	return op
+}
+
 // checkNotStopped refuses to bring up a guest that was stopped after the operation was planned.
 func (t *transition) checkNotStopped(op *Operation) *Refusal {
 	in, ok := t.Instances.Get(string(op.Instance))

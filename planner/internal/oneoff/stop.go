@@ -41,6 +41,7 @@ func RecordStops(given *input.Given, out *draft.Draft) *fleet.Hosts {
 		}
 		if have, ok := given.State.Instances.Get(string(want.Address)); ok {
 			s := stopper{given, out, &fleet.Instance{Have: have, Want: want, Host: hosts.Get(have.Host)}, ask}
+			s.followMigration(hosts)
 			s.plan(open[want.Address])
 		} else {
 			out.Warn(plan.Message{Code: plan.CodeTransition, Address: want.Address,
@@ -113,6 +114,19 @@ func (s stopper) plan(open []*state.Operation) {
 	}
 }
 
+// followMigration makes the destination the guest's host, if a migration has already taken its domain there.
+func (s stopper) followMigration(hosts *fleet.Hosts) {
+	busy := s.given.State.Busy(s.inst.Address())
+	if busy == nil || busy.Action != state.Migrate || s.findDomain() == "" {
+		return
+	}
+	source := s.inst.Host
+	s.inst.Host = hosts.Get(busy.To)
+	if s.findDomain() != "" {
+		s.inst.Host = source
+	}
+}
+
 // findDomain sets the instance's domain, or else returns why the guest can't be acted on.
 func (s stopper) findDomain() (doubt string) {
 	h, have := s.inst.Host, s.inst.Have
@@ -158,7 +172,7 @@ func (s stopper) shutDown() *plan.Change {
 		ch.Details = []string{fmt.Sprintf("it is %s, so its power is cut, and what it hasn't written is lost", power)}
 	}
 	if busy := s.given.State.Busy(s.inst.Address()); busy != nil {
-		if busy.Action == state.Migrate {
+		if busy.Action == state.Migrate { // The record corrects this if the guest doesn't get there.
 			j.Op.From = busy.To
 		}
 		if busy.Action != state.Stop {
