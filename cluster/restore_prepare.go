@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 
@@ -13,8 +14,8 @@ import (
 // prepareRestored makes the record st of an archive safe to act on, given that its age is unknown; see state.Outdate.
 // now is the record that it replaces, or nil.
 //
-// The hosts and revocations of now are carried over. If now belongs to another cluster, it does not show which hosts
-// were added since the archive, so the result is Incomplete.
+// The hosts, revocations and recorded stops of now are carried over. If now belongs to another cluster, it does not
+// show which hosts were added since the archive, so the result is Incomplete.
 //
 // The result holds every stack, which needs LevelDrift. An older archive is raised to that level before any member has
 // it. Running members must all know the level, because one that doesn't would enforce the archive as the leader.
@@ -42,6 +43,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 			outdate.Unread = append(outdate.Unread, spec.Address(address))
 		}
 		commands = append(commands, revocationsSince(st, *now)...)
+		outdate.Stops, outdate.Lifted = stopsSince(st, *now)
 		st = withTokenUse(st, *now)
 		if now.ClusterID == st.ClusterID {
 			// The user knows that this cluster has worked since the archive, so its epochs must not count as a
@@ -116,6 +118,38 @@ func revocationsSince(st, now state.State) []state.Command {
 		}
 	}
 	return commands
+}
+
+// stopsSince returns the recorded stops of now by UUID, and the guests whose stops in the older record st have ended.
+func stopsSince(st, now state.State) (stops map[string]state.RecordedStop, lifted []string) {
+	stops = map[string]state.RecordedStop{}
+	if now.Restoration != nil { // Some of these guests may still wait for a takeover.
+		maps.Copy(stops, now.Restoration.Stops)
+	}
+	archived := map[string]bool{}
+	for _, in := range st.RecordedStops() {
+		archived[in.UUID] = true
+	}
+	wentOn := descendsFrom(now, st)
+	note := func(in *state.Instance) {
+		delete(stops, in.UUID)
+		switch {
+		case in.RecordedStop == nil && archived[in.UUID] && wentOn:
+			lifted = append(lifted, in.UUID)
+		case in.RecordedStop != nil && !(archived[in.UUID] && now.HasArchivedStop(in)):
+			stops[in.UUID] = *in.RecordedStop
+		}
+	}
+	for _, in := range now.Instances.All() {
+		note(in)
+	}
+	for _, s := range now.Shelved.All() {
+		note(&s.Instance)
+	}
+	if len(stops) == 0 {
+		return nil, lifted
+	}
+	return stops, lifted
 }
 
 // descendsFrom reports whether now is a later version of the archived record st. It is not if it belongs to another

@@ -243,3 +243,46 @@ func TestOutdatedNeedsItsLevel(t *testing.T) {
 		t.Errorf("level %d: %v", st.Level, err)
 	}
 }
+
+// TestOutdatedKeepsTheStopsOfNow: a restore neither drops a later stop nor brings back one that has ended.
+func TestOutdatedKeepsTheStopsOfNow(t *testing.T) {
+	m := NewMemory(state.Sim)
+	defer m.Close()
+	do := func(c state.Restore) {
+		t.Helper()
+		if r, err := m.Propose(t.Context(), state.Command{Restore: &c}); err != nil || r.Refused != nil {
+			t.Fatal(err, r.Refused)
+		}
+	}
+	guest := func(name string) state.Instance {
+		return state.Instance{Address: spec.NewAddress("instance", name), UUID: name, Host: "host.a"}
+	}
+	set := func(name string, lift bool) state.SetStop {
+		return state.SetStop{Instance: guest(name).Address, UUID: name, Lift: lift}
+	}
+	if r, err := Approve(t.Context(), m, state.Approve{Stack: "default", Request: "r"}, &spec.Spec{Fleet: "default"},
+		nil); err != nil || r.Refused != nil {
+		t.Fatal(err, r.Refused)
+	}
+	do(state.Restore{Instances: []state.Instance{guest("stays"), guest("lifted"), guest("later")}})
+	do(state.Restore{Stops: []state.SetStop{set("stays", false), set("lifted", false)}, By: "ann"})
+	archive := m.State()
+	do(state.Restore{Instances: []state.Instance{guest("new")}})
+	do(state.Restore{Stops: []state.SetStop{set("lifted", true), set("later", false), set("new", false)}, By: "bob"})
+	now := m.State()
+	for range 2 { // The second restore replaces the first.
+		st, err := prepareRestored(archive, &now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, in := range st.RecordedStops() {
+			got += fmt.Sprintf("%s by %s, archived %t; ", in.UUID, in.RecordedStop.By, st.HasArchivedStop(in))
+		}
+		if got != "later by bob, archived false; stays by ann, archived false; " ||
+			st.Restoration.Stops["new"].By != "bob" {
+			t.Errorf("the stops are %q, and %v were carried over", got, st.Restoration.Stops)
+		}
+		now = st
+	}
+}

@@ -23,7 +23,7 @@ func checkHold(st state.State, a planner.Approval, plan *planner.Plan) error {
 		return nil
 	}
 	for i := range plan.Operations {
-		if op := &plan.Operations[i]; st.IsHeld(op.Owner()) {
+		if op := &plan.Operations[i]; st.IsHeld(op.Owner()) && !planner.OutlastsHold(st, op) {
 			return blockedError{planner.Message{
 				Summary: fmt.Sprintf("the stack of %s is held since the record was restored", op.Subject()),
 			}}

@@ -2,6 +2,8 @@ package reconcile_test
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -179,6 +182,79 @@ func TestTrashOfAHeldStackStays(t *testing.T) {
 				t.Fatalf("the trash has %d entries, want %d", l.rec.State().Trash.Len(), want)
 			}
 			l.apply()
+		}
+	})
+}
+
+// The stops of the replaced record outlast the takeover and the apply, also for a guest that the archive lacks.
+func TestCarriedStopsOutlastTheRestore(t *testing.T) {
+	for _, archived := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, false)
+			l.startController()
+			defer func() { l.kill() }()
+			l.wantInstances(archived)
+			l.apply()
+			archive := l.rec.State()
+			l.wantInstances(2)
+			l.apply()
+			l.askOfFirst(recordStop, time.Minute)
+			l.kill()
+			in, _ := l.vm(0)
+			worked, stops := l.rec.State().WorkedIn(), map[string]state.RecordedStop{in.UUID: *in.RecordedStop}
+			l.useOldRecord(archive)
+			l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Hold: true, Stops: stops}})
+			l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})
+			l.startController()
+			l.takeOverInForce()
+			if in, _ := l.vm(0); l.rec.State().HasArchivedStop(in) {
+				t.Error("its stop counts as one of the archive")
+			}
+			l.apply()
+			l.wantFirstOff(1)
+		})
+	}
+}
+
+func TestOwedStopIsCarriedOutDuringTheHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := restoredLab(t, func(*lab) {})
+		l.takeOverInForce()
+		l.stopByHand("instance.vm[1]")
+		in, _ := l.vm(0)
+		l.world.SetCondition(l.hostName(in.Host), sim.Cut)
+		time.Sleep(time.Minute)
+		l.askOfFirst(recordStop, time.Minute)
+		l.world.SetCondition(l.hostName(in.Host), sim.Up)
+		l.expectHold("once its host answers", true, 1)
+		l.wantFirstOff(1)
+	})
+}
+
+func TestArchivedStopIsNotCarriedOutDuringTheHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer func() { l.kill() }()
+		l.wantInstances(1)
+		l.apply()
+		l.world.SetCondition("kvm1", sim.Cut)
+		l.askOfFirst(recordStop, time.Minute)
+		l.kill()
+		l.world.SetCondition("kvm1", sim.Up)
+		l.restoreHeld(l.rec.State())
+		l.startController()
+		defer l.startDriftController(driftcontrol.Options{})()
+		l.expectHold("after the restore", true, 1)
+	})
+}
+
+func TestPlanOfAHeldStackNamesItsStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := restoredLab(t, func(l *lab) { l.stopByHand("instance.vm[1]"); l.stopByHand("instance.vm[2]") })
+		l.takeOverInForce()
+		if got := fmt.Sprint(l.plan().Warnings); !strings.Contains(got, "starts instance.vm[1], instance.vm[2].") {
+			t.Error(got)
 		}
 	})
 }

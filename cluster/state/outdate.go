@@ -24,6 +24,10 @@ type Outdate struct {
 	// Hold holds every stack, and NewServers is Restoration.NewServers. They need LevelDrift.
 	Hold       bool `json:"hold,omitempty"`
 	NewServers bool `json:"new_servers,omitempty"`
+	// Stops has, by UUID, the recorded stops of the record that is replaced, and Lifted the guests whose archived stops
+	// it has ended. They need Hold.
+	Stops  map[string]RecordedStop `json:"stops,omitempty"`
+	Lifted []string                `json:"lifted,omitempty"`
 }
 
 func (t *transition) outdate(c *Outdate) *Refusal {
@@ -42,6 +46,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	}
 	if c.Hold && t.Level >= LevelDrift {
 		t.holdStacks(c)
+		t.carryStops(c)
 	}
 	hosts := c.Unread
 	for address := range t.Hosts.All() {

@@ -17,6 +17,8 @@ type Restoration struct {
 	NewServers   bool `json:"new_servers,omitempty"`
 	NewAuthority bool `json:"new_authority,omitempty"`
 	TakenOver    bool `json:"taken_over,omitempty"` // a takeover has read all hosts since
+	// Stops is Outdate.Stops. It includes guests that the archive lacks, which get their stops from the takeover.
+	Stops map[string]RecordedStop `json:"stops,omitempty"`
 }
 
 // Lists reports whether a stack has yet to be applied or resumed. r may be nil.
@@ -66,7 +68,7 @@ func (t *transition) holdStacks(c *Outdate) {
 		held = slices.Insert(held, 0, "")
 	}
 	if len(held) > 0 {
-		t.Restoration = &Restoration{AsOf: t.Time, Held: held, NewServers: c.NewServers}
+		t.Restoration = &Restoration{AsOf: t.Time, Held: held, NewServers: c.NewServers, Stops: c.Stops}
 	}
 	for _, p := range t.Plans.All() {
 		t.supersedePlans(p.Manifest.Stack, "the restore of the record")

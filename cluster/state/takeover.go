@@ -75,6 +75,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 		if old, ok := t.Instances.Get(string(in.Address)); ok && (old.Host != in.Host || old.UUID != in.UUID) {
 			t.Placements = t.Placements.Without(old.UUID)
 		}
+		in.RecordedStop = cmp.Or(in.RecordedStop, t.Restoration.carriedStop(in.UUID)) // A recorded guest keeps its own.
 		t.setInstance(&in)
 		if t.Level >= LevelIdentity { // The record may have missed a detach.
 			t.releaseVolumes(in.Address)
@@ -180,6 +181,7 @@ func (t *transition) restoreFiles(c *Restore) {
 	for i := range c.Shelved {
 		s := c.Shelved[i]
 		s.Instance.deriveAssignedSizes()
+		s.Instance.RecordedStop = cmp.Or(s.Instance.RecordedStop, t.Restoration.carriedStop(s.Instance.UUID))
 		t.dropInstance(s.Instance.Address)
 		t.releaseVolumes(s.Instance.Address)
 		t.setShelved(&s)

@@ -38,6 +38,8 @@ func (f *finder) addRestored(servers int) {
 		f.add(keyOf(Restored, "record", "takeover"), "the hosts may have guests that the restored record lacks",
 			"run "+advise.Command("takeover")+" in the fleet's current folder")
 	}
+	step(isNew, "stops", "the stops recorded since the archive are lost, so an apply would start those guests",
+		"record them again with "+advise.Command("stop -record %s", "NAME"))
 	step(st.Backups.Len() > 0 || backsUpElsewhere(st), "backups",
 		"the backups since the archive aren't listed, so a restore would take an older one",
 		"run "+advise.Command("backup scan %s", "PLACE")+" for each folder, pool or bucket with backups")

@@ -228,7 +228,7 @@ func (r *repairRound) planAllowedChanges(
 func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
 	st := r.env.Record.State()
 	opts := drift.RepairOptions(r.settings)
-	opts.Hold, opts.NoBackup = slices.Compact(r.hold), r.failedBackups(st, out)
+	opts.Hold, opts.NoBackup = slices.Compact(r.hold), append(r.failedBackups(st, out), heldStops(st)...)
 	out.retryAt(planner.NextBackup(st, r.now))
 	out.retryAt(planner.NextWindow(st, r.now))
 	plan, converged := r.planAllowedChanges(ctx, st, &opts, out)
@@ -242,7 +242,7 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 		return r.freezeMisplaced(ctx, plan, opts, out)
 	}
 	switch verdict := r.judge(plan); {
-	case st.IsHeld(""):
+	case st.IsHeld("") && (!converged || !outlastsHold(st, plan)):
 		return nil
 	case !converged:
 		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run `novaplan apply`")
@@ -337,7 +337,9 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
 			continue
 		}
-		if op := ops[ch.Operations[0]]; st.IsHeld(ch.Address.Tenant()) || op != nil && r.isBackingOff(op, out) {
+		op := ops[ch.Operations[0]]
+		isHeld := st.IsHeld(ch.Address.Tenant()) && (op == nil || !planner.OutlastsHold(st, op))
+		if isHeld || op != nil && r.isBackingOff(op, out) {
 			hold = append(hold, ch.Address)
 			continue
 		}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // followRestoration judges the repairs and the offer again after a takeover, and when the hold of a stack has ended.
@@ -12,6 +14,27 @@ func (c *driftController) followRestoration(now *state.Restoration) {
 		c.restoration, c.needsRound = now, true
 		c.opts.Offers.judgeAgain()
 	}
+}
+
+// outlastsHold reports whether a plan has operations, and all of them may run although their stacks are held.
+func outlastsHold(st state.State, plan *planner.Plan) bool {
+	for i := range plan.Operations {
+		if !planner.OutlastsHold(st, &plan.Operations[i]) {
+			return false
+		}
+	}
+	return len(plan.Operations) > 0
+}
+
+// heldStops returns the guests of held stacks that have a recorded stop. No backup is planned for them, because holding
+// that back would hold back their stop too.
+func heldStops(st state.State) (guests []spec.Address) {
+	for _, in := range st.RecordedStops() {
+		if st.IsHeld(in.Address.Tenant()) {
+			guests = append(guests, in.Address)
+		}
+	}
+	return guests
 }
 
 // judgeAgain makes the queued offer due, whatever was decided about it.

@@ -5,8 +5,8 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// liftStopsOfRunning returns the command that ends the recorded stops of the guests that are seen to run, if there are
-// any. Such a stop comes from an archive, and somebody has started the guest since.
+// liftStopsOfRunning returns the command that ends the archived stops of the guests that are seen to run, if there are
+// any. Somebody has started such a guest since. Any other stop of a running guest has yet to be carried out.
 func (t *takeover) liftStopsOfRunning(seen *planner.Observed, by string) []state.Command {
 	running := map[string]bool{}
 	for _, h := range seen.Hosts {
@@ -16,7 +16,7 @@ func (t *takeover) liftStopsOfRunning(seen *planner.Observed, by string) []state
 	}
 	lift := &state.Restore{By: by, Known: true}
 	for _, in := range t.st.RecordedStops() {
-		if running[in.UUID] && t.recorded[in.UUID] != nil {
+		if running[in.UUID] && t.recorded[in.UUID] != nil && t.st.HasArchivedStop(in) {
 			lift.Stops = append(lift.Stops, in.LiftStop())
 		}
 	}

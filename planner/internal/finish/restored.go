@@ -3,7 +3,9 @@ package finish
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -20,7 +22,8 @@ func warnOfHold(given *input.Given, p *plan.Plan) {
 				Code: plan.CodeRestored, Address: ch.Address,
 				Summary: fmt.Sprintf("the record was restored, and %s would change although its stack is held",
 					ch.Address),
-				Detail: []string{"Guests may have been stopped or changed on purpose since. Check the whole plan."},
+				Detail: append(describeHeldStarts(given, p),
+					"Guests may have been stopped or changed on purpose since. Check the whole plan."),
 			})
 			return
 		}
@@ -31,6 +34,23 @@ func warnOfHold(given *input.Given, p *plan.Plan) {
 			Detail: []string{"Run `novaplan takeover`, which records the guests that the archive lacks."},
 		})
 	}
+}
+
+// describeHeldStarts names the guests of held stacks that the plan brings up, if there are any.
+func describeHeldStarts(given *input.Given, p *plan.Plan) []string {
+	const mostNamed = 20
+	var names []string
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		if (ch.Action == plan.ActStart || ch.Action == plan.ActResume) && given.State.IsHeld(ch.Address.Tenant()) {
+			names = append(names, string(ch.Address))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The plan starts %s. To keep one off, first run %s.",
+		phrase.List(names, mostNamed), advise.Command("stop -record %s", "NAME"))}
 }
 
 // affectsGuest reports whether a change starts, stops, moves, changes or ends a guest or its data.

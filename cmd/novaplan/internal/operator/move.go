@@ -161,7 +161,8 @@ func (m *move) run(ctx context.Context, c *cli.Context, node *cluster.Node) erro
 	if err != nil {
 		return withdrawArchive(m.file, err)
 	}
-	_, err = fmt.Fprintf(c.Out, "Moved fleet %s, %s, to %s.\nNext: %s%s",
-		info.Fleet, render.Count(info.Instances, "instance"), m.file, next, AdviseOnMove(node.State()))
+	_, err = fmt.Fprintf(c.Out, "Moved fleet %s, %s, to %s.\nNext: %s%s%s",
+		info.Fleet, render.Count(info.Instances, "instance"), m.file, next, AdviseOnMove(node.State()),
+		AdviseOnRestore(node.State()))
 	return err
 }

@@ -1,0 +1,13 @@
+package planner
+
+import "github.com/novaplan/novaplan/cluster/state"
+
+// OutlastsHold reports whether an operation may run unattended although its stack is held. It carries out a recorded
+// stop that doesn't rest on the restored record.
+func OutlastsHold(st state.State, op *state.Operation) bool {
+	if op.Reason.Code != ReasonRecordedStop {
+		return false
+	}
+	in, ok := st.Instances.Get(string(op.Instance))
+	return ok && in.RecordedStop != nil && !st.HasArchivedStop(in)
+}
