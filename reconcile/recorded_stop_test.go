@@ -2,15 +2,20 @@ package reconcile_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -116,22 +121,151 @@ func TestRecordedStopOutlasts(t *testing.T) {
 	}
 }
 
-// A stop doesn't wait for a guest to get ready, and the rollout goes on without it.
+// A stop doesn't wait for a guest to get ready, and halts the rollout.
 func TestRecordedStopDuringARollout(t *testing.T) {
+	for _, reverts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newCheckedLab(t, &spec.Update{AutoRevert: reverts})
+			defer l.kill()
+			l.newImage()
+			l.failBoots(1)
+			l.approve()
+			for l.boots()[0] < 2 {
+				time.Sleep(time.Second)
+			}
+			l.askOfFirst(recordStop, 30*time.Second)
+			l.wantFirstOff(2)
+			defer l.startDriftController(driftcontrol.Options{})()
+			time.Sleep(time.Hour)
+			l.wantBoots(2, 1, 1)
+			l.wantSetback("instance.vm[0]", fmt.Sprintf("away false, reverted %t, halts true", reverts))
+		})
+	}
+}
+
+func TestEarlierStopHaltsNoRollout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newCheckedLab(t, nil)
 		defer l.kill()
+		l.askOfFirst(recordStop, time.Minute)
 		l.newImage()
-		l.failBoots(1)
-		l.approve()
-		for l.boots()[0] < 2 {
-			time.Sleep(time.Second)
+		l.apply()
+		l.wantBoots(1, 2, 2)
+		l.checkConverged()
+	})
+}
+
+// stopAt makes a change, and records the stop of vm[0] while the change is about to take a step.
+func (l *lab) stopAt(step string, change, then func(*lab)) {
+	l.t.Helper()
+	reached, goOn := make(chan struct{}), make(chan struct{})
+	wait := sync.OnceFunc(func() { close(reached); <-goOn })
+	l.kill()
+	l.opts.Trace = func(_ state.Operation, name string, when operation.TracePoint) {
+		if name == step && when == operation.Before {
+			wait()
 		}
-		l.askOfFirst(recordStop, 30*time.Second)
-		l.wantFirstOff(2)
-		time.Sleep(time.Hour)
-		l.wantBoots(2, 2, 2)
-		l.checkPlanEmpty()
+	}
+	l.startController()
+	change(l)
+	l.approve()
+	l.asks = nil
+	select {
+	case <-reached:
+	case <-time.After(time.Hour):
+		l.t.Fatalf("the step %s wasn't reached\n%s", step, l.dump())
+	}
+	l.askOfFirst(recordStop, time.Second)
+	if then != nil {
+		then(l)
+	}
+	close(goOn)
+	time.Sleep(time.Hour)
+}
+
+func TestRunningOperationLeavesAStoppedGuestOff(t *testing.T) {
+	ask := func(a planner.Ask) func(*lab) {
+		a.Instance = "instance.vm[0]"
+		return func(l *lab) { l.asks = []planner.Ask{a} }
+	}
+	cancel := func(l *lab) {
+		id := l.rec.State().Busy("instance.vm[0]").ID
+		l.mustCommit(state.Command{
+			Cancel: &state.Cancel{Operations: []string{id}, Running: true, Reason: state.CancelledByHand},
+		})
+		l.c.AbortOperation(id)
+	}
+	fail := func(method string) func(*lab) {
+		return func(l *lab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Method: method}) }
+	}
+	cold := ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm2", Cold: true})
+	live := ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm2"})
+	for name, c := range map[string]struct {
+		step         string
+		change, then func(*lab)
+		host         int
+		succeeds     bool
+	}{
+		"cold move":               {"copy", cold, nil, 2, true},
+		"cold move, at its end":   {"start", cold, nil, 2, true},
+		"cold move that fails":    {"copy", cold, fail("DefineDomain"), 1, false},
+		"cold move, cancelled":    {"copy", cold, cancel, 1, false},
+		"live move":               {"look", live, nil, 2, true},
+		"live move, cancelled":    {"look", live, cancel, 1, false},
+		"rebuild":                 {"define", (*lab).newImage, nil, 1, true},
+		"rebuild, after its boot": {"booted", (*lab).newImage, nil, 1, true},
+		"rebuild that is undone":  {"define", (*lab).newImage, cancel, 1, false},
+		"resize":                  {"define", (*lab).grow, nil, 1, true},
+		"resize that is undone":   {"define", (*lab).grow, cancel, 1, false},
+		"rescue":                  {"define", (*lab).rescue, nil, 1, true},
+		"reboot":                  {"start", ask(planner.Ask{Action: planner.AskReboot}), nil, 1, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 2, false)
+				l.startController()
+				defer func() { l.kill() }()
+				l.wantInstances(1)
+				l.applyOnFirst()
+				l.stopAt(c.step, c.change, c.then)
+				starts := 1
+				if c.step == "booted" {
+					starts = 2
+				}
+				l.wantFirstOff(starts)
+				if in, host := l.vm(0); !in.Stopped || host != c.host {
+					t.Errorf("it is on kvm%d, and Stopped is %t\n%s", host, in.Stopped, l.dump())
+				}
+				for _, op := range l.rec.State().Operations.All() {
+					if !op.Phase.Final() || op.Phase != state.Done && (c.succeeds || op.Action == state.Stop) {
+						t.Errorf("its %s is %s: %s", op.Action, op.Phase, op.Error)
+					}
+				}
+				l.checkInvariants()
+			})
+		})
+	}
+}
+
+// The plan of a recorded stop shows nothing else, so it must put no spec in force.
+func TestRecordedStopTakesNoSpec(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.apply()
+		l.wantInstances(1)
+		ask, wanted := recordStop, l.copySpec()
+		ask.Instance = "instance.vm[0]"
+		opts := planner.Options{Asks: []planner.Ask{ask}}
+		plan, _, err := l.c.Plan(t.Context(), &wanted, opts)
+		l.must(err)
+		_, err = l.c.Approve(t.Context(),
+			planner.Approval{Spec: &wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, Request: "both"})
+		if !errors.Is(err, reconcile.ErrBlocked) || len(l.rec.State().Whole().Instances) != 2 {
+			t.Errorf("%d instances are wanted after %v", len(l.rec.State().Whole().Instances), err)
+		}
 	})
 }
 
@@ -155,11 +289,11 @@ func TestHardStopOvertakesASoftOne(t *testing.T) {
 	})
 }
 
-func TestTakeoverLiftsTheStopOfARunningGuest(t *testing.T) {
+func TestTakeoverLiftsOnlyTheArchivedStopOfARunningGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.startController()
-		defer l.kill()
+		defer func() { l.kill() }()
 		l.wantInstances(1)
 		l.apply()
 		l.askOfFirst(recordStop, time.Minute)
@@ -175,6 +309,12 @@ func TestTakeoverLiftsTheStopOfARunningGuest(t *testing.T) {
 		if err := l.openHost(1).StartDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
+		if in = takeOver(); in.RecordedStop == nil {
+			t.Fatal("a stop that comes from no archive was lifted")
+		}
+		l.kill()
+		l.restoreHeld(l.rec.State())
+		l.startController()
 		in = takeOver()
 		if l.apply(); in.RecordedStop != nil || l.runningTotal() != 1 {
 			t.Errorf("%d guests run, and the stop is %v", l.runningTotal(), in.RecordedStop)

@@ -43,8 +43,11 @@ func (w *guestWatch) run(ctx context.Context) (string, error) {
 	for w.began = time.Now(); ; {
 		want := r.watch()
 		want.MinHealthy = r.env.Record.State().CapTimeout(r.inst, want.MinHealthy)
-		if !want.IsSet() || r.recordedStop() != nil { // A stop must not wait for the guest to get ready.
+		if !want.IsSet() {
 			return "", nil
+		}
+		if stop := r.recordedStop(); stop != nil { // A stop must not wait for the guest to get ready.
+			return r.lackAfter(stop), nil
 		}
 		if w.mayYield && r.isSuperseded() {
 			return "", r.commitOnce(ctx, state.StepSuperseded)

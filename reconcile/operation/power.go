@@ -187,8 +187,17 @@ func (r *Runner) checkMayRunOn(host spec.Address) error {
 	return nil
 }
 
-// startOn starts the domain on a host.
+// startOn starts the domain on a host, unless its stop is recorded. The operation then goes on as for a guest that was
+// off, whether it goes forward or is undone.
 func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
+	if r.recordedStop() != nil {
+		return nil
+	}
+	return r.bootOn(ctx, host)
+}
+
+// bootOn starts the domain on a host, even if its stop is recorded.
+func (r *Runner) bootOn(ctx context.Context, host spec.Address) error {
 	if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 		return err
 	}
@@ -215,8 +224,8 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 	})
 }
 
-// ensureRunning fails unless a guest that was started is running. One that has stopped on new disks gets a second
-// start, because an undo would take away what it has written there.
+// ensureRunning fails unless a guest that was started is running, or has a recorded stop. One that has stopped on new
+// disks gets a second start, because an undo would take away what it has written there.
 func (r *Runner) ensureRunning(ctx context.Context) error {
 	d, err := r.requireDomain(ctx)
 	hasNewDisks := r.op.Action == state.Create || r.op.Action == state.Resize || r.op.Action.ExchangesDisks()
@@ -228,7 +237,7 @@ func (r *Runner) ensureRunning(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.Power == hypervisor.PowerRunning {
+	if d.Power == hypervisor.PowerRunning || r.recordedStop() != nil {
 		return nil
 	}
 	if err := r.overdueError(); err != nil && isInTransition(d) {

@@ -188,6 +188,10 @@ func verifyRestarted(ctx context.Context, r *Runner) error {
 	if r.isCommitted("was-on") {
 		return verifyOnReplacements(ctx, r)
 	}
+	return verifyNotOnOldDisks(ctx, r)
+}
+
+func verifyNotOnOldDisks(ctx context.Context, r *Runner) error {
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	if err != nil || d == nil || !d.Power.Active() {
 		return err
@@ -202,6 +206,9 @@ func verifyRestarted(ctx context.Context, r *Runner) error {
 func verifyOnReplacements(ctx context.Context, r *Runner) error {
 	if err := r.ensureRunning(ctx); err != nil {
 		return err
+	}
+	if r.recordedStop() != nil {
+		return verifyNotOnOldDisks(ctx, r)
 	}
 	if other, err := isRunningOnReplacements(ctx, r); err != nil || other {
 		return err

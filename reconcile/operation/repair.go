@@ -139,7 +139,7 @@ func (x Repair) Remove(ctx context.Context, host spec.Address) error {
 }
 
 // Start starts or resumes the guest.
-func (x Repair) Start(ctx context.Context) error { return x.r.startOn(ctx, x.r.inst.Host) }
+func (x Repair) Start(ctx context.Context) error { return x.r.bootOn(ctx, x.r.inst.Host) }
 
 // Define defines the domain. An adopted guest's document gets the renames, and is read from the host from, if any.
 func (x Repair) Define(ctx context.Context, from spec.Address, renames []hypervisor.DiskRename) error {

@@ -31,3 +31,21 @@ func (r *Runner) isHard() bool {
 	stop := r.recordedStop()
 	return r.op.Kind == state.Hard || stop != nil && stop.Hard
 }
+
+// lackAfter returns why a guest with a recorded stop isn't ready. It returns "" if the stop is older than the work on
+// the guest, and so says nothing about that. For a readiness check, the work began with the boot that it follows.
+func (r *Runner) lackAfter(stop *state.RecordedStop) string {
+	began := r.op.Started
+	if r.op.Action == state.CheckReady {
+		for _, id := range r.op.After {
+			boot, ok := r.env.Record.State().Operations.Get(id)
+			if ok && boot.Instance == r.address() && !boot.Started.IsZero() && boot.Started.Before(began) {
+				began = boot.Started
+			}
+		}
+	}
+	if !stop.At.After(began) {
+		return ""
+	}
+	return "its stop was recorded before it had shown that it is ready"
+}
