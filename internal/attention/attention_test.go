@@ -134,6 +134,11 @@ func TestFind(t *testing.T) {
 		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} }, ""},
 		"no room":                {func(f *fleet) { f.strand(plan.WaitsRoom); f.spec.Fencing.Enabled = true }, "warning failover host.a"},
 		"local":                  {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
+		"held, and off or unplanned since": {func(f *fleet) {
+			f.State.Restoration = &state.Restoration{Held: []string{""}, TakenOver: true}
+			f.host.Domains[0].Power, f.HasPlan = planner.PowerOff, true
+			f.Gaps = []drift.Gap{{Address: "instance.newer"}}
+		}, "warning restored stack default, warning guest_down instance.db"},
 		"failing tasks": {func(f *fleet) {
 			f.Tasks = []wire.Task{
 				{Member: "x", Name: "archives", Failures: 3, Failing: true}, {Member: "x", Name: "labels", Failures: 1},

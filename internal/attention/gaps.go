@@ -21,7 +21,8 @@ func (f *finder) addGaps() {
 		listed[spec.Address(item.Subject)] = append(listed[spec.Address(item.Subject)], item)
 	}
 	gaps := slices.DeleteFunc(slices.Clone(f.Gaps), func(g drift.Gap) bool {
-		return mutant.HideGaps || f.isUnderWay(g.Address)
+		isOutdated := f.State.Restoration.Lists(g.Address.Tenant()) // Its stack is listed as held.
+		return mutant.HideGaps || isOutdated || f.isUnderWay(g.Address)
 	})
 	staying := map[spec.Address][]drift.Gap{}
 	for _, g := range gaps {

@@ -190,6 +190,9 @@ func (f *finder) addGuestDown(d drift.Finding) {
 	case f.State.Site.Restarts(in.UUID) && (d.Kind == drift.Stopped || d.Kind == drift.Autostart):
 		item.Problem = "it was shut down with the site, and hasn't started yet"
 		item.Remedy = "`novaplan site start` starts the guests in order, and says what they wait for"
+	case d.Kind == drift.Stopped && f.State.Restoration.Lists(a.Tenant()):
+		item.Severity, item.Problem = warning, "it is off, and may have been stopped on purpose since the archive"
+		item.Remedy = "unless it was, " + item.Remedy
 	case d.Kind == drift.IOError, d.Kind == drift.Crashed, policy == state.DriftMend:
 	case isOwnedByAPI, drift.PolicyOf(f.State.Settings, d.Kind) == state.DriftIgnore:
 		item.Severity = info
