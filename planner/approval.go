@@ -71,8 +71,11 @@ type Verdict struct {
 //
 // A due backup and the expiry of an unconfirmed resize never need approval, because the instance's block gives it.
 //
+// What the spec will do to a guest that is busy now counts as if the plan did it; see Plan.Deferred.
+//
 // A plan with errors may still be carried out as far as it goes, unless an error blocks; see Plan.Blocked.
 func Judge(p *Plan, policy Policy) Verdict {
+	p = withDeferred(p)
 	var reasons []string
 	if m := p.Blocked(); m != nil {
 		reasons = append(reasons, m.Summary)
@@ -108,6 +111,17 @@ func Judge(p *Plan, policy Policy) Verdict {
 		reasons = append(reasons, "no existing instance would be left")
 	}
 	return Verdict{Auto: len(reasons) == 0, Why: reasons}
+}
+
+// withDeferred returns a plan that has its deferred changes among the others.
+func withDeferred(p *Plan) *Plan {
+	deferred := p.Deferred()
+	if len(deferred) == 0 {
+		return p
+	}
+	all := *p
+	all.Changes = slices.Concat(p.Changes, deferred)
+	return &all
 }
 
 func isOnlyRoutine(p *Plan) bool {

@@ -23,6 +23,7 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 	if !Judge(p, Policy{Auto: AutoAll, Cap: policy.Cap}).Auto {
 		return nil
 	}
+	p = withDeferred(p)
 	var held []spec.Address
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; needsApproval(ch) {

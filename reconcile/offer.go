@@ -44,7 +44,7 @@ func (c *Controller) decideOffer(
 			return driftcontrol.Decision{}, fmt.Errorf("seal the secrets of %s: %w", o.Folder, err)
 		}
 	}
-	d := offerDecider{c: c, meter: meter, held: new([]string), fetch: &digestFetch{}}
+	d := offerDecider{c: c, meter: meter, fetch: &digestFetch{}}
 	defer d.fetch.release(o)
 	for try := 0; try < offerTries; try++ {
 		scope := partOrWhole
@@ -77,10 +77,7 @@ type offerDecider struct {
 	policy planner.Policy
 	cutOff string
 	meter  driftcontrol.Meter
-	// held has the reasons for which the offer needed approval before its hosts' modes went ahead. They still count,
-	// because later plans leave out what happens to the guests that are being moved.
-	held  *[]string
-	fetch *digestFetch
+	fetch  *digestFetch
 }
 
 // plannedOffer is an offer with its plan.
@@ -178,9 +175,6 @@ func (d offerDecider) approveOrSubmit(
 	a := p.approval()
 	againstAll := d.reasonsToHoldAll(p)
 	reasons := append(planner.Judge(p.plan, d.policy).Why, againstAll...)
-	if len(*d.held) > 0 {
-		reasons = slices.Concat(*d.held, againstAll)
-	}
 	if len(reasons) == 0 {
 		approved, err := d.c.Approve(ctx, a)
 		if err != nil || approved.Stale {
@@ -191,7 +185,7 @@ func (d offerDecider) approveOrSubmit(
 		}, false, nil
 	}
 	if len(againstAll) == 0 && scope == partOrWhole {
-		if tried, err := d.goAheadInPart(ctx, p, reasons); tried || err != nil {
+		if tried, err := d.goAheadInPart(ctx, p); tried || err != nil {
 			return driftcontrol.Decision{}, err == nil, err
 		}
 	}
@@ -217,7 +211,7 @@ func (d offerDecider) approveOrSubmit(
 
 // reasonsToHoldAll returns the reasons why no part of the offer may be approved automatically, whatever the policy.
 func (d offerDecider) reasonsToHoldAll(p *plannedOffer) (reasons []string) {
-	reasons = append(objectToUndoing(p), p.objections...)
+	reasons = slices.Concat(objectToUndoing(p), objectToSameCommit(p), p.objections)
 	outdated := describeOutdated(p.before, p.Offer)
 	if outdated != "" && p.provenance.OrNone().Branch == "" { // The commits of a branch have an order of their own.
 		reasons = append(reasons, outdated)
@@ -259,7 +253,21 @@ func isOnlyResealed(st state.State, s *spec.Spec) bool {
 	if st.Desired == nil || st.Desired.Spec == nil {
 		return false
 	}
-	return encodeAlike(withoutCiphertext(compatibleSpec(st, s)), withoutCiphertext(st.Part(s.TenantName())))
+	was := st.Part(s.TenantName())
+	return encodeAlike(withoutCiphertext(withPasswordsOf(was, compatibleSpec(st, s))), withoutCiphertext(was))
+}
+
+// withPasswordsOf returns a copy of s whose instances keep their passwords as those of was do, sealed or plain, if
+// their metadata is the same otherwise.
+func withPasswordsOf(was, s *spec.Spec) *spec.Spec {
+	alike := *s
+	alike.Instances = slices.Clone(s.Instances)
+	for i := range min(len(was.Instances), len(s.Instances)) {
+		if old, in := &was.Instances[i], &alike.Instances[i]; in.SameMetadata(old) {
+			in.Metadata, in.AdminPass = old.Metadata, old.AdminPass
+		}
+	}
+	return &alike
 }
 
 // withoutCiphertext returns a copy of s whose secrets keep only the HMACs by which they are compared. It has no
@@ -302,8 +310,13 @@ func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) e
 
 // summarizePlan describes a plan in one line.
 func summarizePlan(p *planner.Plan) string {
-	s := p.Summary
-	text := ""
+	s, deferred := p.Summary, p.Deferred()
+	text, ended := "", 0
+	for i := range deferred {
+		if deferred[i].Action == planner.ActTerminate {
+			ended++
+		}
+	}
 	for _, part := range []struct {
 		n     int
 		label string
@@ -311,6 +324,7 @@ func summarizePlan(p *planner.Plan) string {
 		{s.Create, "to create"}, {s.Terminate, "to terminate"}, {s.Live + s.Cold, "to migrate"},
 		{s.Evacuate, "to evacuate"},
 		{s.Change, "to change"}, {s.Restart, "to restart"}, {s.Interrupt, "interrupted"},
+		{ended, "to terminate once idle"}, {len(deferred) - ended, "to change once idle"},
 	} {
 		if part.n > 0 {
 			if text != "" {

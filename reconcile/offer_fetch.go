@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -77,9 +76,6 @@ func (d offerDecider) awaitDigests(ctx context.Context, p *plannedOffer, scope o
 	}
 	if scope == partOrWhole && !p.WasInForce && p.plan.Blocked() == nil && len(d.reasonsToHoldAll(p)) == 0 {
 		if tried, err := d.c.approveModes(ctx, p.approval(), p.plan, d.policy); tried || err != nil {
-			if len(*d.held) == 0 {
-				*d.held = planner.Judge(p.plan, d.policy).Why
-			}
 			return err
 		}
 	}

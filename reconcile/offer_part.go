@@ -15,14 +15,11 @@ import (
 const partialSuffix = ", without what waits for approval"
 
 // goAheadInPart does the next thing that needn't wait for the approval of an offer, and reports whether there was any.
-func (d offerDecider) goAheadInPart(ctx context.Context, p *plannedOffer, reasons []string) (tried bool, err error) {
-	if len(*d.held) == 0 {
-		if tried, err = d.c.approvePart(ctx, p.approval(), p.plan, p.proposed, d.policy); tried || err != nil {
-			return tried, err
-		}
+func (d offerDecider) goAheadInPart(ctx context.Context, p *plannedOffer) (tried bool, err error) {
+	if tried, err = d.c.approvePart(ctx, p.approval(), p.plan, p.proposed, d.policy); tried || err != nil {
+		return tried, err
 	}
 	if tried, err = d.c.approveModes(ctx, p.approval(), p.plan, d.policy); tried || err != nil {
-		*d.held = reasons
 		return tried, err
 	}
 	// A guest that the offer would terminate still has to leave a draining host, since the approval may never come.

@@ -38,6 +38,7 @@ func Blocks(given *input.Given, p *plan.Plan, follow func(spec.Address) spec.Add
 	for _, b := range blocks {
 		r.showBlock(b)
 	}
+	r.warnOfDeferred(blocks)
 	p.Changes = append(p.Changes, r.added...)
 }
 

@@ -114,6 +114,9 @@ func (f *specFolder) reviewer(
 		for i := range plan.Changes {
 			effect = max(effect, specdir.EffectOf(plan.Changes[i].Action))
 		}
+		for _, ch := range plan.Deferred() {
+			effect = max(effect, specdir.EffectOf(ch.Action))
+		}
 		if plan.Summary.LostDisks > 0 {
 			effect = specdir.Destroys
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // ReviewCheckout compares the commit and the variables of the files with the revision that the plan starts from. It
@@ -79,6 +80,11 @@ func (p *Proposal) Effect() (e specdir.Effect) {
 	}
 	for i := range p.Plan.Changes {
 		e = max(e, specdir.EffectOf(planner.ChangeAction(p.Plan.Changes[i].Action)))
+	}
+	for i := range p.Plan.Warnings {
+		if action, ok := plan.DeferredAction(p.Plan.Warnings[i].Code); ok {
+			e = max(e, specdir.EffectOf(action))
+		}
 	}
 	return e
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // Comment holds what the comment on a plan says besides the plan.
@@ -114,6 +115,12 @@ func FailureMarkdown(errors string) string {
 // verdict says in one line whether a plan needs a closer look.
 func verdict(p *wire.Plan) string {
 	harms := harmsOf(p)
+	if slices.ContainsFunc(p.Warnings, func(m wire.Message) bool {
+		action, ok := plan.DeferredAction(m.Code)
+		return ok && action != plan.ActUpdate
+	}) {
+		harms = append(harms, "will destroy or interrupt what is busy now")
+	}
 	switch {
 	case len(p.Refused()) > 0, p.Blocked() && p.Empty():
 		return "❌ This plan can't be applied"

@@ -110,6 +110,9 @@ func TestMarkdownVerdicts(t *testing.T) {
 		"⚠️ This plan destroys 2 disks, interrupts 1 guest": {
 			Changes: create, Summary: wire.Summary{LostDisks: 2, Interrupt: 1},
 		},
+		"⚠️ This plan will destroy or interrupt what is busy now": {
+			Changes: create, Warnings: []wire.Message{{Code: "deferred-terminate"}},
+		},
 		"❌ This plan has errors":       {Changes: create, Errors: failure},
 		"❌ This plan can't be applied": {Errors: failure},
 	} {

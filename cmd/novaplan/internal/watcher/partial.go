@@ -132,7 +132,7 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 		plan.Errors = append(plan.Errors, planner.Message{Summary: m.Summary, Blocks: m.Blocks})
 	}
 	for _, m := range p.Warnings {
-		plan.Warnings = append(plan.Warnings, planner.Message{Code: m.Code})
+		plan.Warnings = append(plan.Warnings, planner.Message{Code: m.Code, Address: spec.Address(m.Address)})
 	}
 	return plan
 }
