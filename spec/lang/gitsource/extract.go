@@ -47,7 +47,23 @@ func (m *Mirror) Extract(ctx context.Context, commit string, likely ...string) (
 	if err := os.RemoveAll(m.Top()); err != nil {
 		return nil, err
 	}
-	return x, platform.Rename(next, m.Top())
+	if err := platform.Rename(next, m.Top()); err != nil {
+		return nil, err
+	}
+	m.linkFormerFolder()
+	return x, nil
+}
+
+// linkFormerFolder makes formerFolder lead to Folder. On a system that allows no links, it stays as it is.
+func (m *Mirror) linkFormerFolder() {
+	former, next := m.formerFolder(), m.formerFolder()+".next"
+	target := filepath.Join(filepath.Base(m.Top()), filepath.FromSlash(m.Path))
+	if now, _ := os.Readlink(former); m.Path == "" || now == target {
+		return
+	}
+	if os.RemoveAll(next) == nil && os.Symlink(target, next) == nil && os.RemoveAll(former) == nil {
+		_ = platform.Rename(next, former) // The next extraction tries again.
+	}
 }
 
 // Add writes what the commit has at some paths, which are as lang.Folder.Touched returns them. It reports whether

@@ -41,7 +41,15 @@ func (m *Mirror) Clone() string { return filepath.Join(m.Dir, "clone") }
 func (m *Mirror) gitDir() string { return filepath.Join(m.Clone(), ".git") }
 
 // Top returns where Extract puts the files of a commit. It never changes, because a spec may have paths in it.
-func (m *Mirror) Top() string { return filepath.Join(m.Dir, "files") }
+func (m *Mirror) Top() string {
+	if m.Path == "" {
+		return m.formerFolder()
+	}
+	return filepath.Join(m.Dir, "commit")
+}
+
+// formerFolder is where earlier versions had the branch's path. The specs that they put in force have paths in it.
+func (m *Mirror) formerFolder() string { return filepath.Join(m.Dir, "files") }
 
 // Folder returns the branch's path below Top.
 func (m *Mirror) Folder() string { return filepath.Join(m.Top(), filepath.FromSlash(m.Path)) }

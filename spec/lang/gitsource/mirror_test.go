@@ -82,7 +82,7 @@ func TestMirrorFollowsItsBranch(t *testing.T) {
 		if err := take(t, m); !errors.Is(err, ErrUnreachable) {
 			t.Fatalf("with a lock: %v", err)
 		}
-		if err := take(t, m); err != nil || sh(`ls "$HOME/mirror/files/prod"`) != "b" {
+		if err := take(t, m); err != nil || sh(`ls "$HOME/mirror/commit/prod"`) != "b" {
 			t.Fatalf("after the lock: %v", err)
 		}
 		sh(`git branch -m x/refs/heads/main`)
@@ -103,7 +103,8 @@ func TestMirrorRunsNothing(t *testing.T) {
 	if err := take(t, m); err != nil {
 		t.Fatal(err)
 	}
-	if got := sh(`cd ~/mirror/files/prod; test ! -e ~/ran; test ! -x run; echo * $(cat link)`); got != "a link run sub one" {
+	if got := sh(`cd ~/mirror/commit/prod; test ! -e ~/ran; test ! -x run
+		echo * $(cat link)`); got != "a link run sub one" {
 		t.Errorf("the folder has %q", got)
 	}
 }
@@ -123,7 +124,7 @@ func TestMirrorRefusesTrees(t *testing.T) {
 		if err, _ := errors.AsType[TreeError](take(t, m)); !strings.Contains(string(err), want) {
 			t.Errorf("%s: %q, want %q", script, err, want)
 		}
-		sh(`test -f ~/mirror/files/prod/a`)
+		sh(`test -f ~/mirror/commit/prod/a`)
 	}
 }
 
@@ -177,6 +178,18 @@ func TestMirrorNeitherAsksNorShowsLogins(t *testing.T) {
 		if !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), forge.URL) ||
 			strings.Contains(err.Error()+m.String(), "canary") {
 			t.Errorf("login %q: %v", login, err)
+		}
+	}
+}
+
+// The spec that an earlier version put in force names its images below files.
+func TestFormerFolderStillHasTheSpec(t *testing.T) {
+	m, sh := newRemote(t, "")
+	sh(`mkdir -p ~/mirror/files; echo old > ~/mirror/files/a`)
+	for _, step := range []struct{ path, file string }{{"prod", "a"}, {"prod", "a"}, {"", "prod/a"}, {"prod", "a"}} {
+		m.Path = step.path
+		if err := take(t, m); err != nil || sh(`cat ~/mirror/files/`+step.file) != "one" {
+			t.Fatalf("with the path %q: %v", step.path, err)
 		}
 	}
 }

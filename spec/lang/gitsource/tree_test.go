@@ -34,7 +34,7 @@ func extract(t *testing.T, m *Mirror, likely ...string) *Extraction {
 	return x
 }
 
-const listFiles = `cd ~/mirror/files; echo $(find . -type f ! -name .gitmodules | sort)`
+const listFiles = `cd ~/mirror/commit; echo $(find . -type f ! -name .gitmodules | sort)`
 
 func TestOnlyWhatIsUsedIsExtracted(t *testing.T) {
 	m, sh := newRemote(t, "")
@@ -56,7 +56,7 @@ func TestOnlyWhatIsUsedIsExtracted(t *testing.T) {
 			t.Fatalf("%s: missing %t, %v, files %q", step.path, wasMissing, err, got)
 		}
 	}
-	sh(`test -f ~/mirror/files/vm/m`)
+	sh(`test -f ~/mirror/commit/vm/m`)
 }
 
 func TestSubmodulesAreFetchedAtTheirPins(t *testing.T) {
@@ -70,12 +70,12 @@ func TestSubmodulesAreFetchedAtTheirPins(t *testing.T) {
 		if _, err := x.Add(t.Context(), []string{"lib/f", "lib/in/f"}); err != nil {
 			t.Fatal(err)
 		}
-		if got := sh(`cd ~/mirror/files; echo $(cat lib/f lib/in/f) $(find . -name .git)`); got != "outer inner" {
+		if got := sh(`cd ~/mirror/commit; echo $(cat lib/f lib/in/f) $(find . -name .git)`); got != "outer inner" {
 			t.Errorf("the submodules have %q", got)
 		}
 		sh(`rm -rf ~/outer ~/inner; git commit -q --allow-empty -m next`)
 		extract(t, m, "lib/f").Prune()
-		if got := sh(`echo $(cat ~/mirror/files/lib/f; ls ~/mirror/submodules | wc -l)`); got != "outer 1" {
+		if got := sh(`echo $(cat ~/mirror/commit/lib/f; ls ~/mirror/submodules | wc -l)`); got != "outer 1" {
 			t.Errorf("without the remotes: %q", got)
 		}
 		extract(t, m, "prod/unused/f") // What an earlier commit used is only a guess.
