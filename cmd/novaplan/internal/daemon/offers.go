@@ -50,6 +50,7 @@ func (s *server) beginSource() (end func()) {
 func (s *server) connectFolder(folder *specFolder, by, message string) {
 	folder.seal, folder.activeKeyID = s.sealer.sealSpec, s.sealer.activeKeyID
 	folder.catalog = s.catalog
+	folder.level = func() uint32 { return s.node.State().Level }
 	folder.imagesInForce = func(tenant string) []spec.Image { return s.node.State().Part(tenant).Images }
 	folder.offer = func(o folderOffer) {
 		s.specQueue.Put(driftcontrol.Offer{

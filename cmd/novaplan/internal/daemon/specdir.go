@@ -45,6 +45,9 @@ type specFolder struct {
 	// activeKeyID returns the ID of the key that seal uses, or "" if unknown. It may be nil if the key never changes.
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
+	// level returns the level of the record. It may be nil if that never changes.
+	level        func() uint32
+	offeredLevel uint32 // the level at the last offer
 
 	quiet    *cli.Context              // for evaluations
 	offered  atomic.Pointer[spec.Spec] // the last offer, for requests
@@ -126,6 +129,7 @@ func (f *specFolder) run(ctx context.Context) {
 			s, err = f.Read(ctx)
 		case <-keys.C:
 			f.reofferIfRekeyed()
+			f.reofferIfRaised()
 			continue
 		}
 		if err == nil && s != nil {
@@ -226,7 +230,18 @@ func (f *specFolder) reofferIfRekeyed() {
 	}
 }
 
+// reofferIfRaised offers the spec again after the record's level has risen, so that the record learns what it couldn't
+// keep before, such as the variables that the server has.
+func (f *specFolder) reofferIfRaised() {
+	if s := f.Tracker.LastGood; s != nil && !f.Tracker.IsInvalid() && f.level != nil && f.level() > f.offeredLevel {
+		f.sendOffer(s)
+	}
+}
+
 func (f *specFolder) sendOffer(s *spec.Spec) {
+	if f.level != nil {
+		f.offeredLevel = f.level()
+	}
 	f.offered.Store(s)
 	c, status := f.Checkout(), f.status()
 	c.Source = status.Source

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/watch"
 )
 
 // A server's spec directory offers each valid spec. Invalid specs, other fleets' specs and half-saved files are logged
@@ -118,5 +119,25 @@ func TestSpecFolder(t *testing.T) {
 	f.Tracker.ClearVerdict()
 	if now := f.Tracker.Status(); now.Problem != "no key" || now.Refused != 7 {
 		t.Errorf("%+v", now)
+	}
+}
+
+// A higher level lets the record keep more about the same files.
+func TestSpecIsOfferedAgainAtAHigherLevel(t *testing.T) {
+	dir := t.TempDir()
+	f := newSpecFolder(&cli.Context{}, &config.Config{SpecDir: dir}, slog.New(slog.DiscardHandler), dir)
+	level, offers := uint32(state.LevelRealSize), 0
+	f.level, f.offer = func() uint32 { return level }, func(folderOffer) { offers++ }
+	f.Last = &watch.Folder{Dir: dir}
+	f.Accept(&spec.Spec{})
+	f.sendOffer(f.Tracker.LastGood)
+	for _, step := range []struct {
+		level  uint32
+		offers int
+	}{{state.LevelRealSize, 1}, {state.LevelDrift, 2}, {state.LevelDrift, 2}} {
+		level = step.level
+		if f.reofferIfRaised(); offers != step.offers {
+			t.Errorf("%d offers at level %d, want %d", offers, level, step.offers)
+		}
 	}
 }
