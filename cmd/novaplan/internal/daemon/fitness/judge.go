@@ -84,7 +84,7 @@ func compareKeys(m, leader member) []attention.Lack {
 	}
 	lack := attention.Lack{
 		Topic:  TopicKey,
-		Remedy: "give all servers the same secrets_key file; `novaplan server key show` names its keys",
+		Remedy: "give all servers the same secrets_key file; `novaplan operator raft list` shows each one's key",
 	}
 	switch {
 	case len(leader.Keys) == 0:
