@@ -134,6 +134,7 @@ func Find(in Input) List {
 		f.addBackups()
 		f.addFailover()
 		f.addGaps()
+		f.deferToTakeover()
 	}
 	for _, item := range f.Items {
 		if item.Severity == critical {

@@ -139,6 +139,9 @@ func TestFind(t *testing.T) {
 			f.host.Domains[0].Power, f.HasPlan = planner.PowerOff, true
 			f.Gaps = []drift.Gap{{Address: "instance.newer"}}
 		}, "warning restored stack default, warning guest_down instance.db"},
+		"restored, and moved since": {func(f *fleet) {
+			f.State.Restoration, f.host.Domains = &state.Restoration{Held: []string{""}}, f.host.Domains[1:]
+		}, "warning restored record, warning restored stack default, warning guest_down instance.db"},
 		"failing tasks": {func(f *fleet) {
 			f.Tasks = []wire.Task{
 				{Member: "x", Name: "archives", Failures: 3, Failing: true}, {Member: "x", Name: "labels", Failures: 1},

@@ -1,10 +1,12 @@
 package attention
 
 import (
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // AfterRestore returns what is left to do for a restored record, in order. servers is the number of members, or 0 for
@@ -45,6 +47,24 @@ func (f *finder) addRestored(servers int) {
 		"run "+advise.Command("backup scan %s", "PLACE")+" for each folder, pool or bucket with backups")
 	for _, tenant := range st.Restoration.Held {
 		f.addHeldStack(tenant, servers)
+	}
+}
+
+// deferToTakeover corrects the items that compare a guest with a restored record. Until the takeover, a guest that has
+// moved since the archive looks lost, and advice to rebuild or resolve it would mislead.
+func (f *finder) deferToTakeover() {
+	if !f.State.Restoration.NeedsTakeover() {
+		return
+	}
+	for _, item := range f.Items {
+		isAboutRecord := slices.Contains([]Kind{DiskLost, GuestDown, Frozen, Drift}, item.Kind)
+		if !isAboutRecord || spec.Address(item.Subject).Kind() != "instance" {
+			continue
+		}
+		item.Remedy = "first run " + advise.Command("takeover") + ", because the restored record may be out of date"
+		if item.Severity == critical && item.Kind != Frozen {
+			item.Severity = warning
+		}
 	}
 }
 

@@ -87,7 +87,7 @@ func (f *finder) addController() {
 		f.add(keyOf(CutOff, "fleet", ""), f.Drift.CutOff, "check the controller's network with `novaplan doctor`")
 	}
 	for _, p := range f.State.Plans.All() {
-		text := fmt.Sprintf("plan %s waits for approval: %s. %s", p.ID, p.Summary, strings.Join(p.Why, " "))
+		text := fmt.Sprintf("plan %s waits for approval: %s. %s", p.ID, p.Summary, strings.Join(p.Why, "; "))
 		f.addHeldModes(p)
 		f.add(keyOf(PlanWaiting, "stack "+p.Manifest.Stack, ""), strings.TrimRight(text, ". "),
 			advise.Command("approve %s", p.ID)+" shows it, and asks").Tenant = p.Manifest.TenantName()

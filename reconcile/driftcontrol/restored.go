@@ -1,6 +1,8 @@
 package driftcontrol
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -10,6 +12,12 @@ import (
 
 // followRestoration judges the repairs and the offer again after a takeover, and when the hold of a stack has ended.
 func (c *driftController) followRestoration(now *state.Restoration) {
+	if c.restoration.NeedsTakeover() && !now.NeedsTakeover() { // The differences so far are those of the archive.
+		for _, address := range slices.Sorted(maps.Keys(c.hosts)) {
+			c.hosts[address].fullDue = time.Time{}
+			c.observeSoon(address)
+		}
+	}
 	if now != c.restoration {
 		c.restoration, c.needsRound = now, true
 		c.opts.Offers.judgeAgain()

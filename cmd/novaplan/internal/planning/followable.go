@@ -116,7 +116,7 @@ func (r *followerReview) reviewFiles(paths []string) {
 			name, _ := filepath.Rel(r.Folder.Dir, path)
 			r.warn(wire.Message{Summary: fmt.Sprintf("the followed branch would lack %s, which %s",
 				filepath.ToSlash(cmp.Or(name, path)), why)},
-				"Commit the file itself, inside the repository. Give a secret in a variable instead.")
+				"Commit it inside the repository. If it is a secret, give it in a variable instead.")
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (r *followerReview) reviewImages(uploads images.Uploads) {
 		}
 		advice := "A merge uploads nothing. Make the image's source a URL with a checksum."
 		if r.Session.Peer.Command == "server" {
-			advice += " Or run " + advise.Command("apply") + " in a checkout that has the file, which uploads it."
+			advice += " Or, after the merge, run " + advise.Command("apply") + " in a checkout that has the file."
 		}
 		r.warn(wire.Message{
 			Address: string(image.Address), Source: wire.Source{File: image.Source.File, Line: image.Source.Line},

@@ -82,6 +82,10 @@ func (m *Machine) openFolder(ctx context.Context, c *cli.Context, dir string) (_
 	loc.Simulate = loc.HasOnlySimulation()
 	recordDir := loc.RecordDir()
 	if !cluster.Exists(recordDir) {
+		if newest, err := archive.Newest(dir); err == nil {
+			return nil, fmt.Errorf("%s is a folder of archives: give -from one of them, such as the newest, %s",
+				dir, newest)
+		}
 		return nil, fmt.Errorf("nothing was ever applied from %s: leave out -from, and apply it to the servers", dir)
 	}
 	s := &source{isMoved: true, close: func() {}}
