@@ -26,6 +26,7 @@ type member struct {
 	machine labtest.Machine
 	disk    *labtest.Disk // holds its data; nil for an ordinary directory
 	config  string
+	env     []string       // extra environment
 	log     string         // path
 	api     *client.Client // connects only to this member
 	process *exec.Cmd      // nil while stopped
@@ -157,6 +158,7 @@ func (c *trio) start(m *member) {
 	m.process.Dir = c.dir
 	m.process.Env = append(os.Environ(), "XDG_CONFIG_HOME="+c.config, "XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"),
 		"PATH="+c.lab.SSHPath())
+	m.process.Env = append(m.process.Env, m.env...)
 	m.process.Stderr = log
 	if err := start(m.process); err != nil {
 		c.t.Fatal(err)

@@ -115,6 +115,14 @@ func (r result) ok() result {
 	return r.exits(0)
 }
 
+// err returns what the command wrote as an error, or nil if it succeeded.
+func (r result) err() error {
+	if r.code == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: exit code %d\n%s%s", r.command, r.code, r.stdout, r.stderr)
+}
+
 // exits fails the test unless the command ended with the exit code.
 func (r result) exits(code int) result {
 	r.t.Helper()
