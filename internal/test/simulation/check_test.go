@@ -441,7 +441,7 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 	wanted := s.workload.spec().Instances
 	for i := range wanted {
 		in, ok := st.Instances.Get(string(wanted[i].Address))
-		if !ok && unplaced[wanted[i].Address] {
+		if !ok && unplaced[wanted[i].Address] || ok && hasRecordedStop(in) { // Nobody wants the latter to run.
 			continue
 		}
 		if !ok || !unplaced[in.Address] && runs[in.UUID] != in.Host.Short() {
