@@ -119,12 +119,16 @@ func (c *courier) tellOfLeader(ctx context.Context) {
 	}
 }
 
-// handOver makes one attempt with what this member owed when it lost the lead, unless another leader has it.
+// handOver makes one attempt with what this member owed when it lost the lead, unless another leader has it or
+// has told it.
 func (c *courier) handOver(ctx context.Context, st state.State) {
 	if told, known := st.Receivers.Get(c.Name); known && len(c.owed) > 0 {
 		leader, _ := c.Node.Leader()
-		for key := range owedEntries(told) {
-			if leader != "" && leader != c.Member && key != siteKey { // That leader may lose its power too.
+		recorded := owedEntries(told)
+		for key := range c.owed {
+			// A leader that has taken over the notice of the site's shutdown may lose its power too.
+			isTakenOver := recorded[key] != "" && leader != "" && leader != c.Member && key != siteKey
+			if isTakenOver || has(told, urgentMark+key) {
 				delete(c.owed, key)
 			}
 		}
