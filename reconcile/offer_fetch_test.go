@@ -125,9 +125,9 @@ var duringDownload = map[string]func(*downloadLab){
 		l.expect(secondMirror, 0)
 	},
 	"frequent saves don't start it again": func(l *downloadLab) {
-		for range 62 {
+		for range 53 {
 			l.save()
-			time.Sleep(time.Minute)
+			time.Sleep(70 * time.Second) // No save falls on the instant at which the download ends.
 			if l.rec.State().Desired.Spec.Images[0].Location == secondMirror {
 				break
 			}
