@@ -8,8 +8,11 @@ import { Query } from './request.js';
 import { redrawNow, store } from './store.js';
 import { notice, problemNotice } from './widgets.js';
 
-/** The specs that may come into force next, as a request selects them. */
-const unappliedSpecs = () => [
+/**
+ * The specs that may come into force next, as a request selects them. A recorded stop overrules them all.
+ * @param {wire.Ask} ask
+ */
+const unappliedSpecs = (ask) => ask.record ? [] : [
   ...store.summary.waiting.map(({ id }) => ({ from: { pending: id } })),
   ...inFolder || store.summary.folder?.good ? [{ folder: true }] : [],
 ];
@@ -35,16 +38,16 @@ export class Objection {
   constructor(ask) {
     this.#ask = ask;
     this.#query = new Query(async () =>
-      [...new Set((await Promise.all(unappliedSpecs().map((spec) => reasonsOf(spec, ask)))).flat())]);
+      [...new Set((await Promise.all(unappliedSpecs(ask).map((spec) => reasonsOf(spec, ask)))).flat())]);
   }
 
   get #answer() {
-    return this.#query.once(this.#ask, unappliedSpecs(), store.summary.folder?.good);
+    return this.#query.once(this.#ask, unappliedSpecs(this.#ask), store.summary.folder?.good);
   }
 
   /** Whether the event may be approved. */
   get isClear() {
-    if (this.#overruled || unappliedSpecs().length === 0) return true;
+    if (this.#overruled || unappliedSpecs(this.#ask).length === 0) return true;
     const { value, loading, problem } = this.#answer;
     return !loading && !problem && value?.length === 0;
   }
