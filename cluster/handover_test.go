@@ -129,7 +129,7 @@ func TestHandoverPrefersMembersByTheirReports(t *testing.T) {
 			if err := leader.TransferLeadership(t.Context(), ""); err != nil {
 				t.Fatal(err)
 			}
-			g.waitUntil(next+" leads", func() bool { return g.node(next).Term() != 0 })
+			g.waitUntil(next+" leads alone", func() bool { return g.node(next).Term() != 0 && leader.Term() == 0 })
 		}
 	})
 }
