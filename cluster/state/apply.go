@@ -103,7 +103,7 @@ func (t *transition) applyCommand(c Command) *Refusal {
 	return t.applyAdminCommand(c)
 }
 
-// applyAdminCommand dispatches the commands that administer the cluster, such as those for tokens and settings.
+// applyAdminCommand dispatches the commands that administer the cluster, such as those for plans and settings.
 func (t *transition) applyAdminCommand(c Command) *Refusal {
 	switch {
 	case c.SubmitPlan != nil:
