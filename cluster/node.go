@@ -138,7 +138,8 @@ func (n *Node) start(ctx context.Context) error {
 		Name: "raft", Level: hclog.Info, Output: slogWriter{n.opts.Logger}, DisableTime: true,
 	})
 	if n.opts.Membership != nil {
-		if n.member, err = newMember(n, *n.opts.Membership, id); err != nil {
+		n.member, err = newMember(n, *n.opts.Membership, id)
+		if err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,8 @@ func TestFirstBackupDoesNotWaitAnInterval(t *testing.T) {
 		w := withBackupRules(t, 1, rules)
 		w.passed = wait - time.Minute
 		w.checkConverged()
-		if w.passed = wait; len(backups(w.replan())) != 1 {
+		w.passed = wait
+		if len(backups(w.replan())) != 1 {
 			t.Errorf("no backup after %s with %+v", wait, rules)
 		}
 	}

@@ -17,7 +17,8 @@ func TestApprovalCoversOneReboot(t *testing.T) {
 		w.approve(s, reboot(rebooted))
 		w.run()
 		now := w.plan(s, approval.Options)
-		if approval.Base = now.Base; approval.Covers(w.st, now) != (rebooted == "instance.b") {
+		approval.Base = now.Base
+		if approval.Covers(w.st, now) != (rebooted == "instance.b") {
 			t.Errorf("wrong verdict after a reboot of %s", rebooted)
 		}
 	}

@@ -236,7 +236,8 @@ func TestRestoreOnHostLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := evacuationFleet(t, 3, []lostGuest{{1, 1, 0}}, func(s *spec.Spec) {
-				if s.Pools[0].Shared, s.Instances[0].OnHostLoss = false, spec.LossRestore; c.spec != nil {
+				s.Pools[0].Shared, s.Instances[0].OnHostLoss = false, spec.LossRestore
+				if c.spec != nil {
 					c.spec(s)
 				}
 			})
@@ -259,7 +260,8 @@ func TestRestoreOnHostLoss(t *testing.T) {
 func canPack(sizes, rooms []int) bool {
 	for i := 0; len(sizes) > 0 && i < len(rooms); i++ {
 		left := slices.Clone(rooms)
-		if left[i] -= sizes[0]; left[i] >= 0 && canPack(sizes[1:], left) {
+		left[i] -= sizes[0]
+		if left[i] >= 0 && canPack(sizes[1:], left) {
 			return true
 		}
 	}

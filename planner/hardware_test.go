@@ -119,7 +119,8 @@ func guests(words string) (all []spec.Instance) {
 	for k, word := range strings.Fields(words) {
 		flavor, host, isPinned := strings.Cut(word, "@")
 		in := inst(fmt.Sprint("g", k), flavor)
-		if in.Keypair = spec.NewAddress("keypair", in.Name); isPinned {
+		in.Keypair = spec.NewAddress("keypair", in.Name)
+		if isPinned {
 			in.Host = spec.NewAddress("host", host)
 		}
 		if word != "-" {
@@ -372,7 +373,8 @@ func TestGuestsReturnToOtherHardware(t *testing.T) {
 		var o Options
 		for _, others := range []string{"huge", "huge pin2"} {
 			away := with("pin3 " + others)
-			if away.Instances[0].State = spec.Shelved; how == "undelete" {
+			away.Instances[0].State = spec.Shelved
+			if how == "undelete" {
 				away.Instances, o.Asks = away.Instances[1:], []Ask{{Action: AskUndelete, Instance: "instance.g0"}}
 			}
 			w.converge(away)

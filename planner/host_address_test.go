@@ -36,7 +36,8 @@ func TestUnmountedStorageIsNotTakenForLost(t *testing.T) {
 		strings.Contains(text, "rebuild") {
 		t.Errorf("operations %+v, warnings %s", p.Operations, text)
 	}
-	if seen.Idle = nil; len(w.replan().Operations) != 1 {
+	seen.Idle = nil
+	if len(w.replan().Operations) != 1 {
 		t.Error("it isn't started once its storage is mounted")
 	}
 }

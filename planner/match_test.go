@@ -254,7 +254,8 @@ func TestNamesAreHandedOn(t *testing.T) {
 			w.converge(c.before)
 			before := w.owners()
 			next := edit(c.after, func(s *spec.Spec) {
-				if s.Moved = c.moved; c.removed != "" {
+				s.Moved = c.moved
+				if c.removed != "" {
 					s.Removed = []spec.Removed{{From: c.removed, Destroy: true}}
 				}
 			})

@@ -35,7 +35,8 @@ func PlanRetry(st state.State, obs *Observed, now time.Time, op *state.Operation
 	var r Retry
 	r.Host, r.Placement = picker.NextHost(op)
 	r.Decision = picker.Decision(op.Instance)
-	if r.Errors, r.Questions = picker.Failures(), picker.Questions(); len(r.Errors) > 0 {
+	r.Errors, r.Questions = picker.Failures(), picker.Questions()
+	if len(r.Errors) > 0 {
 		r.Host = ""
 	}
 	grant := picker.Reassign(op, r.Host)

@@ -15,7 +15,8 @@ func TestProtectionCountsBeforeItIsApplied(t *testing.T) {
 		for i, mark := range marks {
 			in, volume := &s.Instances[i], spec.NewAddress("volume", "data").Index(i)
 			in.Name, in.Attach = refs.DefaultName(in.Address), []spec.Attach{{Volume: volume}}
-			if in.Lifecycle.PreventDestroy = mark == 'p'; mark == 'l' {
+			in.Lifecycle.PreventDestroy = mark == 'p'
+			if mark == 'l' {
 				in.Locked = "audit"
 			}
 			s.Volumes = append(s.Volumes, spec.Volume{

@@ -81,7 +81,8 @@ func TestRescue(t *testing.T) {
 			s.Instances[0].Host = "host.h1"
 			w := newTestFleet(t, s)
 			w.converge(s)
-			if s.Instances[0].Host = ""; c.rescued {
+			s.Instances[0].Host = ""
+			if c.rescued {
 				w.converge(withRescue(s, spec.Rescued))
 			}
 			a, _ := w.st.Instances.Get("instance.a")

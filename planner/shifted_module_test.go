@@ -51,7 +51,8 @@ func desks(names []string, layout func(int, string) desk, sign func(*spec.Instan
 		d := layout(i, name)
 		for _, a := range []spec.Address{d.vm, d.helper} {
 			in := inst("vm", "small")
-			if in.Address, in.Name = a, a.DefaultName(); a == d.vm {
+			in.Address, in.Name = a, a.DefaultName()
+			if a == d.vm {
 				in.Attach = []spec.Attach{{Volume: d.home}}
 				sign(&in, name)
 			}

@@ -477,7 +477,8 @@ func TestGuestThatIsAdoptedAgainOutranksItsOldDefinitions(t *testing.T) {
 		l.apply()
 		l.spec.Instances, l.spec.Removed = blocks, nil
 		l.apply()
-		if old.Stamp.Generation++; l.instanceOf(def).Generation <= old.Stamp.Generation {
+		old.Stamp.Generation++
+		if l.instanceOf(def).Generation <= old.Stamp.Generation {
 			t.Errorf("an abandoned migration may have left generation %d\n%s", old.Stamp.Generation, l.dump())
 		}
 		l.checkConverged()

@@ -166,7 +166,8 @@ func (c *Controller) prepareApproval(
 	if err != nil {
 		return nil, err
 	}
-	if command.Manifest = manifest; manifest == nil {
+	command.Manifest = manifest
+	if manifest == nil {
 		command.SameSpec = noteOfSameSpec(c.rec.State(), a)
 	}
 	if st := c.rec.State(); manifest != nil && st.Level >= state.LevelRealSize {

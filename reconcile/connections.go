@@ -82,7 +82,8 @@ func (h *connections) hold() (done func()) {
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if h.holds--; h.holds == 0 {
+		h.holds--
+		if h.holds == 0 {
 			h.closeObsolete()
 		}
 	}

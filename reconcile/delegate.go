@@ -140,7 +140,8 @@ func (c *Controller) carry(
 	defer c.approving.Unlock()
 	before := c.rec.State()
 	opts.Decisions = true
-	if p.Plan, p.Observed, p.State, err = c.computePlan(ctx, nil, opts); err != nil || p.Plan.Blocked() != nil {
+	p.Plan, p.Observed, p.State, err = c.computePlan(ctx, nil, opts)
+	if err != nil || p.Plan.Blocked() != nil {
 		return p, err
 	}
 	edit(p)

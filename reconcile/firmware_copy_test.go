@@ -93,7 +93,8 @@ func (l *lab) restartWithKey(key *seal.Key) {
 
 // useKey sets the secrets key of the next controller, which may be nil.
 func (l *lab) useKey(key *seal.Key) {
-	if l.opts.Seal, l.opts.Unseal = nil, nil; key != nil {
+	l.opts.Seal, l.opts.Unseal = nil, nil
+	if key != nil {
 		l.opts.Seal, l.opts.Unseal = func(text string) (spec.Secret, error) { return key.Seal(text), nil }, key.Open
 	}
 }

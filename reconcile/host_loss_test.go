@@ -83,7 +83,8 @@ func TestEvacuationsWaitForNoCopy(t *testing.T) {
 		local := l.addPoolOfTheOtherKind()
 		for i := range l.spec.Instances {
 			in := &l.spec.Instances[i]
-			if in.Priority, in.Pool = i, "pool.vms"; i >= 40 {
+			in.Priority, in.Pool = i, "pool.vms"
+			if i >= 40 {
 				in.Pool, in.OnHostLoss = local, spec.LossRebuild
 			}
 		}

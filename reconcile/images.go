@@ -118,7 +118,8 @@ func addAddresses(nic *disk.GuestNIC, n state.NIC, network *spec.Network) error 
 			nic.More, gateway = append(nic.More, prefix), &nic.Gateway6
 		}
 		if subnet.Gateway != "" && (ip == n.IP || ip == n.IPv6) && !n.HasIP(subnet.Gateway) {
-			if *gateway, err = netip.ParseAddr(subnet.Gateway); err != nil {
+			*gateway, err = netip.ParseAddr(subnet.Gateway)
+			if err != nil {
 				return err
 			}
 		}

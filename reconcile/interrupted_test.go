@@ -34,7 +34,8 @@ func (l *lab) interruptBefore(at string) {
 	l.approve()
 	time.Sleep(10 * time.Minute)
 	l.kill()
-	if l.opts.Trace = nil; !reached.Load() {
+	l.opts.Trace = nil
+	if !reached.Load() {
 		l.t.Fatalf("there was no step %q\n%s", at, l.dump())
 	}
 }

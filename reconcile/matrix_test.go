@@ -107,11 +107,13 @@ func listCells(t *testing.T, s scenario) (cells []cell) {
 		subjects, seen := map[string]spec.Address{}, map[string]int{}
 		tr.run(func(op state.Operation, step string) {
 			name, kind := stepName(op.Kind, op.Action, step), stepName(op.Kind, op.Action, "")
-			if subjects[kind] = cmp.Or(subjects[kind], op.Subject()); subjects[kind] != op.Subject() {
+			subjects[kind] = cmp.Or(subjects[kind], op.Subject())
+			if subjects[kind] != op.Subject() {
 				return
 			}
 			p := tr.describePoint(op, step)
-			if seen[name]++; seen[name] > 1 {
+			seen[name]++
+			if seen[name] > 1 {
 				name += fmt.Sprint(":", seen[name])
 			}
 			p.label = name

@@ -200,7 +200,8 @@ func (c *Controller) poolsToObserve(st state.State, desired *spec.Spec) []spec.P
 	var pools []spec.Pool
 	known := map[string]bool{}
 	for _, p := range all {
-		if p.Path = st.PoolPath(p.Path); !known[p.Path] {
+		p.Path = st.PoolPath(p.Path)
+		if !known[p.Path] {
 			known[p.Path] = true
 			pools = append(pools, p)
 		}

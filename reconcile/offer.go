@@ -40,7 +40,8 @@ func (c *Controller) decideOffer(
 		return driftcontrol.Decision{}, err
 	}
 	if o.Seal != nil {
-		if o.Spec, err = o.Seal(o.Spec); err != nil {
+		o.Spec, err = o.Seal(o.Spec)
+		if err != nil {
 			return driftcontrol.Decision{}, fmt.Errorf("seal the secrets of %s: %w", o.Folder, err)
 		}
 	}

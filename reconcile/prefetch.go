@@ -30,7 +30,8 @@ func (l *loop) startPrefetch(ctx context.Context, it *item) bool {
 	for _, a := range images {
 		it.images = append(it.images, st.Desired.Index.Images[a])
 	}
-	if it.fetched = map[spec.Address]error{}; len(images) == 0 {
+	it.fetched = map[spec.Address]error{}
+	if len(images) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ctx)

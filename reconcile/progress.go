@@ -81,7 +81,8 @@ func (f *progressFeed) takeBacklog(x *follower, before []planner.Progress) []pla
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	waiting := x.waiting
-	if x.waiting = nil; cap(before) <= 2*maxBacklog {
+	x.waiting = nil
+	if cap(before) <= 2*maxBacklog {
 		x.waiting = before[:0]
 	}
 	return waiting

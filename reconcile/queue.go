@@ -245,7 +245,8 @@ func (q *queue) advanceLine(block spec.Address) {
 
 // freeSlot stops counting an operation that next returned as running.
 func (q *queue) freeSlot(it *item) {
-	if q.running--; it.op.Kind == state.Evacuate {
+	q.running--
+	if it.op.Kind == state.Evacuate {
 		q.evacuating--
 	} else if it.op.MakesBackup() {
 		delete(q.backingUp, it)
@@ -254,7 +255,8 @@ func (q *queue) freeSlot(it *item) {
 		q.checking--
 	}
 	block := limitOf(it.op)
-	if q.interrupts[block]--; q.interrupts[block] == 0 {
+	q.interrupts[block]--
+	if q.interrupts[block] == 0 {
 		delete(q.interrupts, block)
 	}
 	q.advanceLine(block)
@@ -287,7 +289,8 @@ func (q *queue) removeFinished(st state.State, id string) []*state.Operation {
 			}
 			ended = append(ended, q.removeFinished(st, after)...)
 		case op == nil || op.Phase == state.Done:
-			if it.waits--; it.waits == 0 {
+			it.waits--
+			if it.waits == 0 {
 				q.makeReady(it)
 			}
 		}

@@ -117,7 +117,8 @@ func (l *poolLab) settle(what string, asks ...planner.Ask) {
 		if got := l.readAll(); !slices.Equal(got, l.data) {
 			l.t.Errorf("it sees %v, want %v", got, l.data)
 		}
-		if l.round++; !l.only().Stopped {
+		l.round++
+		if !l.only().Stopped {
 			l.data = l.writeAll(l.round)
 		}
 	}

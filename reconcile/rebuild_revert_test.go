@@ -213,7 +213,8 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 			l.apply()
 			d.goes(d.has)
 			d.replaced = append(d.replaced, d.has)
-			if d.has = l.root("instance.vm[0]"); slices.Contains(d.replaced, d.has) {
+			d.has = l.root("instance.vm[0]")
+			if slices.Contains(d.replaced, d.has) {
 				t.Errorf("%v: it was rebuilt and is on an old disk", did)
 			}
 		case step == "revert" && d.has != "" && len(d.replaced) > 0:

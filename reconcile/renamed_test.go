@@ -302,7 +302,8 @@ func (l *lab) renameInstances() {
 		in := &l.spec.Instances[i]
 		block, _, _ := strings.Cut(string(in.Address), "[")
 		m := spec.Moved{From: spec.Address(block), To: spec.Address(block + "_renamed")}
-		if in.Address = m.Now(in.Address); !slices.Contains(l.spec.Moved, m) {
+		in.Address = m.Now(in.Address)
+		if !slices.Contains(l.spec.Moved, m) {
 			l.spec.Moved = append(l.spec.Moved, m)
 		}
 	}

@@ -75,7 +75,8 @@ func (l *lab) checkBootDisks() {
 		}
 		roles := make([]hypervisor.DiskRole, len(d.Definition.Disks))
 		for i, disk := range d.Definition.Disks {
-			if roles[i] = disk.Role; disk.Boot {
+			roles[i] = disk.Role
+			if disk.Boot {
 				roles[i] = hypervisor.DiskRoot
 			}
 		}

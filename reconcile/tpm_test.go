@@ -183,7 +183,8 @@ func (l *lab) beginUndeleteOnSecondHost() map[string]string {
 	time.Sleep(2 * time.Second)
 	l.world.SetCondition("kvm2", sim.Cut)
 	time.Sleep(10 * time.Second)
-	if l.asks = nil; l.runningTotal() != 1 {
+	l.asks = nil
+	if l.runningTotal() != 1 {
 		l.t.Fatal(l.dump())
 	}
 	return l.tpms()

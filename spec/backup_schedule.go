@@ -25,7 +25,8 @@ func (b *Backup) Schedule() BackupSchedule {
 	}
 	if at, err := time.Parse(TimeOfDay, b.At); err == nil {
 		s.at = time.Duration(at.Hour()*60+at.Minute()) * time.Minute
-		if s.step = min(max(b.Interval, time.Minute), day); b.StartWithin < s.step {
+		s.step = min(max(b.Interval, time.Minute), day)
+		if b.StartWithin < s.step {
 			s.window = b.StartWithin
 		}
 	}

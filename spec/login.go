@@ -22,7 +22,8 @@ func WithoutLogins(text string) string {
 // SetURL sets the URL from which the image is fetched. If the URL has a login, it is stored in SecretURL, and Location
 // gets the URL without the login.
 func (i *Image) SetURL(url string) {
-	if i.Location, i.SecretURL = WithoutLogins(url), (Secret{}); i.Location != url {
+	i.Location, i.SecretURL = WithoutLogins(url), (Secret{})
+	if i.Location != url {
 		i.SecretURL = NewSecret(url)
 	}
 }

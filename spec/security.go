@@ -178,7 +178,8 @@ func ParseSecurityRule(s string) (SecurityRule, error) {
 	}
 	if hasPorts {
 		var err error
-		if r.FirstPort, r.LastPort, err = ParsePorts(ports); err != nil {
+		r.FirstPort, r.LastPort, err = ParsePorts(ports)
+		if err != nil {
 			return SecurityRule{}, fmt.Errorf("%w: %w", wrong, err)
 		}
 	}

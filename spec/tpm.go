@@ -107,7 +107,8 @@ func (in *Instance) BootSecurity(f *Flavor, inherited map[string]string) (b Boot
 	}
 	image := Image{Properties: inherited}
 	property := func(name string) string { return strings.ToLower(in.Property(&image, name)) }
-	if b.SecureBoot = f.RequiresSecureBoot(); b.SecureBoot {
+	b.SecureBoot = f.RequiresSecureBoot()
+	if b.SecureBoot {
 		if _, err := agreedValue("os:secure_boot", f.ExtraSpecs, property(PropertySecureBoot), "required"); err != nil {
 			return b, err
 		}

@@ -43,7 +43,8 @@ func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 		return nil, fmt.Errorf("%s: cidr: %w", n.Address, err)
 	}
 	p := &AddressPool{prefix: prefix.Masked(), used: make(map[netip.Addr]bool, len(taken)+1)}
-	if p.first, p.last, err = n.Assignable(); err != nil {
+	p.first, p.last, err = n.Assignable()
+	if err != nil {
 		return nil, err
 	}
 	if gateway, err := netip.ParseAddr(n.Gateway); err == nil {

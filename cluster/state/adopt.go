@@ -187,7 +187,8 @@ func (st State) refreshed(c *Refresh) *Instance {
 		return nil
 	}
 	next := st.WithFound(in, new(c.Found), c.Disks)
-	if next.Machine, next.CPU = c.Machine, c.CPU; reflect.DeepEqual(next, in) {
+	next.Machine, next.CPU = c.Machine, c.CPU
+	if reflect.DeepEqual(next, in) {
 		return nil
 	}
 	return next

@@ -92,7 +92,8 @@ func (m *machine) approval(s *spec.Spec, ops ...Operation) Command {
 			m.must(Command{PutChunk: &PutChunk{Digest: c.Digest, Data: c.Data}})
 		}
 		a.Manifest = rev
-		if a.Base = m.st.Head(s.TenantName()); s.Tenant {
+		a.Base = m.st.Head(s.TenantName())
+		if s.Tenant {
 			a.Stack, a.Tenant, a.Request = s.Stack, true, ""
 		}
 	}

@@ -30,7 +30,8 @@ func (t *transition) putChunk(c *PutChunk) *Refusal {
 
 // approve commits a plan. It is the only command that changes the spec of a folder's stack.
 func (t *transition) approve(c *Approve) (refused *Refusal) {
-	if t.original, refused = t.findOriginalRequest(c); refused != nil || t.original != nil {
+	t.original, refused = t.findOriginalRequest(c)
+	if refused != nil || t.original != nil {
 		return refused
 	}
 	if t.Site.Holds() {

@@ -38,7 +38,8 @@ func (st State) TakeOverAutostart(op *Operation, in *Instance) {
 
 // noteStarted notes in a copy of an instance that it has been started.
 func (in *Instance) noteStarted() {
-	if in.Stopped = false; in.Found != nil && in.Found.MovedOff {
+	in.Stopped = false
+	if in.Found != nil && in.Found.MovedOff {
 		in.Found = new(*in.Found)
 		in.Found.MovedOff = false
 	}

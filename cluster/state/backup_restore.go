@@ -37,7 +37,8 @@ func (in *Instance) BackedUpDisks() (all []NamedDisk) {
 func (s *DiskSnapshot) AsBackup() *Backup {
 	b := &Backup{ID: string(s.Address), Instance: s.Instance, UUID: s.UUID, At: s.At}
 	for _, p := range s.AllParts() {
-		if b.Disks = append(b.Disks, p.Of); p.Image != nil && (p.Boot || p.Of.Name == "root") {
+		b.Disks = append(b.Disks, p.Of)
+		if p.Image != nil && (p.Boot || p.Of.Name == "root") {
 			b.Guest.Properties = p.Image.Properties
 		}
 	}

@@ -21,7 +21,8 @@ func (st State) WithDependents(ids []string) []string {
 		if !ok || found[op.ID] {
 			continue
 		}
-		if found[op.ID] = true; op.Phase.Final() { // Nothing waits for it any more.
+		found[op.ID] = true
+		if op.Phase.Final() { // Nothing waits for it any more.
 			continue
 		}
 		prefix := op.ID + keySep

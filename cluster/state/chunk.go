@@ -105,7 +105,8 @@ func (w *chunkWriter) flush() {
 }
 
 func (w *chunkWriter) emit(raw []byte) {
-	if w.bytes += len(raw); w.onlyCounts {
+	w.bytes += len(raw)
+	if w.onlyCounts {
 		return
 	}
 	// The compressor reserves room for the whole input, and a chunk may be kept for long.

@@ -54,7 +54,8 @@ func (st *State) dropReachedTimes(at time.Time) bool {
 	if len(ahead) == len(st.TurnedFrom) {
 		return false
 	}
-	if st.TurnedFrom = ahead; len(ahead) == 0 {
+	st.TurnedFrom = ahead
+	if len(ahead) == 0 {
 		st.TurnedFrom = nil
 	}
 	return true

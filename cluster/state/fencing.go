@@ -102,7 +102,8 @@ func (t *transition) setFencing(c *SetFencing) *Refusal {
 		f.Steps = append(slices.Clip(kept), FenceStep{At: t.Time, Stage: c.Stage, Evidence: c.Evidence, By: c.By})
 	}
 	h := t.hostCopy(c.Host)
-	if h.Fencing = &f; c.Stage == HostUp {
+	h.Fencing = &f
+	if c.Stage == HostUp {
 		h.Fencing = nil
 	}
 	if c.Stage == HostReturning || c.Stage == HostUp {

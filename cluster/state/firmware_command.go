@@ -53,7 +53,8 @@ func (t *transition) noteFirmware(c *NoteFirmware) *Refusal {
 			t.Firmware = t.Firmware.With(f.Key(), &f)
 		}
 	}
-	if t.Firmware = t.Firmware.Without(c.Drop); c.Prune {
+	t.Firmware = t.Firmware.Without(c.Drop)
+	if c.Prune {
 		for _, key := range t.UnusedFirmware() {
 			t.pruneFirmware(key)
 		}
@@ -71,7 +72,8 @@ const (
 // pruneFirmware drops a copy. If a restore has replaced it and was then given up without an undo, it is set aside.
 func (t *transition) pruneFirmware(key string) {
 	f, ok := t.Firmware.Get(key)
-	if t.Firmware = t.Firmware.Without(key); !ok || f.Use != FirmwareReplaced || !f.HasContent() {
+	t.Firmware = t.Firmware.Without(key)
+	if !ok || f.Use != FirmwareReplaced || !f.HasContent() {
 		return
 	}
 	if op, ok := t.Operations.Get(f.Operation); ok && op.Phase != Done && op.Action.ExchangesDisks() &&

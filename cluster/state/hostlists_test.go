@@ -51,7 +51,8 @@ func TestHostNames(t *testing.T) {
 		if got := st.HostNames(test.is); !maps.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
-		if st.Level = LevelLifecycle; len(st.HostNames(test.is)) > 0 {
+		st.Level = LevelLifecycle
+		if len(st.HostNames(test.is)) > 0 {
 			t.Errorf("%s: a member of an older version would keep its names", name)
 		}
 	}

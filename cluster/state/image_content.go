@@ -94,10 +94,12 @@ func (in *Instance) Wording() string {
 func (in *Instance) TakeImage(image *spec.Image, level uint32) {
 	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum,
 		image.Content()
-	if in.RootOrigin = ""; in.KeepsProperties {
+	in.RootOrigin = ""
+	if in.KeepsProperties {
 		in.KeepsProperties, in.ImageProperties = false, nil
 	}
-	if in.ImageWritten = ""; level >= LevelContent {
+	in.ImageWritten = ""
+	if level >= LevelContent {
 		in.ImageWritten = image.Wording()
 	}
 }

@@ -56,7 +56,8 @@ func Limits(desired *Desired, host spec.Address, inv *Inventory) Effective {
 		override(&e.DiskMiB, int64(c.Disk))
 	}
 	if offer := OfferOf(desired, host, inv); offer != nil {
-		if e.MemoryMiB -= offer.HugeMiB; offer.Partitioned {
+		e.MemoryMiB -= offer.HugeMiB
+		if offer.Partitioned {
 			e.VCPUs, e.Partitioned = len(offer.Shared), true
 		}
 	}

@@ -127,7 +127,8 @@ func (m *Membership) expand(in *spec.Instance) map[string]bool {
 	for _, a := range in.SecurityGroups {
 		for _, r := range cmp.Or(m.groups[a], &spec.SecurityGroup{}).Rules {
 			subnets := subnetsFitting(r, m.subnetsOf(groupInStack{r.Group, in.Address.Tenant()}))
-			if r.Group, r.CIDR = "", ""; admitted[r] == nil {
+			r.Group, r.CIDR = "", ""
+			if admitted[r] == nil {
 				admitted[r] = map[netip.Prefix]bool{}
 			}
 			seen := admitted[r]
@@ -136,7 +137,8 @@ func (m *Membership) expand(in *spec.Instance) map[string]bool {
 					continue
 				}
 				seen[subnet], r.CIDR = true, subnet.String()
-				if rules[r.String()] = true; len(rules) > spec.MaxMemberRules {
+				rules[r.String()] = true
+				if len(rules) > spec.MaxMemberRules {
 					return rules
 				}
 			}

@@ -194,12 +194,14 @@ func (t *transition) override(c *PutObjects) *Refusal {
 	set := *p.Override
 	set.By = c.By
 	o.Name, o.Override, o.Updated, o.Version = p.Name, &set, t.Time, t.Index
-	if t.Objects = t.Objects.With(string(o.Address), &o); p.Delete {
+	t.Objects = t.Objects.With(string(o.Address), &o)
+	if p.Delete {
 		t.Objects = t.Objects.Without(string(o.Address))
 	}
 	event := Event{Kind: EventWant, Address: o.Address, Message: p.Action, By: c.By, Request: c.Request, From: c.From}
 	if hosts := t.HostsOf(set.Hosts); o.Address.Kind() == KindService && len(hosts) > 0 {
-		if event.Kind, event.Address = "host", hosts[0].Address; !p.Delete {
+		event.Kind, event.Address = "host", hosts[0].Address
+		if !p.Delete {
 			t.withdrawCreatesOn(event.Address)
 		}
 	}

@@ -41,7 +41,8 @@ func (r *Recovery) Relocate(in *Instance) *Instance {
 				d.Format = pool.Traits().Format
 			}
 		}
-		if d.Pool = (Pool{}); d.IsVolume() {
+		d.Pool = (Pool{})
+		if d.IsVolume() {
 			d.Volume.Pool = pool
 		} else if pool.Dir() != next.Pool.Dir() {
 			d.Pool = pool

@@ -138,7 +138,8 @@ func (st State) countVolumes(u QuotaUsage, prefix string, open []Operation) {
 func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	snapshots, backups := map[spec.Address]int{}, map[string]int{}
 	for _, s := range st.Desired.Spec.Snapshots {
-		if snapshots[s.Address] = 1; s.AllDisks {
+		snapshots[s.Address] = 1
+		if s.AllDisks {
 			snapshots[s.Address] = st.countDisks(s.Instance)
 		}
 	}
@@ -157,7 +158,8 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 	for i := range open {
 		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() && !op.Snapshot.Temporary {
-			if snapshots[op.Snapshot.Address] = 1; op.Snapshot.AllDisks {
+			snapshots[op.Snapshot.Address] = 1
+			if op.Snapshot.AllDisks {
 				snapshots[op.Snapshot.Address] = st.countDisks(op.Instance)
 			}
 		}

@@ -253,7 +253,8 @@ func (t *transition) setSetback(old *Instance, s Setback) {
 		return
 	}
 	in := *old
-	if in.Setback = nil; s.Away || s.Halts != 0 {
+	in.Setback = nil
+	if s.Away || s.Halts != 0 {
 		in.Setback = &s
 	}
 	t.setInstance(&in)

@@ -106,7 +106,8 @@ func (t *transition) checkReplacedRoot(op *Operation) (refused *Refusal) {
 // beginRebuildRevert computes the reverted instance at start time, because it may have gained a volume since planning.
 func (t *transition) beginRebuildRevert(op *Operation) {
 	in, _ := t.Instances.Get(string(op.Instance))
-	if op.From, op.Pool = in.Host, in.Pool; len(op.Swaps) > 0 {
+	op.From, op.Pool = in.Host, in.Pool
+	if len(op.Swaps) > 0 {
 		op.Swaps, _ = t.findSwaps(op)
 		op.Build = t.withSwaps(in, op.Swaps)
 	} else {
@@ -123,7 +124,8 @@ func (in *Instance) withRootDisk(trash *Trash) *Instance {
 	b, now := *in.From(trash.Was.BuiltFrom()), in.BuiltFrom()
 	b.ImageProperties, b.FirstBoot = trash.Was.ImageProperties, trash.Was.FirstBoot
 	b.KeepsProperties, b.RootOrigin = trash.Was.KeepsProperties, trash.Was.RootOrigin
-	if b.TakenBack = nil; trash.Was.BuiltFrom() != now {
+	b.TakenBack = nil
+	if trash.Was.BuiltFrom() != now {
 		b.TakenBack = &now // keeps the next plan from repeating the rebuild
 	}
 	root := trash.Disks[0]

@@ -44,7 +44,8 @@ func (t *transition) noteDelivery(c *NoteDelivery) *Refusal {
 		}
 	}
 	slices.Sort(next.Open)
-	if t.Receivers = t.Receivers.With(c.Receiver, next); t.Receivers.Len() > MaxReceivers {
+	t.Receivers = t.Receivers.With(c.Receiver, next)
+	if t.Receivers.Len() > MaxReceivers {
 		oldest, version := c.Receiver, next.Version
 		for name, r := range t.Receivers.All() {
 			if r.Version < version {

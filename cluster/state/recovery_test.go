@@ -20,7 +20,8 @@ func (m *machine) resolution(address spec.Address, arrives bool) Command {
 	}
 	c.Kept.Generation, c.Kept.Disks = in.Generation+2, []Disk{{Role: "root", Path: fmt.Sprint("/p/", m.st.Index)}}
 	if op := m.st.Busy(address); op != nil {
-		if c.Operation = op.ID; arrives && op.Action == Migrate {
+		c.Operation = op.ID
+		if arrives && op.Action == Migrate {
 			c.Finishes, c.Kept.Host = true, op.To
 		}
 	}

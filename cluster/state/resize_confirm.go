@@ -33,7 +33,8 @@ func (in *Instance) Assignments() (own, kept *hardware.Assignment) {
 
 // SetAssignments replaces Assignments in a copy of an instance.
 func (in *Instance) SetAssignments(own, kept *hardware.Assignment) {
-	if in.Assignment = own; in.Kept != nil && in.Kept.Source == nil {
+	in.Assignment = own
+	if in.Kept != nil && in.Kept.Source == nil {
 		in.Kept = new(*in.Kept)
 		in.Kept.Assignment = kept
 	}

@@ -161,7 +161,8 @@ func (t *transition) withSwaps(in *Instance, swaps []Swap) *Instance {
 func (t *transition) recordSwaps(op *Operation) {
 	for _, s := range op.Swaps {
 		trash, ok := t.Trash.Get(s.Trash)
-		if t.Trash = t.Trash.Without(s.Trash); ok && s.Copy {
+		t.Trash = t.Trash.Without(s.Trash)
+		if ok && s.Copy {
 			left := *trash
 			left.ID, left.Was, left.Parts, left.PoolLost = trash.ID+".copied", nil, 0, false
 			t.Trash = t.Trash.With(left.ID, &left)

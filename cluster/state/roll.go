@@ -92,7 +92,8 @@ func (t *transition) setRoll(c *SetRoll) *Refusal {
 	if was.Version != c.Version {
 		return refuse(Stale, RollTakenOver)
 	}
-	if t.Roll = nil; c.Roll != nil {
+	t.Roll = nil
+	if c.Roll != nil {
 		next := *c.Roll
 		next.Version, next.Began, next.By = t.Index, was.Began, was.By
 		t.Roll = &next

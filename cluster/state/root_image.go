@@ -55,7 +55,8 @@ func withValuesOf(properties, from map[string]string, names []string) map[string
 // inherit sets the result of InheritedProperties. block is that of the instance's image, or nil.
 func (in *Instance) inherit(properties map[string]string, block *spec.Image) {
 	in.KeepsProperties = block == nil || !maps.Equal(properties, block.Properties)
-	if in.ImageProperties = nil; in.KeepsProperties && len(properties) > 0 {
+	in.ImageProperties = nil
+	if in.KeepsProperties && len(properties) > 0 {
 		in.ImageProperties = properties
 	}
 }
@@ -210,7 +211,8 @@ func (st State) Restored(in *Instance, job *BackupJob) *Instance {
 	case root.From.Digest != "" && root.From.Digest == in.ImageDigest && in.RootOrigin != RootUnknown:
 	default:
 		next, properties = in.From(root.From), root.Properties
-		if next.RootOrigin, next.Image = RootRestored, st.nameOfImage(next); st.hasImageOf(next) {
+		next.RootOrigin, next.Image = RootRestored, st.nameOfImage(next)
+		if st.hasImageOf(next) {
 			properties = st.WantedImage(next.Image).Properties
 		}
 	}

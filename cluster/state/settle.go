@@ -260,7 +260,8 @@ func (t *transition) linkOperations(c *Approve, ops []Operation) *Refusal {
 	for i := range ops {
 		for _, a := range ops[i].Subjects() {
 			if o, ok := t.Objects.Get(string(a)); ok && o.Change != nil {
-				if ids[a] = append(ids[a], ops[i].ID); len(ids[a]) == 1 {
+				ids[a] = append(ids[a], ops[i].ID)
+				if len(ids[a]) == 1 {
 					order = append(order, o)
 				}
 			}

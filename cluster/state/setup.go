@@ -65,7 +65,8 @@ func (s *Setup) Equal(other *Setup) bool {
 // WithSetup returns a copy of the instance that has s as its setup.
 func (in *Instance) WithSetup(s *Setup) *Instance {
 	next := *in
-	if next.Setup = s; s.Equal(nil) {
+	next.Setup = s
+	if s.Equal(nil) {
 		next.Setup = nil
 	}
 	return &next

@@ -43,7 +43,8 @@ func (s *Shelved) Promoted() *Shelved {
 func (s *Shelved) Replicated(op *Operation, copies []DiskImage) *Shelved {
 	next := *s
 	next.Instance.Generation++
-	if next.Replica = nil; op.To != op.From {
+	next.Replica = nil
+	if op.To != op.From {
 		next.Replica, next.WantsReplica = &ImageSet{op.To, copies}, true
 	}
 	return &next

@@ -97,7 +97,8 @@ func (t *transition) setSite(c *SetSite) *Refusal {
 	if was.Version != c.Version {
 		return refuse(Stale, "the site was shut down or started meanwhile")
 	}
-	if t.Site = nil; c.Site != nil {
+	t.Site = nil
+	if c.Site != nil {
 		next = *c.Site
 		next.Version, next.Guests = t.Index, nil
 		started := slices.Sorted(slices.Values(c.Started))

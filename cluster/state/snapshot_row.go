@@ -84,7 +84,8 @@ func (r *rowReader) need(n int) error {
 	have := len(r.piece)
 	r.piece = slices.Grow(r.piece, max(n, rowPiece)-have)
 	more, err := io.ReadAtLeast(r.r, r.piece[have:cap(r.piece)], n-have)
-	if r.piece = r.piece[:have+more]; err != nil {
+	r.piece = r.piece[:have+more]
+	if err != nil {
 		return fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
 	}
 	return nil

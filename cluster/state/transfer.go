@@ -69,7 +69,8 @@ func (st State) transferConflicts(part *spec.Spec) (found []stack.Conflict) {
 	inWork, targets := st.InWork(), map[spec.Address]bool{}
 	for _, tr := range transfers {
 		why, advice := st.whyNoTransfer(tr, part, inWork[tr.From], targets[tr.To])
-		if targets[tr.To] = true; why != "" {
+		targets[tr.To] = true
+		if why != "" {
 			found = append(found, stack.Conflict{Address: tr.From, Source: tr.Source, Advice: advice,
 				Summary: fmt.Sprintf("%s can't go to stack %s: %s", tr.From, tr.To.Tenant(), why)})
 		}

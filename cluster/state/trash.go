@@ -14,7 +14,8 @@ func (st State) Holders() func(*Trash) spec.Address {
 	note := func(a, host spec.Address, pool Pool, disks []Disk) {
 		key := PoolKey(host, pool) + keySep
 		for _, d := range disks {
-			if by[key+d.Path] = a; d.Pool.Path != "" {
+			by[key+d.Path] = a
+			if d.Pool.Path != "" {
 				by[PoolKey(host, d.Pool)+keySep+d.Path] = a
 			}
 		}

@@ -94,7 +94,8 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 	}
 	if !c.Done {
 		next := *op
-		if next.Phase, next.Error = Revoking, c.Reason; c.Resume {
+		next.Phase, next.Error = Revoking, c.Reason
+		if c.Resume {
 			next.Phase, next.Error = Running, ""
 		}
 		t.setOperation(&next)

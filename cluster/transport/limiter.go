@@ -40,13 +40,15 @@ func (l *halfOpenLimiter) acquire(from net.Addr) (release func(), first bool) {
 func (l *halfOpenLimiter) release(host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total--; l.total == 0 {
+	l.total--
+	if l.total == 0 {
 		l.full = false
 	}
 	if host == "" {
 		return
 	}
-	if l.hosts[host]--; l.hosts[host] == 0 {
+	l.hosts[host]--
+	if l.hosts[host] == 0 {
 		delete(l.hosts, host)
 	}
 }

@@ -75,7 +75,8 @@ func Listen(address string, opts Options) (*Port, error) {
 		opts: opts, socket: socket, members: map[string]*listener{},
 		limiter: newHalfOpenLimiter(opts.HalfOpen, opts.PerHost),
 	}
-	if p.advertise, err = p.resolveAdvertise(); err != nil {
+	p.advertise, err = p.resolveAdvertise()
+	if err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())

@@ -166,7 +166,8 @@ func (b *backupCommand) status(ctx context.Context) (*wire.Status, error) {
 		return nil, err
 	}
 	defer session.Close()
-	if b.level = session.Peer.Level; session.Local != nil {
+	b.level = session.Peer.Level
+	if session.Local != nil {
 		b.level = session.Local.Record.State().Level
 	}
 	s, err := session.Status(ctx, wire.StatusRequest{})

@@ -48,7 +48,8 @@ A server or novaplan watch doesn't restart it by itself, except for repairs and 
 				args[i] = cli.RequoteKey(args[i])
 			}
 			x.location = source.Locate(c, ".", cmd.Name())
-			if x.session, err = connect.OpenOwner(cmd.Context(), x.location); err != nil {
+			x.session, err = connect.OpenOwner(cmd.Context(), x.location)
+			if err != nil {
 				return err
 			}
 			defer x.close()
@@ -200,7 +201,8 @@ func (x *canceller) confirm(ctx context.Context, ops []wire.CancelledOperation) 
 	var firsts []wire.CancelledOperation
 	counts := map[string]int{}
 	for _, o := range ops {
-		if counts[o.Request]++; counts[o.Request] == 1 {
+		counts[o.Request]++
+		if counts[o.Request] == 1 {
 			firsts = append(firsts, o)
 		}
 	}

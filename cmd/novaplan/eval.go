@@ -92,7 +92,8 @@ func (e *evalCommand) loadWithFleet(ctx context.Context) error {
 		return err
 	}
 	defer p.Session.Close()
-	if e.folder = p.Folder; e.folder == nil {
+	e.folder = p.Folder
+	if e.folder == nil {
 		return errors.New("expressions are evaluated with the files: run this in the stack's folder, or give -chdir")
 	}
 	status, err := p.Session.Status(ctx, wire.StatusRequest{})
@@ -114,7 +115,8 @@ func (e *evalCommand) print(text string) error {
 	}
 	_, err := fmt.Fprintln(e.c.Out, value.Text)
 	if value.Unknown && !e.explained {
-		if e.explained = true; len(e.folder.Unset()) > 0 {
+		e.explained = true
+		if len(e.folder.Unset()) > 0 {
 			e.c.Notef("These variables have no value: %s.", listUnset(e.folder))
 		}
 		if e.decided == nil {

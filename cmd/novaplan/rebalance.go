@@ -46,7 +46,8 @@ func newRebalance(c *cli.Context) *cobra.Command {
 			if err := checkPlanFlags(cmd, &flags.Options); err != nil {
 				return err
 			}
-			if flags.Rebalance = wanted; dryRun {
+			flags.Rebalance = wanted
+			if dryRun {
 				return planning.Preview(cmd.Context(), c, cli.DirArg(args), &flags.Options, "rebalance")
 			}
 			return runRecorded(c, cmd, cli.DirArg(args), wire.From{}, &flags, "rebalance")

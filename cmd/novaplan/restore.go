@@ -76,7 +76,8 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		case slices.Contains(*disks, ""):
 			return cli.UsageError(cmd, "-disk wants a name, such as root")
 		}
-		if ask.Instance, err = r.findSubject(args[0]); err != nil {
+		ask.Instance, err = r.findSubject(args[0])
+		if err != nil {
 			return err
 		}
 		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
@@ -163,7 +164,8 @@ func (r *restoreCommand) run() (err error) {
 			return err
 		}
 	}
-	if r.at.Status, err = r.status(r.cmd.Context()); err != nil {
+	r.at.Status, err = r.status(r.cmd.Context())
+	if err != nil {
 		return err
 	}
 	// An older record knows one place for each backup, and its server may not know From.
@@ -239,7 +241,8 @@ func (r *restoreCommand) createAndRestore() error {
 		r.explainFailure(file, chosen)
 		return err
 	}
-	if r.flags.Edits, r.flags.Overlay = nil, nil; r.request.Snapshot == "" {
+	r.flags.Edits, r.flags.Overlay = nil, nil
+	if r.request.Snapshot == "" {
 		r.request.Name = chosen.ID
 	}
 	r.flags.AutoApprove = r.flags.AutoApprove || file != "" // It replaces only the empty disks that were just approved.

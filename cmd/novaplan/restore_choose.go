@@ -118,7 +118,8 @@ func plannedDisks(s *spec.Spec, want *spec.Instance) []state.Disk {
 		if f.Disk > 0 {
 			disks[0].Bytes = int64(f.Disk) << 20
 		}
-		if disks[1].Bytes = int64(f.Ephemeral) << 20; f.Ephemeral == 0 {
+		disks[1].Bytes = int64(f.Ephemeral) << 20
+		if f.Ephemeral == 0 {
 			disks = disks[:1]
 		}
 	}

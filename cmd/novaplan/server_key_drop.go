@@ -63,7 +63,8 @@ type keyUse struct {
 func fetchKeyUse(ctx context.Context, c *cli.Context, dir string) (use keyUse, err error) {
 	ask := func(s *connect.Session) error {
 		use.hasTenants = s.Peer.HostStack != ""
-		if use.held, err = s.SecretKeys(ctx); err != nil || s.Peer.Command != "server" {
+		use.held, err = s.SecretKeys(ctx)
+		if err != nil || s.Peer.Command != "server" {
 			return err
 		}
 		known, err := s.Members(ctx)

@@ -80,7 +80,8 @@ func (x *sshCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if tty, _ := cmd.Flags().GetBool("tty"); tty {
 		x.Options = append(x.Options, "-t")
 	}
-	if x.address, err = findGuest(x.c, cmd, &x.source, ".", word); err != nil {
+	x.address, err = findGuest(x.c, cmd, &x.source, ".", word)
+	if err != nil {
 		return err
 	}
 	x.Command, x.Find, x.hasUser = args[1:], x.find, x.User != ""
@@ -142,7 +143,8 @@ func (x *sshCommand) locate(ctx context.Context, session *connect.Session, g *lo
 				g.NetworkKind = n.Kind
 			}
 		}
-		if query.Next = page.Next; query.Next == "" {
+		query.Next = page.Next
+		if query.Next == "" {
 			break
 		}
 	}

@@ -55,8 +55,9 @@ in the spec by its address, such as host.kvm3.`,
 					return err
 				}
 			}
-			if p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
-				reconcile.Options{}); err != nil {
+			p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
+				reconcile.Options{})
+			if err != nil {
 				return err
 			}
 			defer p.Session.Close()

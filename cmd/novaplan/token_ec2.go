@@ -42,7 +42,8 @@ commands that put the key into the environment.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				// An unset shell variable must not stand for the admin's own token.
-				if req.Token = tokenID(args[0]); req.Token == "" {
+				req.Token = tokenID(args[0])
+				if req.Token == "" {
 					return cli.UsageError(cmd, "the token's id is empty; leave it out for your own token")
 				}
 			}

@@ -89,7 +89,8 @@ func undeleteServers(
 	}
 	ids := make([]string, len(addresses))
 	for i, address := range addresses {
-		if ids[i], err = findServer(trash.Trash, s.Qualify(address)); err != nil {
+		ids[i], err = findServer(trash.Trash, s.Qualify(address))
+		if err != nil {
 			return true, err
 		}
 	}

@@ -111,7 +111,8 @@ func (x *hostSwitch) awaitUp(ctx context.Context, limit time.Duration) (err erro
 		case <-time.After(min(time.Second, limit)):
 		}
 		// A server checks the host by itself, and another request could undo somebody's new fencing.
-		if x.host, err = x.session.Host(ctx, x.request.Address); err == nil && !x.session.Remote &&
+		x.host, err = x.session.Host(ctx, x.request.Address)
+		if err == nil && !x.session.Remote &&
 			x.stage() == state.HostReturning {
 			x.host, err = x.session.Unfence(ctx, x.request)
 		}

@@ -25,7 +25,8 @@ type Key struct {
 func Group[T any](items []T, keyOf func(T) Key) (groups [][]T) {
 	keys, seen, variants := make([]Key, len(items)), map[Key]bool{}, map[string]int{}
 	for i, item := range items {
-		if keys[i] = keyOf(item); !seen[keys[i]] {
+		keys[i] = keyOf(item)
+		if !seen[keys[i]] {
 			seen[keys[i]] = true
 			variants[keys[i].Similar]++
 		}

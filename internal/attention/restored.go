@@ -84,7 +84,8 @@ func (f *finder) addHeldStack(tenant string, servers int) {
 		remedy += "; if the archived spec is still right, " + resume
 	}
 	item := f.add(keyOf(Restored, "stack "+name, ""), problem, remedy)
-	if item.Tenant = tenant; servers == 0 && f.Drift == nil {
+	item.Tenant = tenant
+	if servers == 0 && f.Drift == nil {
 		item.Severity = info // Nothing would be repaired here anyway.
 	}
 }

@@ -45,7 +45,8 @@ func (f *finder) addOverrides() {
 		item := f.add(keyOf(Overridden, "stack "+rev.Stack, ""),
 			fmt.Sprintf("revision %d was applied by %s over %s", rev.Number, rev.By, rev.Provenance.Over),
 			"make the same change there, or its next one takes this back; "+advise.Command("history")+" shows both")
-		if item.Tenant = tenant; !isFollowed {
+		item.Tenant = tenant
+		if !isFollowed {
 			item.Severity = info // Nothing here knows whether it is still followed.
 		}
 	}

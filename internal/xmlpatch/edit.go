@@ -57,7 +57,8 @@ func (e Edit) parse() (p parsed, err error) {
 		return p, errors.New("value has a character that XML can't hold")
 	}
 	p.Edit = e
-	switch p.selector, err = parsePath(path); {
+	p.selector, err = parsePath(path)
+	switch {
 	case err != nil:
 		return p, err
 	case takesXML && p.attribute != "":

@@ -57,7 +57,8 @@ func buildTree(text string, nesting int, check func(token xml.Token, written str
 		switch t := token.(type) {
 		case xml.StartElement:
 			e := &Element{document: text, start: before, inner: after}
-			if in.children, open = append(in.children, e), append(open, e); len(open) > nesting {
+			in.children, open = append(in.children, e), append(open, e)
+			if len(open) > nesting {
 				return nil, fmt.Errorf("elements are nested more than %d deep", nesting)
 			}
 			e.readTag(t, in.spaces)
@@ -88,7 +89,8 @@ func (e *Element) readTag(t xml.StartElement, inherited map[string]string) {
 	}
 	e.Name, e.Attrs = e.resolve(t.Name), make([]Attribute, len(t.Attr))
 	for i, a := range t.Attr {
-		if e.Attrs[i] = (Attribute{e.resolve(a.Name), a.Value}); a.Name.Space == "" {
+		e.Attrs[i] = (Attribute{e.resolve(a.Name), a.Value})
+		if a.Name.Space == "" {
 			e.Attrs[i].Space = "" // The default namespace doesn't apply to attributes.
 		}
 	}

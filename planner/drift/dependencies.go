@@ -63,7 +63,8 @@ func (s *startOrder) findAwaited(seen *planner.Observed) {
 		}
 		comesBack := s.st.Site.Restarts(in.UUID) || in.StartsWithHost() || PolicyFor(s.st, kind, a) == state.DriftMend
 		if s.starts[a] || !is.Active() && ShouldBeOn(s.st, in) && comesBack {
-			if s.awaited[a] = append(s.awaited[a], in); a.Block() != a {
+			s.awaited[a] = append(s.awaited[a], in)
+			if a.Block() != a {
 				s.awaited[a.Block()] = append(s.awaited[a.Block()], in)
 			}
 		}
@@ -79,7 +80,8 @@ func (s *startOrder) findMissing(a spec.Address) *state.Instance {
 				if s.starts[in.Address] {
 					in = s.findMissing(in.Address)
 				}
-				if s.missing[name] = in; in != nil {
+				s.missing[name] = in
+				if in != nil {
 					break
 				}
 			}

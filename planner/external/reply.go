@@ -48,7 +48,8 @@ func (c *Call) ReadReply(body []byte) ([]Answer, error) {
 		if answers[at].ID != "" {
 			return nil, fmt.Errorf("it answers twice for %s", block)
 		}
-		if answers[at], err = newAnswer(given.ID, given.Reject, given.Weights, hosts); err != nil {
+		answers[at], err = newAnswer(given.ID, given.Reject, given.Weights, hosts)
+		if err != nil {
 			return nil, fmt.Errorf("for %s %w", block, err)
 		}
 	}
@@ -84,7 +85,8 @@ func newAnswer(
 		if !hosts[host] {
 			return a, fmt.Errorf("it rejects %.80q, which is no candidate", host)
 		}
-		if a.Reject[host] = Printable(reject[host]); a.Reject[host] == "" {
+		a.Reject[host] = Printable(reject[host])
+		if a.Reject[host] == "" {
 			return a, fmt.Errorf("it rejects host %s without a reason", Printable(host))
 		}
 	}

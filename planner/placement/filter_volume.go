@@ -26,7 +26,8 @@ func (l *CarriedVolumes) Fits(h *Host, o Occupant) bool {
 	wanted := map[string]int64{o.Pool.Dir(): o.Size.TotalDiskMiB()}
 	for _, v := range l.Volumes {
 		p := h.Pool(v.Pool)
-		if wanted[p.Path] += v.MiB; wanted[p.Path] > p.AllowedMiB-p.Used() {
+		wanted[p.Path] += v.MiB
+		if wanted[p.Path] > p.AllowedMiB-p.Used() {
 			return false
 		}
 	}

@@ -80,7 +80,8 @@ func (f *Fleet) Remove(i int, o Occupant) {
 	f.places[o.Instance] = without(f.Places(o.Instance), i)
 	f.account(i, o, -1)
 	if o.Group != "" {
-		if f.members[o.Group][i]--; f.members[o.Group][i] <= 0 {
+		f.members[o.Group][i]--
+		if f.members[o.Group][i] <= 0 {
 			delete(f.members[o.Group], i)
 		}
 	}

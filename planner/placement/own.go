@@ -137,7 +137,8 @@ func (o *ownPolicy) prepare(f *Fleet, r *Request) {
 func (o *ownPolicy) candidate(i int) *expr.Candidate {
 	c := &o.hosts[i]
 	setUsage(c, o.fleet.Hosts[i])
-	if c.GroupMembers = 0; o.request.Group != nil {
+	c.GroupMembers = 0
+	if o.request.Group != nil {
 		c.GroupMembers = o.fleet.Members(o.request.Group.Address, i)
 	}
 	return c

@@ -57,7 +57,8 @@ func (x *oracle) turnTo(key []byte, r *expr.Request) []byte {
 func (x *oracle) verdictsFor(f *Fleet, r *Request) *verdicts {
 	x.policy.prepare(f, r)
 	if x.current == nil {
-		if x.current = x.byClass[x.class]; x.current == nil {
+		x.current = x.byClass[x.class]
+		if x.current == nil {
 			x.current = x.lookUp(r)
 			x.byClass[x.class] = x.current
 		}

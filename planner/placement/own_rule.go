@@ -48,7 +48,8 @@ type result struct {
 
 func (o *ownPolicy) newRule(kind, name string, source spec.Source, e spec.Expr, purpose expr.Purpose) *rule {
 	x := &rule{policy: o, name: name, title: fmt.Sprintf("%s %q", kind, name), source: source}
-	if x.program = x.compile(e, purpose); x.program != nil {
+	x.program = x.compile(e, purpose)
+	if x.program != nil {
 		x.fixed = !x.program.ReadsUsage()
 		o.rules = append(o.rules, x)
 	}
@@ -94,7 +95,8 @@ func (x *rule) turnTo(key []byte, r *expr.Request) []byte {
 	start := len(key)
 	key = x.program.AppendRequestKey(key, r)
 	if x.rows != nil {
-		if x.row = x.rows[string(key[start:])]; x.row == nil {
+		x.row = x.rows[string(key[start:])]
+		if x.row == nil {
 			if len(x.rows)*x.classes > maxKeptResults {
 				clear(x.rows)
 			}

@@ -67,7 +67,8 @@ func (x *Index) Search(rs []*Request, budget *Budget) Solution {
 func (x *Index) PickEach(rs []*Request) []int {
 	hosts := make([]int, len(rs))
 	for k, r := range rs {
-		if hosts[k] = x.Pick(r); hosts[k] >= 0 {
+		hosts[k] = x.Pick(r)
+		if hosts[k] >= 0 {
 			x.fleet.Put(hosts[k], r.Footprint())
 		}
 	}

@@ -260,7 +260,8 @@ func (s *search) deficitOf(r *resource, among func(use) bool) *deficit {
 	d := &deficit{uses: slices.DeleteFunc(slices.Clone(r.uses), func(u use) bool {
 		return u.kind.left == 0 || !among(u)
 	})}
-	if d.demand = demandOf(d.uses); r.shared && d.demand > 0 {
+	d.demand = demandOf(d.uses)
+	if r.shared && d.demand > 0 {
 		d.usable = s.freeFor(d.uses)
 	} else {
 		d.usable = s.usable(d.uses, d.demand)

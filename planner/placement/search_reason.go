@@ -27,7 +27,8 @@ func (x *Index) FindConflict(rs []*Request, budget *Budget) Conflict {
 	for _, c := range slices.Backward(s.kinds) {
 		for dropped := c.left; dropped > 0 && !budget.IsSpent(); dropped = min(dropped, c.left) {
 			c.left -= dropped
-			if s.budget = budget.Part(SearchWork / 8); s.run() != Impossible {
+			s.budget = budget.Part(SearchWork / 8)
+			if s.run() != Impossible {
 				c.left, dropped = c.left+dropped, dropped/2
 			}
 		}

@@ -95,7 +95,8 @@ func (p *puzzle) isSolvableAfter(moves int, at, open []int) bool {
 	for k, g := range p.guests {
 		for to := range p.hosts {
 			if next := slices.Clone(at); g.host >= 0 && at[k] == g.host && to != g.host {
-				if next[k] = to; p.allows(next) && p.isSolvableAfter(moves-1, next, open) {
+				next[k] = to
+				if p.allows(next) && p.isSolvableAfter(moves-1, next, open) {
 					return true
 				}
 			}
@@ -158,7 +159,8 @@ func (p *puzzle) verify(t testing.TB, s Solution) {
 	t.Helper()
 	at, open := p.start()
 	for _, a := range s.Aside {
-		if at[a.Bystander] = a.To; !p.allows(at) {
+		at[a.Bystander] = a.To
+		if !p.allows(at) {
 			t.Fatalf("%+v: move %v of %+v breaks a rule", p, a, s)
 		}
 	}
@@ -290,7 +292,8 @@ func tightPuzzle(r *rand.Rand, hosts, spare, shape int) *puzzle {
 			}
 			h.ram, h.vcpus, open = h.ram+g.ram, h.vcpus+g.vcpus, append(open, g)
 		}
-		if h.ram, h.vcpus = h.ram+h.ram*spare/100, h.vcpus+h.vcpus*spare/100; shape != 1 {
+		h.ram, h.vcpus = h.ram+h.ram*spare/100, h.vcpus+h.vcpus*spare/100
+		if shape != 1 {
 			h.vcpus = 64
 		}
 		p.hosts = append(p.hosts, h)

@@ -92,7 +92,8 @@ func (s *search) formKinds() {
 		}
 		c.open = make([]bool, len(s.fleet.Hosts))
 		for _, i := range s.index.candidates(c.request.facts(), c.request) {
-			if c.open[i] = s.passes(c, int(i)); c.open[i] {
+			c.open[i] = s.passes(c, int(i))
+			if c.open[i] {
 				c.count++
 			}
 		}
@@ -147,7 +148,8 @@ func (s *search) solve() Solution {
 		}
 	}
 	slices.Sort(solution.Homeless)
-	if solution.Outcome = s.run(); solution.Outcome == Found {
+	solution.Outcome = s.run()
+	if solution.Outcome == Found {
 		solution.Hosts = s.hosts
 	}
 	solution.Steps = len(s.requests) + s.steps
@@ -185,7 +187,8 @@ func (s *search) descend() bool {
 			c.failures++
 			return false
 		}
-		if s.cut = s.deadEnds < 0 || s.budget.IsSpent(); s.cut {
+		s.cut = s.deadEnds < 0 || s.budget.IsSpent()
+		if s.cut {
 			return false
 		}
 		i := s.chooseHost(c)
@@ -290,7 +293,8 @@ func (s *search) chooseHost(c *kind) int {
 	}
 	for k, i := range scan.hosts {
 		room, skew := c.fitOn(int(i))
-		if scan.weights[k] = -room; s.attempt%2 == 1 {
+		scan.weights[k] = -room
+		if s.attempt%2 == 1 {
 			scan.weights[k] -= float64(skewWeight * skew)
 		}
 	}

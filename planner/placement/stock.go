@@ -87,7 +87,8 @@ func (s *stock) account(o Occupant, sign int) {
 		h = s.findOrAdd(o.Instance, 0)
 		h.open = o.Demand
 	}
-	if h.count += sign; h.fixed != nil {
+	h.count += sign
+	if h.fixed != nil {
 		s.known = nil
 	} else if h.count == 0 && !h.resizes {
 		s.drop(h)

@@ -137,7 +137,8 @@ func (p *packing) extend(at *packed) bool {
 			if h.key() == rest[k-1].key() {
 				continue
 			}
-			if p.detours--; p.detours < 0 {
+			p.detours--
+			if p.detours < 0 {
 				return false
 			}
 		}
@@ -147,7 +148,8 @@ func (p *packing) extend(at *packed) bool {
 			return false
 		}
 		copy(rest[1:], rest[:k])
-		if rest[0], p.grants = h, append(p.grants, next.grant); p.extend(next) {
+		rest[0], p.grants = h, append(p.grants, next.grant)
+		if p.extend(next) {
 			return true
 		}
 		copy(rest, rest[1:k+1])
@@ -170,7 +172,8 @@ func (p *packing) fit(at *packed, h *holder) *packed {
 		}
 	}
 	next := &packed{}
-	if next.grant, next.why = h.open.fit(p.stock, taken); at.next == nil {
+	next.grant, next.why = h.open.fit(p.stock, taken)
+	if at.next == nil {
 		at.next = map[packingKey]*packed{}
 	}
 	at.next[h.key()] = next

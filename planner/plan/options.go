@@ -64,7 +64,8 @@ const FreshAll spec.Address = "all"
 
 // Within returns the options for a tenant, with its prefix on the addresses that have none.
 func (o Options) Within(tenant string) Options {
-	if o.Tenant = tenant; tenant == "" {
+	o.Tenant = tenant
+	if tenant == "" {
 		return o
 	}
 	o.Target, o.Exclude, o.Asks = slices.Clone(o.Target), slices.Clone(o.Exclude), slices.Clone(o.Asks)

@@ -58,7 +58,8 @@ func Look(
 	hosts, conns := make([]*Host, len(targets)), make([]hypervisor.Host, len(targets))
 	forEach(len(targets), func(i int) {
 		h := &Host{Target: targets[i]}
-		if conns[i], h.Err = driver.Open(ctx, h.Target); h.Err == nil {
+		conns[i], h.Err = driver.Open(ctx, h.Target)
+		if h.Err == nil {
 			h.Err = h.read(ctx, conns[i])
 		}
 		hosts[i] = h
@@ -99,17 +100,21 @@ func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
 		}
 	}
 	defer hypervisor.ShowWait(conn, hypervisor.Reading)()
-	if h.Info, err = conn.HostInfo(ctx); err != nil {
+	h.Info, err = conn.HostInfo(ctx)
+	if err != nil {
 		return err
 	}
-	if h.Claim, err = conn.GetClaim(ctx); isUnanswered(err) {
+	h.Claim, err = conn.GetClaim(ctx)
+	if isUnanswered(err) {
 		return err
 	}
-	if h.Networks, err = hypervisor.SurveyNetworks(ctx, conn); err != nil {
+	h.Networks, err = hypervisor.SurveyNetworks(ctx, conn)
+	if err != nil {
 		return err
 	}
 	if surveyor, ok := conn.(hypervisor.StorageSurveyor); ok {
-		if h.Pools, err = surveyor.SurveyPools(hypervisor.ForMeasuring(ctx)); isUnanswered(err) {
+		h.Pools, err = surveyor.SurveyPools(hypervisor.ForMeasuring(ctx))
+		if isUnanswered(err) {
 			return err
 		}
 		// The pools that a fleet has left say nothing about how the host is meant to be used.

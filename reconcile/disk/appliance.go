@@ -69,14 +69,16 @@ func (a *appliance) readFolder() error {
 	if err != nil {
 		return err
 	}
-	if a.Appliance, err = foreign.ParseOVF(description); err != nil {
+	a.Appliance, err = foreign.ParseOVF(description)
+	if err != nil {
 		return err
 	}
 	if len(a.Disks) == 0 {
 		return errors.New("the OVF describes no disk")
 	}
 	dir, name := filepath.Split(a.source.file.Name())
-	if a.folder, err = os.OpenRoot(dir); err != nil {
+	a.folder, err = os.OpenRoot(dir)
+	if err != nil {
 		return err
 	}
 	a.files = map[string]*os.File{}

@@ -466,7 +466,8 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 			t.Fatal(err)
 		}
 		again, err := simulated().EnsureImage(t.Context(), a, local, debian, nil)
-		if base.Uploaded = false; err != nil || again != base {
+		base.Uploaded = false
+		if err != nil || again != base {
 			t.Errorf("the image is %+v, %v; it was %+v", again, err, base)
 		}
 		if *uploads != 1 {

@@ -53,7 +53,8 @@ func (s *Store) converterOf(source File, image spec.Image, disk string) converte
 		store: s, source: source, image: image, disk: disk,
 		path: filepath.Join(s.dir, convertedPrefix+hashedName(key)+".image"),
 	}
-	if c.format = poolFormat(image); image.Format == "raw" {
+	c.format = poolFormat(image)
+	if image.Format == "raw" {
 		c.format = "qcow2"
 	}
 	return func(ctx context.Context, progress Progress) (File, error) {
@@ -124,7 +125,8 @@ func (c conversion) result() (File, error) {
 		verify: func() error { return id.checkUnchanged(c.path) },
 		wasRaw: c.image.Format == "raw" || c.image.Format == "vmdk",
 	}
-	if file.VirtualSize, err = Inspect(f, id.Size, file.Format); err != nil {
+	file.VirtualSize, err = Inspect(f, id.Size, file.Format)
+	if err != nil {
 		return File{}, fmt.Errorf("its converted copy %s is damaged, remove that: %w", c.path, err)
 	}
 	return file, nil

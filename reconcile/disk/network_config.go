@@ -120,8 +120,11 @@ func (n GuestNIC) ForCloudbaseInit() GuestNIC {
 	six := slices.IndexFunc(n.More, func(p netip.Prefix) bool { return p.Addr().Is6() })
 	if six < 0 || n.Address.Addr().Is6() {
 		n.More = nil
-	} else if n.More = n.More[six : six+1]; spec.NeedsOnLink(n.More[0], n.Gateway6) {
-		n.Gateway6 = netip.Addr{}
+	} else {
+		n.More = n.More[six : six+1]
+		if spec.NeedsOnLink(n.More[0], n.Gateway6) {
+			n.Gateway6 = netip.Addr{}
+		}
 	}
 	if spec.NeedsOnLink(n.Address, n.Gateway) {
 		n.Gateway = netip.Addr{}

@@ -49,7 +49,8 @@ func OpenParcel(image spec.Image) (*Parcel, error) {
 		return nil, err
 	}
 	p := &Parcel{Close: func() { a.close(); closeFile() }}
-	if p.SectionReader, err = a.pack(); err != nil {
+	p.SectionReader, err = a.pack()
+	if err != nil {
 		p.Close()
 		return nil, err
 	}

@@ -17,7 +17,8 @@ import (
 func (w *workshop) ship(name string) (image spec.Image, parcel []byte) {
 	image = w.image(name)
 	var err error
-	if image.Digest, err = w.store.Digest(w.Context(), image, nil); err != nil {
+	image.Digest, err = w.store.Digest(w.Context(), image, nil)
+	if err != nil {
 		w.Fatal(err)
 	}
 	p, err := OpenParcel(image)

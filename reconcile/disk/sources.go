@@ -43,9 +43,12 @@ func ParseSourceRule(text string) (rule SourceRule, err error) {
 		rule.prefix = netip.PrefixFrom(plainAddress(ip), plainAddress(ip).BitLen())
 	} else if prefix, err := netip.ParsePrefix(rest); err == nil {
 		rule.prefix = prefix.Masked()
-	} else if rule.name = plainName(rest); !sourceName.MatchString(rule.name) {
-		return rule, fmt.Errorf(`%q: want a host name, "*.domain", an address or a CIDR range, with or without a `+
-			`port, or "*", "public" or "proxy"`, text)
+	} else {
+		rule.name = plainName(rest)
+		if !sourceName.MatchString(rule.name) {
+			return rule, fmt.Errorf(`%q: want a host name, "*.domain", an address or a CIDR range, with or without a `+
+				`port, or "*", "public" or "proxy"`, text)
+		}
 	}
 	return rule, nil
 }

@@ -55,11 +55,13 @@ func (s *Sources) route(r *http.Request) (d destination, proxy *url.URL, err err
 	}
 	d.proxied = proxy != nil
 	d.port = parsePort(cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme]))
-	if d.ip, err = netip.ParseAddr(r.URL.Hostname()); err == nil {
+	d.ip, err = netip.ParseAddr(r.URL.Hostname())
+	if err == nil {
 		return d, proxy, nil
 	}
 	// Resolvers and proxies read 2130706433 as an address, and other scripts' letters as those of a denied name.
-	if d.name = plainName(r.URL.Hostname()); !sourceName.MatchString(d.name) {
+	d.name = plainName(r.URL.Hostname())
+	if !sourceName.MatchString(d.name) {
 		return d, nil, fmt.Errorf("%q is neither an ASCII host name nor an address, and so %w", d.name, ErrSource)
 	}
 	return d, proxy, nil
@@ -76,7 +78,8 @@ func (s *Sources) Check(source string) error {
 		return err
 	}
 	if d.name == "localhost" {
-		if d.ip = netip.IPv6Loopback(); s.decide(nil, d) == nil {
+		d.ip = netip.IPv6Loopback()
+		if s.decide(nil, d) == nil {
 			return nil
 		}
 		d.ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})

@@ -25,7 +25,8 @@ func (c *checker) checkPlatforms(ctx context.Context) []planner.Check {
 	var zones []spec.Address
 	for i := range c.Spec.Hosts {
 		s := &c.Spec.Hosts[i]
-		if blocks[s.Address] = s; !slices.Contains(zones, s.Zone) {
+		blocks[s.Address] = s
+		if !slices.Contains(zones, s.Zone) {
 			zones = append(zones, s.Zone)
 		}
 	}
@@ -76,7 +77,8 @@ func (c *checker) checkCPUBaseline(
 	}
 	var got baseline.Result
 	var err error
-	if req.Host, err = req.Connect(ctx, s.Address); err == nil {
+	req.Host, err = req.Connect(ctx, s.Address)
+	if err == nil {
 		got, err = baseline.CPU(ctx, req)
 	}
 	if err != nil {

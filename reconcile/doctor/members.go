@@ -100,7 +100,8 @@ func (c *checker) askAll(ctx context.Context, member string, targets []target) (
 	(&checker{Request: Request{Parallel: max(1, c.Parallel/maxTargets)}}).forEach(len(questions), func(i int) {
 		var err error
 		wait := time.Duration(len(questions[i])/c.Parallel+1) * (2*hypervisor.SwitchTimeout + 4*c.Timeout)
-		if found[i], err = c.ask(ctx, member, questions[i], wait); err != nil {
+		found[i], err = c.ask(ctx, member, questions[i], wait)
+		if err != nil {
 			stop(err)
 		}
 	})

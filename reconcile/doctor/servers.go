@@ -12,7 +12,8 @@ import (
 func (c *checker) checkServers() (checks []planner.Check) {
 	healthy := slices.Clone(c.Servers)
 	for i, s := range c.Servers {
-		if healthy[i].Healthy = true; s.Problem != "" && len(c.Spec.Hosts) > 0 {
+		healthy[i].Healthy = true
+		if s.Problem != "" && len(c.Spec.Hosts) > 0 {
 			checks = append(checks, newCheck(&c.Spec.Hosts[0], "servers", planner.CheckWarning,
 				fmt.Sprintf("it is unknown whether it carries server %s: %s", s.Name, s.Problem),
 				"correct runs_on in that server's server.hcl, and restart it"))

@@ -171,7 +171,8 @@ func (c *driftController) readRecord(ctx context.Context) error {
 			c.needsRound = true // What comes next must not wait for the slowest backup.
 		}
 	}
-	if c.operations = st.Operations; c.idleDesired != st.Desired && isIdle {
+	c.operations = st.Operations
+	if c.idleDesired != st.Desired && isIdle {
 		c.idleDesired, c.needsRound = st.Desired, true // Clients change it without a revision, as by an unlock.
 	}
 	if !reflect.DeepEqual(c.settings, st.Settings) {

@@ -80,7 +80,8 @@ func (r *repairRound) run(ctx context.Context) (repairResult, error) {
 		}
 	}
 	unwritten, err := commit.Notes(ctx, r.env.Record, r.env.Log, r.notes)
-	if out.unwritten = unwritten; err != nil {
+	out.unwritten = unwritten
+	if err != nil {
 		return out, err
 	}
 	if seen == nil || r.seen == nil {

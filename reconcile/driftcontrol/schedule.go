@@ -11,7 +11,8 @@ type schedule []*watchedHost
 // set sets when a host is due. A host that is being observed enters the heap only when that observation ends.
 func (s *schedule) set(h *watchedHost, due time.Time) {
 	s.remove(h)
-	if h.due = due; !h.observing {
+	h.due = due
+	if !h.observing {
 		heap.Push(s, h)
 	}
 }

@@ -31,7 +31,8 @@ func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *r
 		if !ok {
 			until = r.now.Add(dependencyWait)
 		}
-		if out.startBy[a] = until; !r.now.Before(until) {
+		out.startBy[a] = until
+		if !r.now.Before(until) {
 			continue
 		}
 		out.retryAt(until)
@@ -69,7 +70,8 @@ func (r *repairRound) judge(plan *planner.Plan) planner.Verdict {
 // followSite observes all hosts anew when a hold begins or ends, and the late ones when they have answered.
 func (c *driftController) followSite(now *state.Site) {
 	was := c.site
-	if c.site = now; was == now {
+	c.site = now
+	if was == now {
 		return
 	}
 	at := time.Now()

@@ -71,7 +71,8 @@ func settle(ctx context.Context, answers external.Answers, attempt func(external
 		begun := time.Now()
 		given, err := ask(ctx, call, call.Timeout-spent)
 		spent += time.Since(begun)
-		if answers.Given = append(slices.Clip(answers.Given), given...); err != nil {
+		answers.Given = append(slices.Clip(answers.Given), given...)
+		if err != nil {
 			answers.Failure = err.Error()
 		}
 	}

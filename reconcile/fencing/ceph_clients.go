@@ -58,7 +58,8 @@ func (f *Fencer) learn(ctx context.Context, in *state.Instance, pool string) (bo
 		}
 	}
 	slices.Sort(now.Addresses)
-	if now.Addresses = slices.Compact(now.Addresses); isSame && slices.Equal(was.Addresses, now.Addresses) {
+	now.Addresses = slices.Compact(now.Addresses)
+	if isSame && slices.Equal(was.Addresses, now.Addresses) {
 		return true, nil
 	}
 	return true, f.noteClient(context.WithoutCancel(ctx), in.Host, now)

@@ -63,7 +63,8 @@ func (f *Fencer) checkLease(ctx context.Context, h *spec.Host, dir string, check
 	if err == nil {
 		id, err = leases.CheckLease(ctx, dir)
 	}
-	if check.Trusted, check.Problem, check.Lease = err == nil, "", cmp.Or(id, check.Lease); err != nil {
+	check.Trusted, check.Problem, check.Lease = err == nil, "", cmp.Or(id, check.Lease)
+	if err != nil {
 		check.Problem = err.Error()
 	}
 	return check

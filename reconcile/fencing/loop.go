@@ -64,7 +64,8 @@ func (l *loop) startTasks(ctx context.Context, st state.State) (pause time.Durat
 	for i := range st.Whole().Hosts {
 		h := &st.Whole().Hosts[i]
 		if policy.Enabled && isExpected(st, h) || st.FencingOf(h).Stage != state.HostUp {
-			if watches[h.URI] = l.watches[h.URI]; watches[h.URI] == nil {
+			watches[h.URI] = l.watches[h.URI]
+			if watches[h.URI] == nil {
 				watches[h.URI] = newWatch()
 			}
 			hosts = append(hosts, h)

@@ -58,7 +58,8 @@ func (l *loop) followAbsence(ctx context.Context, st state.State, hosts []*spec.
 	if isOpen {
 		return
 	}
-	if l.absence = nil; len(late) > 0 && len(back) > 0 && st.Level >= state.LevelRealSize {
+	l.absence = nil
+	if len(late) > 0 && len(back) > 0 && st.Level >= state.LevelRealSize {
 		l.tasks.Go(func() {
 			if l.hasLostPower(ctx, a, back) {
 				l.awaitBoots(ctx, late)

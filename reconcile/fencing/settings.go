@@ -89,7 +89,8 @@ func reportSettings(plan *planner.Plan, h *spec.Host, d state.FenceDevice, err e
 		Summary: fmt.Sprintf("%s of %s can't be used: %v", d.Name, h.Name, err),
 		Detail:  []string{"`novaplan doctor` says what to do."},
 	}
-	if m.Blocks = errors.Is(err, hypervisor.ErrSwitchSettings); m.Blocks {
+	m.Blocks = errors.Is(err, hypervisor.ErrSwitchSettings)
+	if m.Blocks {
 		m.Detail = []string{"Correct the fence block. man " + d.Agent + " lists the options."}
 		plan.Errors = append(plan.Errors, m)
 	} else {

@@ -26,7 +26,8 @@ func backoff(policy spec.Fencing, n int) time.Duration {
 // step takes a host to its next stage if there is evidence for that.
 func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 	err := l.withTurn(ctx, h, "", func(t *turn) error {
-		if t.epoch = l.epoch; w.stage != t.now.Stage {
+		t.epoch = l.epoch
+		if w.stage != t.now.Stage {
 			w.stage, w.since, w.due, w.attempts = t.now.Stage, time.Now(), time.Time{}, 0
 		}
 		s, policy := w.get(), l.policy()
@@ -101,7 +102,8 @@ func (l *loop) tryFencing(ctx context.Context, w *watch, t *turn) error {
 	}
 	return holding(ctx, slot, func() error {
 		defer func() {
-			if w.attempts++; t.now.Stage != state.HostFenced {
+			w.attempts++
+			if t.now.Stage != state.HostFenced {
 				w.stage, w.due = t.now.Stage, time.Now().Add(backoff(l.policy(), w.attempts))
 			}
 		}()

@@ -63,7 +63,8 @@ func (s signs) isMissing(policy spec.Fencing) bool {
 }
 
 func (s *signs) hear(asked time.Time, sign string) {
-	if s.heard = time.Now(); asked.After(s.alive) {
+	s.heard = time.Now()
+	if asked.After(s.alive) {
 		s.alive, s.sign = asked, sign
 	}
 }
@@ -95,7 +96,8 @@ func (l *loop) gatherViews(ctx context.Context, w *watch, h *spec.Host) {
 			s.hearLibvirt(asked)
 			return
 		}
-		if s.checked = (time.Time{}); all.signOfLife() != "" {
+		s.checked = (time.Time{})
+		if all.signOfLife() != "" {
 			s.hear(asked, all.signOfLife())
 		}
 	})

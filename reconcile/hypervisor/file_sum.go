@@ -42,7 +42,8 @@ func (s *Summer) Write(p []byte) (int, error) {
 		}
 		n := min(room, int64(len(rest)))
 		s.piece.Write(rest[:n])
-		if s.filled, rest = s.filled+n, rest[n:]; n == room {
+		s.filled, rest = s.filled+n, rest[n:]
+		if n == room {
 			s.endPiece()
 		}
 	}

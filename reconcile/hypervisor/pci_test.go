@@ -14,7 +14,8 @@ func TestPCIWithNICsAt(t *testing.T) {
 	if got := has.WithNICsAt(backup); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if backup["board"] = "pci"; !maps.Equal(has.WithNICsAt(backup), has) {
+	backup["board"] = "pci"
+	if !maps.Equal(has.WithNICsAt(backup), has) {
 		t.Error("it takes the addresses of another board")
 	}
 }

@@ -64,7 +64,8 @@ func NewBinding(affinities []hardware.CPUSet, pages []BoundPages, devices []stri
 	b, confined := Binding{Pages: pages, Devices: devices}, map[string]int{}
 	for _, cpus := range affinities {
 		key := cpus.String()
-		if confined[key]++; confined[key] == 1 {
+		confined[key]++
+		if confined[key] == 1 {
 			b.CPUs = b.CPUs.Union(cpus)
 		}
 		if confined[key] == len(cpus) {

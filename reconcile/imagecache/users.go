@@ -82,7 +82,8 @@ func (c *Cache) findImageUsers(
 		users, err := c.fileUsersOn(ctx, st, a, search)
 		mu.Lock()
 		defer mu.Unlock()
-		if u.users[a] = users; err != nil {
+		u.users[a] = users
+		if err != nil {
 			u.unreachable[a] = err
 		}
 	})

@@ -63,7 +63,8 @@ func (v *vacating) describe() (left []string) {
 func removal(dir string, names []string) string {
 	words := make([]string, len(names))
 	for i, name := range names {
-		if words[i] = advise.Quote(name); name == backup.pattern || name == oldMarker.pattern {
+		words[i] = advise.Quote(name)
+		if name == backup.pattern || name == oldMarker.pattern {
 			words[i] = name
 		}
 	}

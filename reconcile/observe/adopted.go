@@ -112,7 +112,8 @@ func (ob Observer) inspectDomains(
 		}
 		seen := ob.convertFound(&found)
 		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
-		if seen.Generation = generation; err != nil {
+		seen.Generation = generation
+		if err != nil {
 			seen = &planner.Inspection{Error: err.Error()}
 		}
 		if o.Inspected == nil {
@@ -164,7 +165,8 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		if i == root {
 			disk.Role = string(hypervisor.DiskRoot)
 		}
-		if seen.Disks = append(seen.Disks, disk); d.Missing {
+		seen.Disks = append(seen.Disks, disk)
+		if d.Missing {
 			seen.Missing = append(seen.Missing, d.Path)
 		}
 	}

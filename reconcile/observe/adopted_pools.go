@@ -15,7 +15,8 @@ func (ob Observer) measurePooled(ctx context.Context, conn hypervisor.Host, disk
 		d := &disks[i]
 		if p := verdict.PoolOfDevice(ob.Pools, *d); p != nil && d.Bytes == 0 {
 			v, err := conn.GetVolume(ctx, hypervisor.Pool{Path: p.Path, Shared: p.Shared}, path.Base(d.Path))
-			if d.Bytes, d.Missing = v.Bytes, errors.Is(err, hypervisor.ErrNotFound); err != nil && !d.Missing {
+			d.Bytes, d.Missing = v.Bytes, errors.Is(err, hypervisor.ErrNotFound)
+			if err != nil && !d.Missing {
 				return err
 			}
 		}

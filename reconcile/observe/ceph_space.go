@@ -42,7 +42,8 @@ func (m *CephMeter) read(
 		maxAge = retryAge
 	}
 	if time.Since(r.asked) >= maxAge {
-		if r.asked = time.Now(); m.pools == nil {
+		r.asked = time.Now()
+		if m.pools == nil {
 			m.pools = map[string]cephReading{}
 		}
 		m.pools[pool] = r

@@ -155,7 +155,8 @@ func UsableSpace(p *spec.Pool, raw hypervisor.PoolInfo) hypervisor.PoolInfo {
 // measureNetworkedPool is listShared for a networked pool. If several hosts fail, their fault counts for all.
 func (ob Observer) measureNetworkedPool(ctx context.Context, p *spec.Pool, all []sharedView, o *planner.Observed) {
 	if last := ob.Last; last != nil && !ob.Background { // This observation will replace that one.
-		if o.Gone = last.Gone; last.SharedPools[p.Path] != nil {
+		o.Gone = last.Gone
+		if last.SharedPools[p.Path] != nil {
 			o.SharedPools[p.Path] = last.SharedPools[p.Path]
 		}
 	}

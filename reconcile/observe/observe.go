@@ -196,7 +196,8 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		}
 		return ob.compareCPUs(ctx, conn, info.HypervisorVersion, v.before, o)
 	})
-	if v.seen = o; err != nil {
+	v.seen = o
+	if err != nil {
 		v.seen = v.describeFailure(err, ob.LastSeen(h.Address))
 	} else if !ob.Brief {
 		ob.measure(ctx, v, func(ctx context.Context) error { return ob.readPools(ctx, v, v.advice) })

@@ -106,7 +106,8 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 		o.SharedPools[pool.Path] = &figures
 		ob.shareAbsence(ctx, lister, all)
 		for _, other := range all {
-			if other.files, other.listed = lister.files, lister.listed; other.borrowed != nil {
+			other.files, other.listed = lister.files, lister.listed
+			if other.borrowed != nil {
 				other.borrowed = &figures
 			}
 		}

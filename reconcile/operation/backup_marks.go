@@ -34,11 +34,13 @@ func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 
 // noteCopied notes in b how its disks were copied, and tells the user the reasons for full copies.
 func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
-	if b.Still = done.Quiesced; r.tracksRawDisks() {
+	b.Still = done.Quiesced
+	if r.tracksRawDisks() {
 		b.MadeOn = r.inst.Host
 	}
 	for n, incremental := range done.Incremental {
-		if b.Disks[n].Incremental = incremental; incremental {
+		b.Disks[n].Incremental = incremental
+		if incremental {
 			b.Parent = parent.ID
 		} else if parent != nil && r.tracksRawDisks() {
 			b.Disks[n].WhyFull = r.explainFull(b, parent, b.Disks[n])

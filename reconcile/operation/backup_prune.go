@@ -35,7 +35,8 @@ func pruneBackups(ctx context.Context, r *Runner) error {
 		if err != nil {
 			return err
 		}
-		if inspected[b.ID], b.Damage = true, flaw; flaw != "" {
+		inspected[b.ID], b.Damage = true, flaw
+		if flaw != "" {
 			st.Backups = st.Backups.With(b.ID, &b) // This is a copy of the record.
 			old = st.Prunable(made, want.Backup)
 		}
@@ -72,7 +73,8 @@ func (r *Runner) newBackupInspector() backupInspector {
 func (i backupInspector) list(ctx context.Context, where state.BackupStore) listedStore {
 	store, known := i.stores[where]
 	if !known {
-		if store.Store, store.err = i.r.openStore(ctx, where, false); store.err == nil {
+		store.Store, store.err = i.r.openStore(ctx, where, false)
+		if store.err == nil {
 			store.files, store.err = store.List(ctx)
 		}
 		i.stores[where] = store

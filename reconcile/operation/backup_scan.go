@@ -33,10 +33,12 @@ type backupScan struct {
 func scanBackups(ctx context.Context, r *Runner) (err error) {
 	st := r.env.Record.State() // A backup that is made after the listing must not count as missing.
 	s := &backupScan{Runner: r, where: r.op.Backup.Store, listed: map[state.BackupStore]map[string]int64{}}
-	if s.store, err = r.openStore(ctx, s.where, false); err != nil {
+	s.store, err = r.openStore(ctx, s.where, false)
+	if err != nil {
 		return err
 	}
-	if s.files, err = s.store.List(ctx); err != nil {
+	s.files, err = s.store.List(ctx)
+	if err != nil {
 		return err
 	}
 	s.plain, s.encrypted = listedStore{s.store, s.files, nil}, listedStore{s.store, backup.Decrypted(s.files), nil}
@@ -83,15 +85,18 @@ func (s *backupScan) chooseKey(ctx context.Context, id string, known *state.Back
 		}
 	}
 	access, isPlain := s.backupAccess(), backup.HasManifest(s.plain.files, id)
-	switch s.where.Key, s.where.Managed = recorded.Key, recorded.Managed; {
+	s.where.Key, s.where.Managed = recorded.Key, recorded.Managed
+	switch {
 	case !backup.HasManifest(s.encrypted.files, id), isPlain && recorded.Key == "" && recorded.Same(s.where):
 		s.where.Key = ""
 	case access.Spec.KeyOf(recorded.Key) == nil || known.Damage != "":
-		if s.where.Key, err = access.FindKey(ctx, s.plain.Store, id); isPlain && errors.Is(err, backup.ErrNoKey) {
+		s.where.Key, err = access.FindKey(ctx, s.plain.Store, id)
+		if isPlain && errors.Is(err, backup.ErrNoKey) {
 			err = nil
 		}
 	}
-	if s.store, s.files = access.WithKey(s.plain.Store, s.where.Key), s.plain.files; s.where.Key != "" {
+	s.store, s.files = access.WithKey(s.plain.Store, s.where.Key), s.plain.files
+	if s.where.Key != "" {
 		s.files = s.encrypted.files
 	}
 	return err

@@ -126,12 +126,14 @@ func (r *Runner) streamDisks(
 		s.Scanned = func(offset int64) { r.transferProgress("scanning "+d.Name)(offset, d.Bytes) }
 		// Half of the room is shared by size, and half evenly.
 		s.To, s.Room = scratch.Path(), room.share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
-		if streams[n] = s; snapshot.Name != "" {
+		streams[n] = s
+		if snapshot.Name != "" {
 			streams[n].Snapshot = snapshot.Path()
 		}
 	}
 	if _, known := rooms[r.scratchPool()]; b.Store.InPool() && !known {
-		if rooms[r.scratchPool()], err = r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup); err != nil {
+		rooms[r.scratchPool()], err = r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup)
+		if err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,8 @@ func (v *backupVerifier) verify(ctx context.Context, b *state.Backup, where stat
 
 // complain leaves the first problem to the operation's error, and warns of the others.
 func (v *backupVerifier) complain(problem string) {
-	if v.problems = append(v.problems, problem); len(v.problems) > 1 {
+	v.problems = append(v.problems, problem)
+	if len(v.problems) > 1 {
 		v.warn(problem)
 	}
 }

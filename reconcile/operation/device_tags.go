@@ -14,7 +14,8 @@ func taggedDevices(objects state.Map[*state.Object], inst *state.Instance, want 
 		return nil
 	}
 	add := func(d disk.Device, tag string) {
-		if d.Tags = []string{tag}; tag != "" {
+		d.Tags = []string{tag}
+		if tag != "" {
 			all = append(all, d)
 		}
 	}

@@ -61,7 +61,8 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 		return fmt.Errorf("%w: %s is no longer marked as fenced", ErrInvalid, r.hostName(r.op.From))
 	}
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	switch r.sourceAnswers = err == nil; {
+	r.sourceAnswers = err == nil
+	switch {
 	case err != nil && isSilent(err):
 		return r.shutOut(ctx, r.op.From) // A host that is off doesn't answer, but nor does one that is cut off.
 	case err != nil:

@@ -96,7 +96,8 @@ func (w *Env) ReadFirmware(
 	}
 	if old != nil {
 		later := *old
-		if later.At = f.At; reflect.DeepEqual(&later, f) {
+		later.At = f.At
+		if reflect.DeepEqual(&later, f) {
 			return &state.NoteFirmware{Unchanged: []string{in.UUID}, At: f.At}, err
 		}
 	}

@@ -157,7 +157,8 @@ func (w *Env) openFirmware(f *state.Firmware) (s firmwareState, err error) {
 		return s, nil
 	}
 	s.version = f.TPMVersion
-	if s.variables, err = w.openPart(f.Variables); err == nil {
+	s.variables, err = w.openPart(f.Variables)
+	if err == nil {
 		s.tpm, err = w.openPart(f.TPM)
 	}
 	if err != nil {

@@ -212,7 +212,8 @@ func (r *Runner) readFirmwareState(ctx context.Context, file, version string) (s
 	if err == nil {
 		s.tpm, err = r.env.readTPM(ctx, h, r.inst.Host, r.inst.UUID, version)
 	}
-	if s.tpm, s.version = wholeOrNil(s.tpm), version; err == nil {
+	s.tpm, s.version = wholeOrNil(s.tpm), version
+	if err == nil {
 		s.variables, _, err = readVariables(ctx, h, file)
 	}
 	return s, err

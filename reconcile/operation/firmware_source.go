@@ -41,12 +41,14 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 		g.firmwareState, err = r.findRestoredFirmware(ctx)
 	case r.op.Kind == state.Rebuilt:
 		f := st.RevertedFirmware(&r.op)
-		if g.firmwareState, err = r.env.openFirmware(f); err != nil {
+		g.firmwareState, err = r.env.openFirmware(f)
+		if err != nil {
 			err = r.commitFirmware(ctx, asideNote(f, r.address(), "only its disks come back: "+err.Error()))
 		}
 	case r.op.Firmware != "":
 		f := st.KeptFirmware(r.inst.UUID, state.FirmwareAside, r.op.Firmware)
-		if g.firmwareState, err = r.env.openFirmware(f); f == nil {
+		g.firmwareState, err = r.env.openFirmware(f)
+		if f == nil {
 			err = fmt.Errorf("%w: the firmware state %s is no longer kept", ErrInvalid, r.op.Firmware)
 		}
 	}
@@ -57,7 +59,8 @@ func (r *Runner) firmwareToGive(ctx context.Context) (_ *givenFirmware, err erro
 		return nil, err
 	}
 	if g.tpm != nil && (g.version == "" || g.version != r.tpmVersion()) {
-		if g.tpm = nil; g.over != fillOnly {
+		g.tpm = nil
+		if g.over != fillOnly {
 			r.warn(fmt.Sprintf("the saved TPM is not restored: that takes hw_tpm_version = %q", g.version))
 		}
 	}
@@ -80,7 +83,8 @@ func (r *Runner) findOwnFirmware(ctx context.Context) (_ *givenFirmware, err err
 		r.op.Kind == state.Undelete && f.IsFinal() && st.HostOfFirmware(f) != last: // It ran there in an undone undelete.
 		g.over = overUnknown
 	}
-	if g.firmwareState, err = r.env.openFirmware(f); err == nil {
+	g.firmwareState, err = r.env.openFirmware(f)
+	if err == nil {
 		return g, nil
 	}
 	has, failed := r.readFirmwareState(ctx, f.Path, r.tpmVersion())

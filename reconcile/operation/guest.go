@@ -15,7 +15,8 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 	g = state.BackupGuest{
 		Name: r.inst.Name, Size: r.inst.Nominal(), NICs: inDeviceOrder(r.inst.NICs, d), Adopted: r.inst.Found != nil,
 	}
-	if g.Root = r.env.Record.State().RootImageOf(r.inst); g.Root != nil { // The spec may have changed during the run.
+	g.Root = r.env.Record.State().RootImageOf(r.inst)
+	if g.Root != nil { // The spec may have changed during the run.
 		g.Root.Properties = r.inst.InheritedProperties(r.wantedImage(r.inst.Image))
 	}
 	if r.env.Record.State().Level >= state.LevelRealSize {

@@ -103,7 +103,8 @@ func (w *guestWatch) look(ctx context.Context, want state.Watch) (lack string, e
 		w.seenReboots, w.readySince = w.reboots.Load(), time.Time{}
 	}
 	fail := func(what string) (string, error) {
-		if w.isDown = true; want.Ready != nil {
+		w.isDown = true
+		if want.Ready != nil {
 			return fmt.Sprintf("it came up, and %s before it had shown that it serves", what), nil
 		}
 		return fmt.Sprintf("it came up, and %s before it had run for %s", what, want.MinHealthy), nil
@@ -167,7 +168,8 @@ func (w *guestWatch) probe(ctx context.Context, ready *spec.Ready) (lack string,
 	}
 	p := hypervisor.Probe{Agent: ready.Agent, Path: ready.HTTP}
 	if ready.UsesNetwork() {
-		if p.Address, lack = r.env.Record.State().CheckAddress(r.inst, ready); lack != "" {
+		p.Address, lack = r.env.Record.State().CheckAddress(r.inst, ready)
+		if lack != "" {
 			return lack, nil
 		}
 	}

@@ -72,7 +72,8 @@ func (j *Journal) poolCopies(i int) (copies []poolCopy) {
 	for _, token := range j.stepsWith(fileStep(stepMirrorPrefix, i, ""), fileStep(stepCopyPrefix, i, "")) {
 		c := poolCopy{j.inst.Disks[i], token, j.isCommitted(fileStep(stepMirrorPrefix, i, token))}
 		from, to, name := j.inst.PoolOf(c.Disk), j.op.Pool.PoolFor(c.Disk), j.newName(i, token)
-		if c.Format = state.FormatAfterMove(c.Disk, from, to); !from.Traits().Files || !to.Traits().Files {
+		c.Format = state.FormatAfterMove(c.Disk, from, to)
+		if !from.Traits().Files || !to.Traits().Files {
 			name = disk.WithFormat(name, c.Format)
 		}
 		c.Path = disk.At(j.inst.Host, to, name).Path()

@@ -170,10 +170,12 @@ func settledIn(in state.Instance, pool state.Pool) *state.Instance {
 		in.Pool = pool
 	}
 	for i, d := range in.Disks {
-		if in.Disks[i].Pool = before.PoolOf(d); d.IsVolume() || before.PoolOf(d) == in.Pool {
+		in.Disks[i].Pool = before.PoolOf(d)
+		if d.IsVolume() || before.PoolOf(d) == in.Pool {
 			in.Disks[i].Pool = state.Pool{}
 		} else if d.Role == string(hypervisor.DiskConfig) { // It may have stayed in the host's own directory.
-			if in.Disks[i].Pool.Path = before.PoolOf(d).Dir(); in.Disks[i].Pool.Path == in.Pool.Dir() {
+			in.Disks[i].Pool.Path = before.PoolOf(d).Dir()
+			if in.Disks[i].Pool.Path == in.Pool.Dir() {
 				in.Disks[i].Pool = state.Pool{}
 			}
 		}
@@ -194,7 +196,8 @@ func WithPoolCopies(in *state.Instance, files []string, poolAt func(dir string) 
 		next, pool := *in, poolAt(disk.PoolPathOf(files[at]))
 		next.Disks = slices.Clone(in.Disks)
 		next.Disks[i].Format = state.FormatAfterMove(d, in.PoolOf(d), pool)
-		if next.Disks[i].Path = files[at]; d.IsVolume() {
+		next.Disks[i].Path = files[at]
+		if d.IsVolume() {
 			next.Disks[i].Volume.Pool, in = pool, &next
 		} else {
 			next.Disks[i].Pool = pool

@@ -44,7 +44,8 @@ func (r *Runner) checkDisksInUse(ctx context.Context, address spec.Address, d *h
 		use.Defined = d.Next.Disks
 	}
 	var err error
-	if use.Backing, err = r.readBackingIfReplaced(ctx, in, use); err != nil {
+	use.Backing, err = r.readBackingIfReplaced(ctx, in, use)
+	if err != nil {
 		return err
 	}
 	others := in.OtherDisks(use)

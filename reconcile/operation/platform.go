@@ -27,7 +27,8 @@ func (r *Runner) choosePlatform(ctx context.Context) error {
 		return err
 	}
 	if inst.VirtType == "" {
-		if inst.VirtType, err = r.virtType(info); err != nil {
+		inst.VirtType, err = r.virtType(info)
+		if err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,8 @@ func (r *Runner) streamLayers(ctx context.Context, h hypervisor.Host, layers []l
 		}
 		load.Copies, total = append(load.Copies, read), total+l.Disks[l.n].FileBytes
 	}
-	if load.Room, err = r.findScarceRoom(ctx, h, to.Pool, layers); err != nil {
+	load.Room, err = r.findScarceRoom(ctx, h, to.Pool, layers)
+	if err != nil {
 		return err
 	}
 	if err := r.commitConversion(ctx, to.Ref); err != nil {

@@ -74,7 +74,8 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	for i, step := range seq.Steps {
 		r.watchesDisks = r.reliesOnRecordedDisks(seq)
 		err := r.runAbortable(ctx, seq, func(ctx context.Context) error { return r.runStep(ctx, step) })
-		if r.watchesDisks = false; err != nil {
+		r.watchesDisks = false
+		if err != nil {
 			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}

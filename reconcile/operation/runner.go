@@ -122,7 +122,8 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	case found && op.Action == state.Revert && op.Build != nil:
 		before := *op.Build
 		before.Address, before.Generation, before.Setup = recorded.Address, recorded.Generation, recorded.Setup
-		if before.Assignment = recorded.Assignment; op.Kind != state.Rebuilt && recorded.Kept != nil {
+		before.Assignment = recorded.Assignment
+		if op.Kind != state.Rebuilt && recorded.Kept != nil {
 			before.Assignment = recorded.Kept.Assignment // It may have moved since op.Build was planned.
 		}
 		if f := st.Desired.Index.Flavors[before.Flavor]; f != nil && before.Flavor != recorded.Flavor &&

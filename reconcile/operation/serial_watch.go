@@ -43,7 +43,8 @@ func (r *Runner) markSerialLog(ctx context.Context, host spec.Address) error {
 // restart forgets what the guest wrote before it rebooted.
 func (s *serialWatch) restart(ctx context.Context, r *Runner) error {
 	const maxMarks = 50 // A guest in a boot loop must not fill the record.
-	if s.found = ""; len(r.stepsWith(state.StepSerialMark)) > maxMarks {
+	s.found = ""
+	if len(r.stepsWith(state.StepSerialMark)) > maxMarks {
 		return nil
 	}
 	return r.markSerialLog(ctx, r.inst.Host)

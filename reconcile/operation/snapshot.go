@@ -153,7 +153,8 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	var checksum string
 	if strings.HasPrefix(read.Digest, state.PieceDigestPrefix) {
 		checksum = read.Digest
-		if read.Digest, err = r.snapshotDigest(ctx, read); err != nil {
+		read.Digest, err = r.snapshotDigest(ctx, read)
+		if err != nil {
 			return err
 		}
 	}
@@ -166,7 +167,8 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 		Checksum: checksum,
 	}
 	built := r.wantedImage(r.inst.Image)
-	if r.snapshot.Properties = r.inst.InheritedProperties(built); built != nil {
+	r.snapshot.Properties = r.inst.InheritedProperties(built)
+	if built != nil {
 		r.snapshot.MinRAM = built.MinRAM
 	} else if r.inst.Found != nil {
 		r.snapshot.Properties, err = r.hardwareProperties(ctx)
@@ -295,7 +297,8 @@ func (r *Runner) cacheSnapshot(
 		}
 		return err
 	})
-	if file.Of = s.Address; s.Checksum != "" {
+	file.Of = s.Address
+	if s.Checksum != "" {
 		file.Size = s.FileBytes
 	}
 	return r.env.Images.EnsureFile(ctx, h, pool, file, nil)

@@ -213,7 +213,8 @@ func deleteParts(ctx context.Context, r *Runner) error {
 func verifyParts(ctx context.Context, r *Runner) error {
 	token := r.lastAttempt()
 	s := &state.DiskSnapshot{Host: r.inst.Host, UUID: r.inst.UUID, Still: r.isCommitted(stepQuiesced + " " + token)}
-	if s.Running = s.Still || r.isCommitted(stepUnquiesced+" "+token); r.op.Volume != nil {
+	s.Running = s.Still || r.isCommitted(stepUnquiesced+" "+token)
+	if r.op.Volume != nil {
 		s.UUID = r.op.Volume.UUID
 	}
 	for _, p := range r.parts(token) {
@@ -232,7 +233,8 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			}
 			taken.Of.Digest, taken.Of.FileBytes = read.Digest, read.FileBytes
 		}
-		if s.Parts = append(s.Parts, taken); len(s.Parts) == 1 || s.Pool.Shared && !taken.Pool.Shared {
+		s.Parts = append(s.Parts, taken)
+		if len(s.Parts) == 1 || s.Pool.Shared && !taken.Pool.Shared {
 			s.Pool, s.Disk, s.FileBytes = taken.Pool, taken.Disk, taken.Of.FileBytes
 		}
 	}

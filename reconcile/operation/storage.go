@@ -185,7 +185,8 @@ func (r *Runner) measureDisks(ctx context.Context) (err error) {
 		if d.Role == string(hypervisor.DiskConfig) || d.Role == state.DiskData || d.IsVolume() {
 			continue
 		}
-		if d.Bytes, err = r.measureDisk(ctx, *d); err != nil {
+		d.Bytes, err = r.measureDisk(ctx, *d)
+		if err != nil {
 			return err
 		}
 	}

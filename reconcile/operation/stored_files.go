@@ -188,7 +188,8 @@ func (r *Runner) passStored(ctx context.Context, from, to disk.Ref) error {
 	if err == nil {
 		err = r.commitStep(ctx, stepPassingPrefix+to.Name)
 	}
-	if req.ReadOnly = true; err != nil {
+	req.ReadOnly = true
+	if err != nil {
 		return err
 	}
 	return from.Send(ctx, source, uuid, to, req, r.copyProgress("sending", from.Name))

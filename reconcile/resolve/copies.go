@@ -90,7 +90,8 @@ func (s *survey) collectCopies(ctx context.Context) {
 	for _, d := range s.domains {
 		seen := s.copyWith(d, d.Disks)
 		c := s.add(seen)
-		if c.domain, c.extras = d, seen.extras; seen.stamped || d.hasMemory() {
+		c.domain, c.extras = d, seen.extras
+		if seen.stamped || d.hasMemory() {
 			c.in, c.stamped, c.finishes = seen.in, seen.stamped, seen.finishes
 		}
 		s.add(s.copyWith(d, d.nextDisks()))
@@ -147,7 +148,8 @@ func (s *survey) addResults() *guestCopy {
 func (s *survey) addOverlays(ctx context.Context) {
 	c := &guestCopy{in: s.in, origin: "with the overlays of an external snapshot"}
 	for i, d := range s.in.Disks {
-		if d.Path, d.Format = s.repair.FindOverlay(ctx, *s.in, d), disk.CopyFormat; d.Path != "" {
+		d.Path, d.Format = s.repair.FindOverlay(ctx, *s.in, d), disk.CopyFormat
+		if d.Path != "" {
 			c.merge(i, d)
 			c.layers = append(c.layers, d.Path)
 		}
@@ -199,7 +201,8 @@ func (s *survey) integrityOf(c *guestCopy) string {
 	default:
 		return wire.CopyIncomplete
 	}
-	if c.filled = true; slices.ContainsFunc(data, isUnseen) {
+	c.filled = true
+	if slices.ContainsFunc(data, isUnseen) {
 		return wire.CopyUnknown
 	}
 	return wire.CopyComplete
@@ -301,7 +304,8 @@ func (s *survey) replaceDisk(c *guestCopy, d *domain, i int, file string) {
 	own, found := c.in.Disks[i], d.definedDisk(file)
 	used := own
 	if pool := s.poolAt(disk.PoolPathOf(file)); disk.PoolPathOf(file) != disk.PoolPathOf(own.Path) {
-		if used.Format = state.FormatAfterMove(own, c.in.PoolOf(own), pool); own.IsVolume() {
+		used.Format = state.FormatAfterMove(own, c.in.PoolOf(own), pool)
+		if own.IsVolume() {
 			used.Volume.Pool = pool
 		} else {
 			used.Pool = pool

@@ -20,7 +20,8 @@ import (
 // keep makes a copy the guest. It returns the names under which the trash has the other complete copies.
 func (s *survey) keep(ctx context.Context, c *guestCopy, by string) (reverts []string, err error) {
 	command := s.commandFor(c, by)
-	if s.repair, err = operation.NewRepair(s.Env, &command.Kept, s.epoch); err != nil {
+	s.repair, err = operation.NewRepair(s.Env, &command.Kept, s.epoch)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.secureHosts(ctx, c); err != nil {
@@ -267,7 +268,8 @@ func (s *survey) matchDomain(ctx context.Context, c *guestCopy) error {
 	if len(c.merges) > 0 {
 		in.Disks = c.used().Disks
 	}
-	if s.repair, err = operation.NewRepair(s.Env, in, s.epoch); err != nil {
+	s.repair, err = operation.NewRepair(s.Env, in, s.epoch)
+	if err != nil {
 		return err
 	}
 	d, err := s.quietDomain(ctx, c)

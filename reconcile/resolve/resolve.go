@@ -101,7 +101,8 @@ func (r *Resolver) Admit(op *state.Operation) (done func(), ok bool) {
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.workers[id]--; r.workers[id] == 0 {
+		r.workers[id]--
+		if r.workers[id] == 0 {
 			delete(r.workers, id)
 		}
 	}, true

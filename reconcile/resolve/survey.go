@@ -88,7 +88,8 @@ func (r *Resolver) survey(ctx context.Context, address spec.Address) (s *survey,
 		Resolver: r, st: r.Record.State(), epoch: r.Record.Term(),
 		files: map[string]fileState{}, lacking: map[hostPath]bool{},
 	}
-	if s.in, _ = s.st.Instances.Get(string(address)); s.in == nil {
+	s.in, _ = s.st.Instances.Get(string(address))
+	if s.in == nil {
 		return nil, &state.Refusal{Code: state.Unknown, Message: string(address) + " is not in the record"}
 	}
 	if s.st.Desired == nil {
@@ -97,11 +98,13 @@ func (r *Resolver) survey(ctx context.Context, address spec.Address) (s *survey,
 	}
 	if op := s.st.Busy(address); op != nil {
 		s.op = *op
-		if s.prospect, err = operation.ProspectOf(r.Env, *op); err != nil {
+		s.prospect, err = operation.ProspectOf(r.Env, *op)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if s.repair, err = operation.NewRepair(r.Env, s.in, s.epoch); err != nil {
+	s.repair, err = operation.NewRepair(r.Env, s.in, s.epoch)
+	if err != nil {
 		return nil, err
 	}
 	ctx = hypervisor.WithMaxAge(ctx, 0)
@@ -181,7 +184,8 @@ func (s *survey) readDomain(ctx context.Context, host spec.Address) (*domain, er
 		return nil, errOtherMachine
 	}
 	d := &domain{host: host, machine: info.UUID}
-	if d.Domain, err = h.GetDomain(hypervisor.WithMaxAge(ctx, 0), s.in.UUID); errors.Is(err, hypervisor.ErrNotFound) {
+	d.Domain, err = h.GetDomain(hypervisor.WithMaxAge(ctx, 0), s.in.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -254,7 +258,8 @@ func (s *survey) readFile(ctx context.Context, f state.HostedDisk) {
 		info, exists := infos[f.Disk.Path]
 		seen = fileState{exists, err == nil && !exists, info}
 	}
-	if s.lacking[at] = seen.missing; !s.files[f.Key()].exists {
+	s.lacking[at] = seen.missing
+	if !s.files[f.Key()].exists {
 		s.files[f.Key()] = seen
 	}
 }

@@ -58,7 +58,8 @@ func guardedPools(st state.State) map[string]bool {
 		paths[path] = true
 	}
 	for _, p := range st.Whole().Pools {
-		if paths[p.Path] = true; !isGuarded(hypervisor.Pool{Path: p.Path, Shared: p.Shared}) {
+		paths[p.Path] = true
+		if !isGuarded(hypervisor.Pool{Path: p.Path, Shared: p.Shared}) {
 			delete(paths, p.Path)
 		}
 	}

@@ -63,7 +63,8 @@ func (g *Guard) begin(ctx context.Context, caller *spec.Host, pool hypervisor.Po
 		return m, g.commit(ctx, command)
 	}
 	if st := g.Record.State(); st.ManagerOf(pool.Path).Unanswered > 0 {
-		if command.Evidence = proveEnded(st, was, m); command.Evidence == "" {
+		command.Evidence = proveEnded(st, was, m)
+		if command.Evidence == "" {
 			return m, blocked(st, pool, was, err)
 		}
 	}
@@ -79,7 +80,8 @@ func (g *Guard) begin(ctx context.Context, caller *spec.Host, pool hypervisor.Po
 
 // look identifies a host, and fails unless the pool may be changed through it.
 func (g *Guard) look(ctx context.Context, block *spec.Host, pool hypervisor.Pool) (m manager, err error) {
-	if m.conn, err = g.Connect(ctx, block); err != nil {
+	m.conn, err = g.Connect(ctx, block)
+	if err != nil {
 		return m, err
 	}
 	st, limit := g.Record.State(), lookTimeout
@@ -94,7 +96,8 @@ func (g *Guard) look(ctx context.Context, block *spec.Host, pool hypervisor.Pool
 		return m, err
 	}
 	m.Host, m.Machine = block.Address, info.UUID
-	if m.Boot, err = bootOf(ctx, m.conn); err != nil {
+	m.Boot, err = bootOf(ctx, m.conn)
+	if err != nil {
 		return m, err
 	}
 	claim, err := m.conn.GetClaim(ctx)

@@ -47,7 +47,8 @@ func (m *Manager) watch(ctx context.Context, h *host) {
 		if err == nil {
 			domains, err = conn.ListDomains(ctx)
 		}
-		if next.err = err; err == nil {
+		next.err = err
+		if err == nil {
 			next.marked = next.marked || markBoot(ctx, st, h.address, conn)
 			next.conn, next.domains, next.asked, next.at = conn, domains, asked, time.Now()
 		}

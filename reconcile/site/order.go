@@ -28,7 +28,8 @@ func newOrder(st state.State, servers planner.Servers) map[string]*node {
 	for _, in := range st.Instances.All() {
 		n := &node{in: in}
 		n.isServer = slices.ContainsFunc(servers, func(s planner.Server) bool { return s.Guest == in.Address })
-		if guests[in.UUID] = n; n.isServer {
+		guests[in.UUID] = n
+		if n.isServer {
 			link(last, n)
 			continue
 		}

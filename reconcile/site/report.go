@@ -46,7 +46,8 @@ func (s *shutdown) recordProgress(ctx context.Context, was *state.Site, v view) 
 	var ran []string
 	active := map[*guestCopy]bool{}
 	for _, c := range v.active {
-		if active[c] = true; !was.Restarts(c.in.UUID) {
+		active[c] = true
+		if !was.Restarts(c.in.UUID) {
 			ran = append(ran, c.in.UUID)
 		}
 	}

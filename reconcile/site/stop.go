@@ -98,7 +98,8 @@ func (m *Manager) stopGuests(ctx context.Context) error {
 // adoptDeadline shares out the remaining time anew if the deadline has changed.
 func (s *shutdown) adoptDeadline(deadline time.Time) {
 	if !deadline.Equal(s.deadline) {
-		if s.deadline, s.began, s.end = deadline, time.Now(), deadline; s.end.Before(s.began) {
+		s.deadline, s.began, s.end = deadline, time.Now(), deadline
+		if s.end.Before(s.began) {
 			s.end = s.began.Add(overtime)
 		}
 	}

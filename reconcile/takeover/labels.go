@@ -93,7 +93,8 @@ func (l *foundLabel) addTo(found *state.Restore) {
 		found.Shelved = append(found.Shelved, s)
 	case l.Volume != nil:
 		v := *l.Volume
-		if v.Host = l.in.host; l.in.pool.Traits().Grows { // A logical volume is larger than was asked for.
+		v.Host = l.in.host
+		if l.in.pool.Traits().Grows { // A logical volume is larger than was asked for.
 			v.Bytes = l.in.files[path.Base(v.Path)].Bytes
 		}
 		found.Volumes = append(found.Volumes, v)
@@ -134,7 +135,8 @@ func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLab
 	if old != nil && !l.isNewerThan(old) {
 		return older
 	}
-	if newest[l.address()] = l; old != nil {
+	newest[l.address()] = l
+	if old != nil {
 		t.skipLabel(old, older)
 	}
 	return ""

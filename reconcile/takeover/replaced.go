@@ -22,7 +22,8 @@ func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *pl
 		if inForce := st.Desired.Index.Hosts[block.Address]; inForce != nil && inForce.URI != block.URI {
 			was = inForce.URI
 		}
-		if block.URI = was; was == "" {
+		block.URI = was
+		if was == "" {
 			continue
 		}
 		switch guest, err := e.findActiveGuest(ctx, st, &block); {

@@ -169,7 +169,8 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 		commands = append(commands, state.Command{Restore: &state.Restore{Instances: []state.Instance{*inst}, By: by}})
 	}
 	commands = append(commands, t.thawCommands()...)
-	if images.By = by; images.Found() > 0 {
+	images.By = by
+	if images.Found() > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
 	commands = append(commands, t.firmware...)

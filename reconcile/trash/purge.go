@@ -163,7 +163,8 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 		}
 		var first error
 		for _, address := range p.bin.HostsReaching(p.st, trash.Host, pool) {
-			if f.Through, p.hosts[f] = p.open(ctx, hostPool{address, f.Pool}), address; f.Through.Err == nil {
+			f.Through, p.hosts[f] = p.open(ctx, hostPool{address, f.Pool}), address
+			if f.Through.Err == nil {
 				break
 			}
 			if first == nil {
@@ -187,7 +188,8 @@ func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
 	v, known := p.opened[at]
 	if !known {
 		v.Name = reach.HostName(p.st, at.host)
-		if v.Host, v.Err = p.bin.OpenClaimed(ctx, p.st, at.host); v.Err == nil {
+		v.Host, v.Err = p.bin.OpenClaimed(ctx, p.st, at.host)
+		if v.Err == nil {
 			v.Err = p.ensurePool(ctx, v.Host, at)
 		}
 		p.opened[at] = v

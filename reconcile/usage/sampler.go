@@ -123,7 +123,8 @@ func (s *Sampler) beginRound() (due []*host) {
 	blocks, listed := st.Whole().Hosts, map[spec.Address]bool{}
 	for i := range blocks {
 		a := blocks[i].Address
-		if listed[a] = true; s.hosts[a] == nil {
+		listed[a] = true
+		if s.hosts[a] == nil {
 			s.hosts[a] = &host{series: newSeries(a)}
 		}
 		if h := s.hosts[a]; st.ModeOf(&blocks[i]) == spec.ModeFenced {
@@ -146,7 +147,8 @@ func (s *Sampler) sample(ctx context.Context, h *host) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := h.meters
-	if h.reading, h.meters = false, nil; err != nil { // It may be rebooting, and will then number its runs anew.
+	h.reading, h.meters = false, nil
+	if err != nil { // It may be rebooting, and will then number its runs anew.
 		return 0
 	}
 	h.meters = make(map[string]*meter, len(all))

@@ -77,7 +77,8 @@ func (g *Guest) compareDevice(ctx context.Context, to hypervisor.Host, d hypervi
 		if err != nil || there == d.Sample {
 			return err
 		}
-		if d.Sample, err = g.Source.SampleFile(ctx, d.Path); err != nil || there == d.Sample {
+		d.Sample, err = g.Source.SampleFile(ctx, d.Path)
+		if err != nil || there == d.Sample {
 			return err
 		}
 	}

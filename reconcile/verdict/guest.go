@@ -37,7 +37,8 @@ func Inspect(ctx context.Context, h hypervisor.Host, in *state.Instance) (g *Gue
 		return g, err
 	}
 	g.Source = h
-	if g.Found, err = h.InspectDomain(ctx, in.UUID); err == nil {
+	g.Found, err = h.InspectDomain(ctx, in.UUID)
+	if err == nil {
 		g.Domain, err = h.GetDomain(ctx, in.UUID)
 	}
 	return g, err

@@ -54,7 +54,8 @@ func TestWhatACopyWouldLose(t *testing.T) {
 	} {
 		c.disk.Path = "/disk"
 		g := verdict.Guest{Adopted: c.adopted, IsShared: func(string) bool { return c.shared }}
-		if g.Found.Disks = []disk{c.disk}; c.volume {
+		g.Found.Disks = []disk{c.disk}
+		if c.volume {
 			g.Volumes = []string{c.disk.Path}
 		}
 		if v := g.Verdict(); refused(v.Obstacles) != c.want || refused(v.Volumes["/disk"]) != c.wantOfVolume {

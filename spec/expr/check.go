@@ -63,7 +63,8 @@ func (p *Program) EvalCheck(o Outcome, stepsLeft *int) (any, error) {
 	start := MaxSteps - *stepsLeft
 	p.run = run{outcome: o, steps: start}
 	result, err := p.run.eval(&p.root)
-	if *stepsLeft -= p.run.steps - start; errors.Is(err, errTooCostly) {
+	*stepsLeft -= p.run.steps - start
+	if errors.Is(err, errTooCostly) {
 		return nil, fmt.Errorf("the checks of a plan are limited to %d steps in all", MaxCheckSteps)
 	}
 	return result, err

@@ -136,7 +136,8 @@ func (r *run) evalAll(all []operand) ([]any, error) {
 	values := make([]any, len(all))
 	for i := range all {
 		var err error
-		if values[i], err = r.eval(&all[i]); err != nil {
+		values[i], err = r.eval(&all[i])
+		if err != nil {
 			return nil, err
 		}
 	}

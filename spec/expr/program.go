@@ -138,7 +138,8 @@ type run struct {
 }
 
 func (r *run) spend(steps int) error {
-	if r.steps += steps; r.steps > MaxSteps {
+	r.steps += steps
+	if r.steps > MaxSteps {
 		return errTooCostly
 	}
 	return nil

@@ -148,7 +148,8 @@ func (f *fitter) augment(roomOf []int, r int, visited []bool) bool {
 		if visited[guest] || f.places[guest][r].reason != "" {
 			continue
 		}
-		if visited[guest] = true; f.augment(roomOf, former, visited) {
+		visited[guest] = true
+		if f.augment(roomOf, former, visited) {
 			roomOf[guest] = r
 			return true
 		}
@@ -182,7 +183,8 @@ func (f *fitter) assign(roomOf []int) *Assignment {
 		a.Cells, cells = append(a.Cells, f.places[guest][r].at), append(cells, f.rooms[r].Cell)
 	}
 	var reason string
-	if a.Devices, reason = f.chooseDevices(cells); reason != "" {
+	a.Devices, reason = f.chooseDevices(cells)
+	if reason != "" {
 		f.reason = cmp.Or(f.reason, reason)
 		return nil
 	}

@@ -10,7 +10,8 @@ import (
 func (f *fitter) fitCell(index int, r *room) (at AssignedCell, reason string) {
 	guest := &f.needs.Cells[index]
 	at.HostCell = r.ID
-	if at.HugePageKiB, reason = r.choosePages(guest.MemoryMiB, f.pageSize(index)); reason != "" {
+	at.HugePageKiB, reason = r.choosePages(guest.MemoryMiB, f.pageSize(index))
+	if reason != "" {
 		return at, reason
 	}
 	if f.needs.CPUPolicy != Dedicated {
@@ -35,7 +36,8 @@ func (f *fitter) fitCell(index int, r *room) (at AssignedCell, reason string) {
 	if free := r.MemoryMiB - r.usedMiB; free < guest.MemoryMiB {
 		return at, fmt.Sprintf("has %d MiB free without overcommit, needs %d", max(free, 0), guest.MemoryMiB)
 	}
-	if at.Pins = r.choosePins(count, f.needs.ThreadPolicy); len(at.Pins) < count {
+	at.Pins = r.choosePins(count, f.needs.ThreadPolicy)
+	if len(at.Pins) < count {
 		return at, fmt.Sprintf(`has too few cores with free sibling threads for %d vCPUs `+
 			`(hw:cpu_thread_policy = "require")`, count)
 	}

@@ -53,7 +53,8 @@ func randomHost(r *rand.Rand) *trial {
 		for range 2 + r.IntN(12/threads) {
 			cell.Cores, next = append(cell.Cores, span(next, threads)), next+threads
 		}
-		if h.Topology.Cells = append(h.Topology.Cells, cell); r.IntN(4) == 0 {
+		h.Topology.Cells = append(h.Topology.Cells, cell)
+		if r.IntN(4) == 0 {
 			h.Config.ReservedPages = append(h.Config.ReservedPages, ReservedPages{id, 2 << 10, pick(r, 1, 256)})
 		}
 	}
@@ -141,7 +142,8 @@ func runTrial(t *testing.T, seed uint64) *trial {
 	var taken []*Assignment
 	for len(h.Guests) < 12 {
 		g := randomGuest(r)
-		if g.needs, g.err = Parse(g.VCPUs, g.RAM, g.Flavor, g.Image, h.Aliases); g.differsOnPurpose() {
+		g.needs, g.err = Parse(g.VCPUs, g.RAM, g.Flavor, g.Image, h.Aliases)
+		if g.differsOnPurpose() {
 			continue
 		}
 		g.Assignment, g.reason = Fit(offer, taken, g.needs, h.Ratios)

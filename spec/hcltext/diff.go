@@ -146,7 +146,8 @@ func without(items, others []item) (rest []item) {
 	}
 	for _, it := range items {
 		id := it.identity()
-		if counts[id]--; counts[id] < 0 {
+		counts[id]--
+		if counts[id] < 0 {
 			rest = append(rest, it)
 		}
 	}

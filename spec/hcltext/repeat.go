@@ -59,7 +59,8 @@ func (r repetition) mergeBodies(bodies [][]item) (merged []item, ok bool) {
 		for i := range blocks {
 			inner[i] = blocks[i][n].body
 		}
-		if block.body, ok = r.mergeBodies(inner); !ok {
+		block.body, ok = r.mergeBodies(inner)
+		if !ok {
 			return nil, false
 		}
 		merged = append(merged, block)

@@ -67,7 +67,8 @@ func (ev *evaluator) fetchCatalog() *spec.Spec {
 	}
 	c.fetched = true
 	catalog, err := c.fetch()
-	if c.failed = err != nil; c.failed {
+	c.failed = err != nil
+	if c.failed {
 		ev.add(&hcl.Diagnostic{
 			Severity: hcl.DiagError, Summary: "The fleet's shared blocks can't be read",
 			Detail: fmt.Sprintf("The folder needs to know what the fleet's stacks share: %s.", err),

@@ -62,7 +62,8 @@ func (ld *loader) splitIntoChunks(src []byte, boundaries []boundary) []chunk {
 	for _, to := range append(boundaries, boundary{offset: len(src)}) {
 		p := chunk{start: hcl.Pos{Line: from.line, Column: 1, Byte: from.offset}, src: src[from.offset:to.offset]}
 		from = to
-		switch p.sameBodyAs = ld.bodies.findOrAdd(p.src); {
+		p.sameBodyAs = ld.bodies.findOrAdd(p.src)
+		switch {
 		case p.sameBodyAs != "":
 			chunks, open = append(chunks, p), false
 		case open:

@@ -233,7 +233,8 @@ func (r *bodyReader) readDynamic(
 	d := &dynamicHeader{iterator: labels[0]}
 	d.forEach = newAttrItem(0, attrs["for_each"].Expr, attrs["for_each"].Range, iterators)
 	if it := attrs["iterator"]; it != nil {
-		if d.iterator = hcl.ExprAsKeyword(it.Expr); d.iterator == "" {
+		d.iterator = hcl.ExprAsKeyword(it.Expr)
+		if d.iterator == "" {
 			r.errorf(it.Expr.Range(), "Invalid iterator", "The iterator is a plain name, without quotes.")
 			return
 		}
@@ -273,7 +274,8 @@ func (r *bodyReader) checkCounts(c *content, s *schema) {
 	seen := map[int]int{}
 	for _, b := range c.blocks {
 		info := s.blocks[b.nested]
-		if seen[b.nested]++; seen[b.nested] == 1 {
+		seen[b.nested]++
+		if seen[b.nested] == 1 {
 			first[b.nested] = b.def
 		}
 		if info.max > 0 && seen[b.nested] == info.max+1 {

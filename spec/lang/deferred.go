@@ -57,7 +57,8 @@ func (t *translator) compile(
 	if t.translate(a.nativeExpr()); a.failed {
 		return nil
 	}
-	if a.null = len(t.terms) == 1 && t.terms[0].Op == spec.OpNull; a.null {
+	a.null = len(t.terms) == 1 && t.terms[0].Op == spec.OpNull
+	if a.null {
 		return nil
 	}
 	_, mistakes := check(t.terms, purpose)

@@ -225,7 +225,8 @@ func (a *arg) secretText(v cty.Value, name string) (string, bool) {
 		a.ev.failUnknownValue(a)
 		return "", false
 	}
-	if a.null = v.IsNull(); a.null {
+	a.null = v.IsNull()
+	if a.null {
 		return "", false
 	}
 	s, err := convert.Convert(v, cty.String)

@@ -33,7 +33,8 @@ func pciIDField[T any](name string, at func(*T) *string) field[T] {
 	return textField(name, at).withDefaultDoc("any").withDoc("four hex digits, as `lspci -nn` shows them").
 		withCheck(func(a *arg, dst *T) {
 			id := strings.ToLower(*at(dst))
-			if *at(dst) = id; len(id) != 4 || strings.Trim(id, "0123456789abcdef") != "" {
+			*at(dst) = id
+			if len(id) != 4 || strings.Trim(id, "0123456789abcdef") != "" {
 				a.invalid(`%s has four hex digits, such as "10de", this is %q. lspci -nn shows them.`, name, id)
 			}
 		})
@@ -55,7 +56,8 @@ var reservedPagesBlock = nestBlock(blockInfo{name: "reserved_huge_pages", doc: "
 func setPageSize(a *arg, r *hardware.ReservedPages) {
 	if text, ok := a.text(); ok {
 		size, _ := hardware.ParsePageSize(text)
-		if r.SizeKiB = int64(size); size < 4 || size&(size-1) != 0 {
+		r.SizeKiB = int64(size)
+		if size < 4 || size&(size-1) != 0 {
 			a.invalid(`%q is no size of a page. Write one such as "2MiB" or "1GiB".`, text)
 		}
 	}
@@ -108,7 +110,8 @@ func addPCIAlias(a *arg, s *spec.Scheduler, label string, alias hardware.Alias) 
 		return other.Name == label && (other.Type != alias.Type ||
 			cmp.Or(other.Policy, hardware.NUMALegacy) != cmp.Or(alias.Policy, hardware.NUMALegacy))
 	}
-	switch alias.Name = label; {
+	alias.Name = label
+	switch {
 	case !isSettingName(label):
 		a.checkSettingName(label)
 	case len(s.PCIAliases) == maxPCIAliases:
@@ -153,7 +156,8 @@ func (ev *evaluator) checkHardware(own, all *spec.Spec) {
 		i := &own.Instances[n]
 		f, properties := index.Flavors[i.Flavor], i.Properties
 		// Only the planner knows the properties of snapshots and volumes.
-		if used[i.Flavor] = true; f == nil || i.Image.Kind() == "snapshot" || i.BootVolume() != "" {
+		used[i.Flavor] = true
+		if f == nil || i.Image.Kind() == "snapshot" || i.BootVolume() != "" {
 			continue
 		}
 		if image := index.Images[i.Image]; image != nil {

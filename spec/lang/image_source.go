@@ -25,7 +25,8 @@ func (a *arg) readImageSource(i *spec.Image) {
 	case s == "":
 		a.invalid("The source of an image can't be empty.")
 	case strings.HasPrefix(s, spec.UploadPrefix+"sha"):
-		if i.Location, i.Written, i.Digest = s, "", spec.UploadDigest(s); i.Digest == "" {
+		i.Location, i.Written, i.Digest = s, "", spec.UploadDigest(s)
+		if i.Digest == "" {
 			a.invalid("The source of an uploaded image is \"upload:sha256:<64 hex digits>\", this is %q.", s)
 		}
 		return

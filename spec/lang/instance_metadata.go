@@ -27,11 +27,13 @@ func setMetadata(a *arg, i *spec.Instance) {
 	if !ok {
 		return
 	}
-	if i.Metadata = metadata; !hasPassword {
+	i.Metadata = metadata
+	if !hasPassword {
 		return
 	}
 	text, ok := a.secretText(password, "metadata."+spec.AdminPassKey)
-	switch a.null = false; {
+	a.null = false
+	switch {
 	case ok && text == "":
 		metadata[spec.AdminPassKey] = ""
 	case ok:

@@ -40,7 +40,8 @@ var bucketTable = (&table[spec.Bucket]{
 			withDefaultDoc("none").withDoc("a folder in the bucket").
 			withCheck(func(a *arg, b *spec.Bucket) {
 				p := strings.Trim(b.Prefix, "/")
-				if b.Prefix = p; p != "" && (len(p) > 512 || p == "." || !fs.ValidPath(p) || !bucketPrefix.MatchString(p)) {
+				b.Prefix = p
+				if p != "" && (len(p) > 512 || p == "." || !fs.ValidPath(p) || !bucketPrefix.MatchString(p)) {
 					a.invalid("A prefix is a path such as \"site-a/nightly\", of letters, digits, \".\", \"-\" and "+
 						"\"_\"; this is %q.", p)
 				}

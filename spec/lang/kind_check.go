@@ -30,7 +30,8 @@ var checkTable = (&table[spec.Check]{
 	fields: []field[spec.Check]{
 		newField("on_failure", `"warn" or "block"`, func(a *arg, c *spec.Check) {
 			text, ok := a.text()
-			if c.Blocks = text == "block"; ok && !c.Blocks && text != "warn" {
+			c.Blocks = text == "block"
+			if ok && !c.Blocks && text != "warn" {
 				a.invalid(`on_failure is "warn" or "block", this is %q.`, text)
 			}
 		}).withDefaultDoc(`"warn"`).withDoc("whether a failure is a warning, or stops the plan from being applied"),
@@ -39,7 +40,8 @@ var checkTable = (&table[spec.Check]{
 		nestBlock(blockInfo{name: "assert", doc: "one condition; a check needs at least one"}, assertTable, nil,
 			func(c *spec.Check) { c.Asserts = nil },
 			func(a *arg, c *spec.Check, _ string, n spec.Assert) {
-				if n.Source = sourceOf(a.rng); len(n.Condition) != 1 || n.Condition[0].Op != spec.OpTrue {
+				n.Source = sourceOf(a.rng)
+				if len(n.Condition) != 1 || n.Condition[0].Op != spec.OpTrue {
 					c.Asserts = append(c.Asserts, n)
 				}
 			}),
@@ -55,7 +57,8 @@ func (ev *evaluator) evalChecks() (all []spec.Check) {
 				in.errorf(b.def, "Duplicate check", "The check %q is at %s already.", b.label, fileLine(old.def))
 				continue
 			}
-			if seen[b.label] = b; len(b.content.blocks) == 0 {
+			seen[b.label] = b
+			if len(b.content.blocks) == 0 {
 				in.reportMissing(b.def, "Missing assert",
 					"A check needs at least one assert block, with a condition and an error_message.")
 			}

@@ -86,7 +86,8 @@ func setFenceOptions(a *arg, f *spec.Fence) {
 	if !ok {
 		return
 	}
-	if a.null = v.IsNull(); a.null {
+	a.null = v.IsNull()
+	if a.null {
 		return
 	}
 	outer, _ := v.Unmark()

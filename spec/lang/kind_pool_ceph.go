@@ -52,7 +52,8 @@ var cephTable = newBodyTable("ceph block",
 	textField("user", func(c *writtenCeph) *string { return &c.User }).
 		mandatory().withDoc("the Ceph user, with or without \"client.\"").
 		withCheck(func(a *arg, c *writtenCeph) {
-			if c.User = strings.TrimPrefix(c.User, "client."); !isCephName(c.User) {
+			c.User = strings.TrimPrefix(c.User, "client.")
+			if !isCephName(c.User) {
 				a.invalid("user is a name as `ceph auth ls` lists it, such as \"novaplan\"; this is %q.", c.User)
 			}
 		}),
@@ -60,7 +61,8 @@ var cephTable = newBodyTable("ceph block",
 		mandatory().withDoc("the user's key in base64, or the text of a keyring that has it"),
 	newField("replicas", "number", func(a *arg, c *writtenCeph) {
 		var ok bool
-		if c.Replicas, ok = a.float(); ok && !(c.Replicas >= 1 && c.Replicas <= 10) {
+		c.Replicas, ok = a.float()
+		if ok && !(c.Replicas >= 1 && c.Replicas <= 10) {
 			a.invalid("replicas is between 1 and 10, as `ceph osd pool get POOL size` shows it; this is %g.", c.Replicas)
 		}
 	}).withDefaultDoc("3").withDoc("how often Ceph stores each byte; the cluster's raw space is divided by it"),

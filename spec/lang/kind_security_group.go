@@ -215,7 +215,8 @@ func setProtocol(a *arg, b *ruleBlock) {
 	if !ok {
 		return
 	}
-	if b.protocol, ok = spec.ParseProtocol(text); ok {
+	b.protocol, ok = spec.ParseProtocol(text)
+	if ok {
 		return
 	}
 	if service, known := services[strings.ToLower(text)]; known {

@@ -36,7 +36,8 @@ var snapshotTable = (&table[spec.Snapshot]{
 func setSnapshotInstance(a *arg, s *spec.Snapshot) {
 	if _, diags := hcl.AbsTraversalForExpr(a.expr); diags.HasErrors() {
 		targets, ok := a.ev.resolveInstances(a, a.expr)
-		switch a.failed = !ok; {
+		a.failed = !ok
+		switch {
 		case ok && len(targets) != 1:
 			a.fail("Invalid address", "A snapshot is made of an instance, this is a module.")
 		case ok:
@@ -62,12 +63,14 @@ func sourceField[T any](name, kind string, at func(*T) *spec.Address) field[T] {
 		switch {
 		case diags.HasErrors():
 			found, ok := a.ev.resolveAddress(a, a.expr, kind)
-			if a.failed = !ok; ok {
+			a.failed = !ok
+			if ok {
 				*at(dst) = found.address()
 			}
 		case t.RootName() != "null":
 			address, ok := a.ev.literalAddress(a.expr, name)
-			if a.failed = !ok; ok && address.Kind() != kind {
+			a.failed = !ok
+			if ok && address.Kind() != kind {
 				a.fail("Invalid address", "%s wants %s, this is %s.", name, withArticle(kind), withArticle(address.Kind()))
 			} else {
 				*at(dst) = address

@@ -129,10 +129,12 @@ func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address
 		if own == nil && holders[v.Address] != "" {
 			continue
 		}
-		if v.Backup = ev.resolveBackup(own); v.Backup == nil || v.Backup.Elsewhere() {
+		v.Backup = ev.resolveBackup(own)
+		if v.Backup == nil || v.Backup.Elsewhere() {
 			continue
 		}
-		if v.Backup = nil; own != nil {
+		v.Backup = nil
+		if own != nil {
 			ev.errorOnce(ev.nestedRange(v.Address, "backup"), "No place for backups",
 				`The backup block of a volume needs a place, such as folder = "backups" or a pool.`)
 		}

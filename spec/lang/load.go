@@ -298,7 +298,8 @@ func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 		return nil, false
 	}
 	ld.saved[name] = src
-	if ld.totalBytes += len(src); ld.totalBytes > ld.ev.lim.FolderBytes {
+	ld.totalBytes += len(src)
+	if ld.totalBytes > ld.ev.lim.FolderBytes {
 		ld.errorf("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.",
 			bytesText(ld.ev.lim.FolderBytes), name)
 		ld.ev.stopEvaluating()

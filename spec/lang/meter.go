@@ -71,7 +71,8 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 		}
 	}()
 	defer func(was int) { ev.templateBytes = was }(ev.templateBytes) // Restore the count of the enclosing expression.
-	if ev.templateBytes = 0; ev.hasLargeValue {
+	ev.templateBytes = 0
+	if ev.hasLargeValue {
 		ev.measureTemplates(expr)
 	}
 	defer func(was hcl.Expression) { ev.evaluating = was }(ev.evaluating)
@@ -124,7 +125,8 @@ func (w *meterWalker) Enter(node hclsyntax.Node) hcl.Diagnostics {
 	if !ok {
 		return nil
 	}
-	if w.depth++; w.depth == w.ev.lim.ForNesting+1 {
+	w.depth++
+	if w.depth == w.ev.lim.ForNesting+1 {
 		w.ev.errorf(f.Range(), "Limit exceeded", "for expressions can be nested %d deep.", w.ev.lim.ForNesting)
 		w.ev.stopEvaluating()
 	}

@@ -172,7 +172,8 @@ func (ev *evaluator) admitElements(b *block) bool {
 	if ev.call == nil {
 		return true
 	}
-	if ev.moduleElements += b.size(); ev.moduleElements <= ev.lim.Elements {
+	ev.moduleElements += b.size()
+	if ev.moduleElements <= ev.lim.Elements {
 		return true
 	}
 	ev.errorOnce(b.def, "Limit exceeded",
@@ -295,7 +296,8 @@ func (ev *evaluator) applyDependsOn() {
 	}
 	a := ev.callArg("depends_on", item)
 	after, ok := a.addresses()
-	if item.broken = !ok; len(after) == 0 {
+	item.broken = !ok
+	if len(after) == 0 {
 		return
 	}
 	for _, b := range ev.allBlocks("instance") {

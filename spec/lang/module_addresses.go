@@ -163,7 +163,8 @@ func (ev *evaluator) expandModuleMoves(
 	for n := 0; n < len(todo) && ev.spendStep() == nil; n++ {
 		for i, m := range whole {
 			was := m.origin(todo[n])
-			if used[i] = used[i] || was != ""; was == "" || taken[was] || ev.blockAt(was) != nil {
+			used[i] = used[i] || was != ""
+			if was == "" || taken[was] || ev.blockAt(was) != nil {
 				continue
 			}
 			moves = append(moves, spec.Moved{From: was, To: todo[n], Source: m.Source})
@@ -207,7 +208,8 @@ func sortChains(moves []spec.Moved) {
 		for at := m.To.Block(); next[at] != "" && n < len(moves); at = next[at] {
 			n += 2
 		}
-		if ahead[m.To] = n; m.From.Block() != m.To.Block() {
+		ahead[m.To] = n
+		if m.From.Block() != m.To.Block() {
 			ahead[m.To]++ // It comes before a move within its new block, such as from web to web[0].
 		}
 	}

@@ -141,7 +141,8 @@ func (ld *loader) findInGit(from moduleFolder, text string) (moduleFolder, error
 	}
 	shown, key := repository.shown+"@"+source.Ref, repository.dir+"\x00"+source.Ref
 	if ld.checkouts[key] == "" { // A branch that moves meanwhile must not give two modules different commits.
-		if ld.checkouts[key], err = gitsource.Checkout(ld.ev.ctx, repository.dir, source.Ref); err != nil {
+		ld.checkouts[key], err = gitsource.Checkout(ld.ev.ctx, repository.dir, source.Ref)
+		if err != nil {
 			return from, fmt.Errorf("The repository %s can't be read at %s: %w", repository.shown, source.Ref, err)
 		}
 	}
@@ -204,7 +205,8 @@ func (ld *loader) readSource(source *moduleSource) error {
 		case strings.HasSuffix(name, SpecSuffix), strings.HasSuffix(name, SpecJSONSuffix):
 			found = true
 			src, ok := ld.readText(name, full, ld.opts.Confined)
-			if ld.ev.reads[full] = ld.saved[name]; !ok {
+			ld.ev.reads[full] = ld.saved[name]
+			if !ok {
 				continue
 			}
 			if f := ld.parseFile(name, src); f != nil {
@@ -272,7 +274,8 @@ func (ld *loader) findUnreadInModules(f *Folder) {
 				File: path.Join(source.shown, n.name), Rename: path.Join(source.shown, suggestedFileName(n, src)),
 			}
 			_, err = os.Lstat(filepath.Join(dir, path.Base(b.Rename)))
-			if b.Taken, b.Blocks = err == nil, ld.undeclaredInInstances(source, held); len(b.Blocks) > 0 {
+			b.Taken, b.Blocks = err == nil, ld.undeclaredInInstances(source, held)
+			if len(b.Blocks) > 0 {
 				f.unread = append(f.unread, b)
 				ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.warningText()})
 			}

@@ -34,7 +34,8 @@ func (ev *evaluator) evalArgument(v *variable) {
 	if ev.enter(name, item.rng) && !item.broken && ev.parent.require(item.refs, ev.call.block, nil) {
 		a := ev.callArg(v.name, item)
 		raw, ok := a.evaluate()
-		if item.broken = !ok || !ev.checkValueSize(raw, a); !item.broken { // One report does for all elements.
+		item.broken = !ok || !ev.checkValueSize(raw, a)
+		if !item.broken { // One report does for all elements.
 			if !v.sensitive {
 				v.subject = item.expr.Range()
 				a.warnNumbers(v.typ)
@@ -270,7 +271,8 @@ func (call *moduleCall) valueWith(late map[*output]cty.Value) cty.Value {
 				attrs[o.name] = o.result
 			}
 		}
-		if elements[i] = cty.ObjectVal(attrs); call.repeat == byKey {
+		elements[i] = cty.ObjectVal(attrs)
+		if call.repeat == byKey {
 			byName[call.keys[i]] = elements[i]
 		}
 	}
@@ -308,7 +310,8 @@ func (m *objectBuilder) evalLate(ev *evaluator, o *output) {
 	if !o.late || hasKey(m.late, o) {
 		return
 	}
-	if m.late[o] = cty.DynamicVal; !o.value.broken && !ev.usesFailedInstances(o.value.refs) {
+	m.late[o] = cty.DynamicVal
+	if !o.value.broken && !ev.usesFailedInstances(o.value.refs) {
 		m.late[o] = ev.moduleOutput(o, m.bind(ev, o.value.refs))
 	}
 }

@@ -72,7 +72,8 @@ func (f *Folder) saveScope(ev *evaluator, restorable map[*output]bool) (s SavedO
 		} else if !o.sensitive && ev.hasSavedModules(o, restorable) && ev.saveRoots(o, roots) {
 			saved.Text = f.outputSource(o)
 		}
-		if restorable[o] = saved.Text != "" || saved.Value != nil; restorable[o] || ev == f.ev {
+		restorable[o] = saved.Text != "" || saved.Value != nil
+		if restorable[o] || ev == f.ev {
 			s.Outputs = append(s.Outputs, saved)
 		}
 	}
@@ -282,9 +283,11 @@ func elementsOf[T any, B spec.Block[T]](b *block, all []T) []T {
 func (ev *evaluator) restoreOutput(o savedOutput) (*output, error) {
 	rng := hcl.Range{Filename: o.File, Start: o.Start, End: o.Start}
 	restored := &output{name: o.Name, description: o.Description, sensitive: o.Text == "", rng: rng}
-	if restored.state, restored.late = finished, o.Value == nil; !restored.late {
+	restored.state, restored.late = finished, o.Value == nil
+	if !restored.late {
 		var err error
-		if restored.result, err = ctyjson.Unmarshal(o.Value, cty.DynamicPseudoType); err != nil {
+		restored.result, err = ctyjson.Unmarshal(o.Value, cty.DynamicPseudoType)
+		if err != nil {
 			return nil, fmt.Errorf("saved outputs: %s: %w", o.Name, err)
 		}
 		return restored, nil

@@ -70,7 +70,8 @@ func (ev *evaluator) addReplayed(d *hcl.Diagnostic) {
 		d.Detail = string(ev.replay.current) + ": " + d.Detail
 	}
 	d.Detail = fmt.Sprintf("%.2000s", maskText(d.Detail))
-	if ev.diags = append(ev.diags, d); ev.errors >= maxReplayErrors {
+	ev.diags = append(ev.diags, d)
+	if ev.errors >= maxReplayErrors {
 		panic(evalAbort{errors.New("too many errors")})
 	}
 }
@@ -259,7 +260,8 @@ func (ev *evaluator) replayHistory(s *spec.Spec) {
 	from := map[spec.Address]hcl.Range{}
 	for _, m := range s.Moved {
 		at := rangeOfSource(m.Source)
-		switch from[m.From] = at; {
+		from[m.From] = at
+		switch {
 		case !ev.checkAddress(at, m.From, m.From.Kind()) || !ev.checkAddress(at, m.To, m.From.Kind()):
 		case m != spec.Moved{From: m.From, To: m.To, Source: m.Source}:
 			ev.errorf(at, "Invalid move", "Only the planner sets the shift of a move.")

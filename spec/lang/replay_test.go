@@ -144,7 +144,8 @@ func TestCheckIsBounded(t *testing.T) {
 	if cancel(); !Check(ctx, s, nil).HasErrors() {
 		t.Error("a spec passes although its check was cancelled")
 	}
-	if s.Flavors = nil; len(Check(t.Context(), s, nil)) != maxReplayErrors {
+	s.Flavors = nil
+	if len(Check(t.Context(), s, nil)) != maxReplayErrors {
 		t.Errorf("want %d errors", maxReplayErrors)
 	}
 }

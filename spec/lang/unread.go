@@ -65,7 +65,8 @@ func (ld *loader) findUnreadFiles(f *Folder) {
 		if err == nil {
 			src, _, err = textfile.Decode(src)
 		}
-		if n.rename = suggestedFileName(n, src); n.holdsVars {
+		n.rename = suggestedFileName(n, src)
+		if n.holdsVars {
 			ld.checkUnreadVars(f, n, src, err)
 		} else {
 			ld.checkUnreadSpec(f, n, src, err)

@@ -192,7 +192,8 @@ type measuredPart struct {
 func (p *measuredPart) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	v, diags := p.Expression.Value(ctx)
 	plain, _ := v.Unmark()
-	if p.ev.templateBytes += len(stringOf(plain)); p.ev.templateBytes > 2*p.ev.lim.Value {
+	p.ev.templateBytes += len(stringOf(plain))
+	if p.ev.templateBytes > 2*p.ev.lim.Value {
 		panic(evalAbort{errTooLarge})
 	}
 	return v, diags

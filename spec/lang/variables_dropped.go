@@ -65,7 +65,8 @@ func (f *dropFinder) note(name string, typ cty.Type, within string) {
 		f.found = append(f.found, &droppedAttribute{name: name, within: within, declared: typ})
 	}
 	d := f.found[at]
-	if d.count, d.sensitive = d.count+1, d.sensitive || f.sensitive; d.count <= maxListedKeys {
+	d.count, d.sensitive = d.count+1, d.sensitive || f.sensitive
+	if d.count <= maxListedKeys {
 		d.paths = append(d.paths, slices.Clone(f.path))
 	}
 }

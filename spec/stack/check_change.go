@@ -177,7 +177,8 @@ func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
 func DescribeUsers(users []spec.Address, owner, hostStack string) string {
 	names := make([]string, len(users))
 	for i, a := range users {
-		if names[i] = string(a); owner != "" {
+		names[i] = string(a)
+		if owner != "" {
 			names[i] = "stack " + cmp.Or(a.Tenant(), hostStack, spec.DefaultStack)
 		}
 	}

@@ -36,7 +36,8 @@ func CheckConsent(q *spec.Quota, pool spec.Address, before, part *spec.Spec) (re
 	told := map[place]bool{} // Each block is refused once, and each kind is kept once.
 	for _, b := range append(same, others...) {
 		list, key := &kept, place{what: b.what}
-		if room[b.what]--; room[b.what] < 0 {
+		room[b.what]--
+		if room[b.what] < 0 {
 			list, key.address = &refused, b.address.Block()
 		}
 		if !told[key] {
@@ -84,7 +85,8 @@ func findBreaches(q *spec.Quota, pool spec.Address, s *spec.Spec) []breach {
 		f.checkUpdate(g.Update)
 	}
 	for _, image := range s.Images {
-		if f.address, f.source = image.Address, image.Source; image.Precache != nil {
+		f.address, f.source = image.Address, image.Source
+		if image.Precache != nil {
 			for _, pool := range image.Precache.Pools {
 				f.checkPool("is precached in", pool)
 			}
@@ -108,7 +110,8 @@ func (f *breachFinder) add(what, needs string) {
 
 func (f *breachFinder) checkSharings(s *spec.Spec) {
 	check := func(a spec.Address, name string, at spec.Source, sharing spec.Sharing) {
-		if f.address, f.source = a, at; sharing.Shares(a) {
+		f.address, f.source = a, at
+		if sharing.Shares(a) {
 			f.add(fmt.Sprintf("is shared as the %s %q", a.Kind(), name), "share = true")
 		}
 	}

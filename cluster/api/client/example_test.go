@@ -71,7 +71,8 @@ func Example() {
 		for _, in := range page.Instances {
 			fmt.Println(in.Address, in.State)
 		}
-		if query.Next = page.Next; query.Next == "" {
+		query.Next = page.Next
+		if query.Next == "" {
 			break
 		}
 	}

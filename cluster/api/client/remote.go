@@ -125,7 +125,8 @@ func (r Remote) tlsConfig() (*tls.Config, error) {
 			return nil, fmt.Errorf("CA certificate: %s holds none", r.CACert)
 		}
 	} else if r.CACertPEM != "" {
-		if conf.RootCAs = x509.NewCertPool(); !conf.RootCAs.AppendCertsFromPEM([]byte(r.CACertPEM)) {
+		conf.RootCAs = x509.NewCertPool()
+		if !conf.RootCAs.AppendCertsFromPEM([]byte(r.CACertPEM)) {
 			return nil, errors.New("CA certificate: there is none in PEM format")
 		}
 	}

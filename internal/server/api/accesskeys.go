@@ -88,7 +88,8 @@ func (a AccessKeys) Create(ctx context.Context, sealer Sealer, req wire.AccessKe
 	if sealer == nil {
 		return wire.AccessKey{}, &wire.Error{Code: wire.CodeNoKey, Message: "access keys need a secrets key"}
 	}
-	if put.Secret, err = sealer.Seal(secret); err != nil {
+	put.Secret, err = sealer.Seal(secret)
+	if err != nil {
 		return wire.AccessKey{}, err
 	}
 	made := describeAccessKey(&state.AccessKey{ID: put.ID, Stack: stack, Created: time.Now().UTC(), By: put.By}, token)

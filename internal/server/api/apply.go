@@ -189,7 +189,8 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
 		a.Message = joinMessages(p.Manifest.Message, a.Message)
 	}
-	if a.Spec, err = h.resolveApplySpec(ctx, req); err == nil {
+	a.Spec, err = h.resolveApplySpec(ctx, req)
+	if err == nil {
 		a.Options, err = c.scope.Options(h.Planner.State(), opts, a.Spec)
 	}
 	h.setProvenance(&a, req.From, req.Provenance)

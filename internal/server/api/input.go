@@ -38,7 +38,8 @@ func (in routeInput) receive(r *http.Request, c *call) error {
 	length := r.ContentLength
 	if in.limit != streamedBody {
 		var err error
-		if c.body, err = c.upload.ReadAll(r.Context(), c.reserved, length, in.limit); err != nil {
+		c.body, err = c.upload.ReadAll(r.Context(), c.reserved, length, in.limit)
+		if err != nil {
 			return err
 		}
 		length = int64(len(c.body)) // an empty body may come without a length, in chunks or over HTTP/2

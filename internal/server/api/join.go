@@ -219,7 +219,8 @@ func (h *Handler) join(ctx context.Context, req *in[wire.JoinRequest]) (*out[wir
 	if err != nil {
 		return nil, &wire.Error{Code: CodeRefused, Message: err.Error()}
 	}
-	if admission.Members, err = h.joinAddresses(ctx); err != nil {
+	admission.Members, err = h.joinAddresses(ctx)
+	if err != nil {
 		return nil, err
 	}
 	use := state.Enroll{UseToken: &state.UseJoinToken{ID: token.ID, Server: server}, By: "member " + server.Name}

@@ -38,7 +38,8 @@ func TestPagesSurviveChanges(t *testing.T) {
 			t.Fatalf("%d of %d rows: %v", len(page.Rows), page.Total, err)
 		}
 		got = append(got, rowAddresses(page.Rows)...)
-		if q.Next = page.Next; q.Next == "" {
+		q.Next = page.Next
+		if q.Next == "" {
 			break
 		}
 	}

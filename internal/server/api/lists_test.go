@@ -66,7 +66,8 @@ func TestListFilters(t *testing.T) {
 		for _, in := range page.Instances {
 			names = append(names, strings.TrimPrefix(in.Name, "vm-"))
 		}
-		if q.Next = page.Next; q.Next == "" {
+		q.Next = page.Next
+		if q.Next == "" {
 			break
 		}
 	}

@@ -72,7 +72,8 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		return nil, err
 	}
 	c, failover := convert.FromCapacity(planner.CapacityOf(st, seen, pool)), planner.FailoverOf(st, seen, seen.At, o)
-	if c.Failover = convert.Each(failover, convert.FromFailover); o.Host != "" {
+	c.Failover = convert.Each(failover, convert.FromFailover)
+	if o.Host != "" {
 		c.Failover[0].Guests = convert.Each(failover[0].Guests, convert.FromGuestFailover)
 	}
 	c.Warnings = append(c.Warnings, warnOfMajority(st, o.Servers)...)

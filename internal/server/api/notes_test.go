@@ -168,7 +168,8 @@ func (k *resigningLeader) Members(context.Context) ([]wire.Member, error) {
 }
 
 func (k *resigningLeader) RemoveMember(context.Context, string) error {
-	switch k.asked++; k.asked {
+	k.asked++
+	switch k.asked {
 	case 1:
 		return cluster.ErrNotLeader
 	case 2:

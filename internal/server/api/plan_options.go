@@ -19,16 +19,21 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 	if err != nil {
 		return opts, err
 	}
-	if opts.Target, err = parseAddresses(o.Target); err != nil {
+	opts.Target, err = parseAddresses(o.Target)
+	if err != nil {
 		return opts, err
 	}
-	if opts.Exclude, err = parseAddresses(o.Exclude); err != nil {
+	opts.Exclude, err = parseAddresses(o.Exclude)
+	if err != nil {
 		return opts, err
 	}
 	if slices.Contains(o.Fresh, string(planner.FreshAll)) {
 		opts.Fresh = []spec.Address{planner.FreshAll}
-	} else if opts.Fresh, err = parseAddresses(o.Fresh); err != nil {
-		return opts, err
+	} else {
+		opts.Fresh, err = parseAddresses(o.Fresh)
+		if err != nil {
+			return opts, err
+		}
 	}
 	for _, ask := range o.Asks {
 		if !slices.Contains(planner.AskActions, planner.AskAction(ask.Action)) {

@@ -59,7 +59,8 @@ func (t *presenceTracker) AddSocket(session string, limit int) (remove func(), o
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.sockets[session]--; t.sockets[session] == 0 {
+		t.sockets[session]--
+		if t.sockets[session] == 0 {
 			delete(t.sockets, session)
 		}
 	}, true

@@ -33,7 +33,8 @@ func (h *Handler) resolveInstance(ctx context.Context, req *in[wire.ResolveReque
 		return nil, &wire.Error{Code: CodeNotFound,
 			Message: "the record has no " + body.Address + " on any host; `novaplan status` lists the instances"}
 	}
-	if body.By = callOf(ctx).actor(body.By); body.Keep != "" {
+	body.By = callOf(ctx).actor(body.By)
+	if body.Keep != "" {
 		if err := h.requireLevel(ctx, state.LevelRealSize); err != nil {
 			return nil, err
 		}

@@ -35,7 +35,8 @@ func (h *Handler) listRevisions(ctx context.Context, st state.State, _ *ReadPara
 	heads := st.Heads()
 	for _, r := range scopeOf(ctx).Narrow(st).Revisions.All() {
 		rev := convert.FromRevision(r)
-		if rev.InForce, rev.EndedAgo = r.Number == heads[r.TenantName()], h.overlaps.EndedAgo(r); rev.InForce {
+		rev.InForce, rev.EndedAgo = r.Number == heads[r.TenantName()], h.overlaps.EndedAgo(r)
+		if rev.InForce {
 			rev.Follows = h.followedSource(r.TenantName())
 		}
 		found.Revisions = append(found.Revisions, rev)

@@ -36,7 +36,8 @@ func (b *progressBatch) Add(p *planner.Progress) {
 	if replaces {
 		b.reports[at] = planner.Progress{} // append instead, to keep the order among other operations' starts and ends
 	}
-	if b.latest[id] = len(b.reports); stays {
+	b.latest[id] = len(b.reports)
+	if stays {
 		b.latest[id] = -1
 	}
 	b.reports = append(b.reports, *p)

@@ -66,7 +66,8 @@ func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (
 	if o.Spec == nil {
 		return respond(answer)
 	}
-	if answer.Plan, err = h.PlanSpec(ctx, o.Spec, options); err != nil {
+	answer.Plan, err = h.PlanSpec(ctx, o.Spec, options)
+	if err != nil {
 		return nil, err
 	}
 	if req.Body.Alone {

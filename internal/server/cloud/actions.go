@@ -205,7 +205,8 @@ func (v *View) Rescue(ctx context.Context, id, image string) error {
 			}
 			image = v.IDOf(from.Address)
 		}
-		if p.Block.Instance.RescueImage = ""; image == "" {
+		p.Block.Instance.RescueImage = ""
+		if image == "" {
 			return nil
 		}
 		found, err := v.imageFor(image, nil)
@@ -248,7 +249,8 @@ func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 			SetAttribute(p, key, value)
 		}
 		if r.Keypair != nil {
-			if in.Keypair, err = v.keypairNamed(*r.Keypair); err != nil {
+			in.Keypair, err = v.keypairNamed(*r.Keypair)
+			if err != nil {
 				return err
 			}
 		}

@@ -47,7 +47,8 @@ func GenerateCertificate(user string) (public, private string, err error) {
 		ExtKeyUsage:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		ExtraExtensions: []pkix.Extension{{Id: oidAltNames, Value: altNames}},
 	}
-	if cert.Raw, err = x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key); err != nil {
+	cert.Raw, err = x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key)
+	if err != nil {
 		return "", "", err
 	}
 	file, err := pkcs12.LegacyDES.Encode(key, cert, nil, "") // Every Windows reads this, and there is no password.

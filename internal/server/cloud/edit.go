@@ -109,7 +109,8 @@ func SetAttribute(p *state.Put, key, value string) {
 	if p.Attributes == nil {
 		p.Attributes = map[string]string{}
 	}
-	if p.Attributes[key] = value; value == "" {
+	p.Attributes[key] = value
+	if value == "" {
 		delete(p.Attributes, key)
 	}
 }

@@ -64,7 +64,8 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 			name = actionNames[state.Revert]
 		}
 		a := note(cmp.Or(op.Request, op.ID), name, op.Approved)
-		if a.Operations = append(a.Operations, op); op.Phase == state.Failed {
+		a.Operations = append(a.Operations, op)
+		if op.Phase == state.Failed {
 			a.Error = cmp.Or(a.Error, op.Error)
 		}
 	}

@@ -98,7 +98,8 @@ func (v *View) SetHostEnabled(ctx context.Context, name string, enabled bool, re
 			return nil, nil
 		}
 		p.Override = &state.Override{Hosts: []state.HostRef{state.RefTo(block)}, Reason: strings.TrimSpace(reason)}
-		if p.Delete, p.Action = enabled, "enabled through the API"; !enabled {
+		p.Delete, p.Action = enabled, "enabled through the API"
+		if !enabled {
 			p.Action = strings.TrimSuffix("disabled through the API: "+p.Override.Reason, ": ")
 		}
 		return []state.Put{p}, nil

@@ -122,7 +122,8 @@ func (v *View) setImage(p *state.Put, was *Image, s ImageSettings) error {
 		attrMinDisk: numberText(int64(s.MinDisk)), attrMinRAM: numberText(int64(s.MinRAM)),
 		attrProtected: flagText(s.Protected), attrHidden: flagText(s.Hidden),
 	} {
-		if attributes[key] = value; value == "" {
+		attributes[key] = value
+		if value == "" {
 			delete(attributes, key)
 		}
 	}
@@ -260,7 +261,8 @@ func (v *View) ImportImage(ctx context.Context, id, source string) error {
 	if err != nil || !spec.IsURL(source) || u.Host == "" || len(source) > maxPropertyValue {
 		return Errorf(Invalid, "The source of an image is an http or https URL of at most %d bytes.", maxPropertyValue)
 	}
-	if u.Host = strings.ToLower(u.Host); spec.WithoutLogins(u.String()) != u.String() {
+	u.Host = strings.ToLower(u.Host)
+	if spec.WithoutLogins(u.String()) != u.String() {
 		return Errorf(Invalid, "A URL with a login can't be imported. Upload the file.")
 	}
 	return v.editImage(ctx, id, func(image *Image, p *state.Put) error {

@@ -202,7 +202,8 @@ func (v *View) ImageAt(a spec.Address) *Image {
 			image.DiskFormat, image.ContainerFormat = "vmdk", "ova"
 		}
 	}
-	if image.Properties = v.fixedProperties(image); image.Object != nil {
+	image.Properties = v.fixedProperties(image)
+	if image.Object != nil {
 		image.setFromObject(image.Object)
 	}
 	if image.Shared {

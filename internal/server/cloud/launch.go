@@ -55,7 +55,8 @@ type Launch struct {
 // Launch commits new servers and returns them. Their hosts are chosen afterwards.
 func (v *View) Launch(ctx context.Context, l Launch) ([]*Server, error) {
 	l.Min = max(l.Min, 1)
-	if l.Max = cmp.Or(l.Max, l.Min); l.Min > l.Max {
+	l.Max = cmp.Or(l.Max, l.Min)
+	if l.Min > l.Max {
 		return nil, Errorf(Invalid, "min_count must be <= max_count")
 	}
 	if l.Min > maxLaunch {
@@ -162,7 +163,8 @@ func (v *View) blockFor(l *Launch) (*spec.Instance, error) {
 		OnPoweroff: spec.OffStop, // As in Nova, a guest that powers itself off stays off.
 		Resize:     confirmedByClient(),
 	}
-	if in.Pool, err = v.PoolFor(flavor.Block.ExtraSpecs[PoolKey]); err != nil {
+	in.Pool, err = v.PoolFor(flavor.Block.ExtraSpecs[PoolKey])
+	if err != nil {
 		return nil, err
 	}
 	for _, resolve := range []func(*Launch, *spec.Instance) error{
@@ -296,7 +298,8 @@ func (v *View) setNICs(l *Launch, in *spec.Instance) error {
 
 // setAccess sets the key pair and the user data.
 func (v *View) setAccess(l *Launch, in *spec.Instance) (err error) {
-	if in.Keypair, err = v.keypairNamed(l.Keypair); err != nil {
+	in.Keypair, err = v.keypairNamed(l.Keypair)
+	if err != nil {
 		return err
 	}
 	in.UserData, err = v.sealUserData(l.UserData)

@@ -142,7 +142,8 @@ func (v *View) UpdateNetwork(ctx context.Context, id string, e NetworkEdit) erro
 // DeleteNetwork deletes a network without ports, and its subnets. Its VLAN is free once the last guest has left it.
 func (v *View) DeleteNetwork(ctx context.Context, id string) error {
 	return v.editNetwork(ctx, id, func(p *state.Put) error {
-		if p.Delete, p.Action = true, "delete"; len(v.portsOn(p.Address)) > 0 {
+		p.Delete, p.Action = true, "delete"
+		if len(v.portsOn(p.Address)) > 0 {
 			return Errorf(Conflict, "Network %s is in use: one or more ports are still on it.", id).Because(InUse)
 		}
 		return nil

@@ -28,7 +28,8 @@ func filterOfBlock(n spec.NIC) PortFilter {
 }
 
 func (f PortFilter) applyToBlock(n spec.NIC) spec.NIC {
-	if n.PortSecurity, n.AllowedAddresses = "", f.Allowed; f.Open {
+	n.PortSecurity, n.AllowedAddresses = "", f.Allowed
+	if f.Open {
 		n.PortSecurity = spec.PortSecurityOff
 	}
 	return n

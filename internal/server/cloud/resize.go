@@ -36,7 +36,8 @@ func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize
 			int64(flavor.Block.Ephemeral) < s.Have.Size.EphemeralMiB:
 			return Errorf(Invalid, "Unable to resize disk down: flavor %s has smaller disks.", flavor.Name)
 		}
-		if p.Block.Instance.Flavor = flavor.Address; s.Block().Adopt == nil { // An adopted guest keeps no old disks.
+		p.Block.Instance.Flavor = flavor.Address
+		if s.Block().Adopt == nil { // An adopted guest keeps no old disks.
 			p.Block.Instance.Resize = how
 		}
 		for key, value := range attributes {
@@ -119,7 +120,8 @@ func (v *View) Migrate(ctx context.Context, id string, m Migration) error {
 		if err != nil {
 			return AsInvalid(err)
 		}
-		if ask.Host = host.Address; ask.Host == s.Have.Host {
+		ask.Host = host.Address
+		if ask.Host == s.Have.Host {
 			return Errorf(Invalid, "Unable to migrate instance (%s) to current host (%s).", s.ID, m.Host)
 		}
 	}

@@ -134,7 +134,8 @@ func (v *View) resolveRemotes(g SecurityGroup, rules []Rule) (others []SecurityG
 		if err != nil {
 			return nil, err
 		}
-		if rules[i].Group = remote.Address; remote.ID != g.ID {
+		rules[i].Group = remote.Address
+		if remote.ID != g.ID {
 			others = append(others, remote)
 		}
 	}
@@ -173,13 +174,15 @@ func (v *View) appendRules(g SecurityGroup, p *state.Put, rules []Rule) error {
 	block := p.Block.SecurityGroup
 	for i := range rules {
 		r := &rules[i]
-		if r.ID = v.DeriveID(g.ID + " " + r.Key()); slices.Contains(block.Rules, r.SecurityRule) {
+		r.ID = v.DeriveID(g.ID + " " + r.Key())
+		if slices.Contains(block.Rules, r.SecurityRule) {
 			return Errorf(Conflict, "Security group rule already exists. Rule id is %s.", r.ID).Because(Duplicate)
 		}
 		if _, err := spec.ParseSecurityRule(r.String()); err != nil {
 			return Errorf(Invalid, "%s", Sentences(err.Error()))
 		}
-		if block.Rules = append(block.Rules, r.SecurityRule); len(block.Rules) > MaxRules {
+		block.Rules = append(block.Rules, r.SecurityRule)
+		if len(block.Rules) > MaxRules {
 			return checkRuleCount(len(block.Rules))
 		}
 		if r.RuleNote != (RuleNote{}) {

@@ -178,7 +178,8 @@ func (v *View) DeleteSecurityGroup(ctx context.Context, id string) error {
 		inUse := len(v.membersOf(g.Address)) > 0 || slices.ContainsFunc(ports, func(p *Port) bool {
 			return slices.Contains(p.SecurityGroups, g.ID)
 		})
-		if p.Delete, p.Action = true, "delete"; inUse {
+		p.Delete, p.Action = true, "delete"
+		if inUse {
 			return nil, Errorf(Conflict, "Security Group %s in use.", id).Because(InUse)
 		} else if g.Name == DefaultGroup && !v.IsAdmin() {
 			return nil, Errorf(Conflict, "Insufficient rights for removing default security group.")

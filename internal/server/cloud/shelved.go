@@ -35,7 +35,8 @@ func (v *View) shelvedImages(own func(spec.Address) bool) (all []*Image) {
 		image.Address, image.Name, image.Updated, image.Visibility = a, server.Name+"-shelved", s.At, VisibilityPrivate
 		image.DiskFormat, image.ContainerFormat, image.MinDisk = file.Disk.Format, "bare", image.Block.MinDisk
 		image.Properties = v.fixedProperties(image)
-		if image.Properties[PropertyInstance] = server.ID; file.FileBytes == 0 { // An unshelve may be writing to it.
+		image.Properties[PropertyInstance] = server.ID
+		if file.FileBytes == 0 { // An unshelve may be writing to it.
 			image.Block = nil
 		}
 		all = append(all, image)

@@ -130,7 +130,8 @@ func faultOf(s *Server, op *state.Operation) *state.Fault {
 		return &state.Fault{Code: plan.CodeFrozen, Message: Sentences("it is frozen: " + s.Have.Why), At: s.Updated}
 	case o != nil && o.Fault != nil && (s.Have == nil || o.Deleted || Task(o.Fault.Task) == TaskRebuild):
 		fault := *o.Fault
-		if fault.Message = Sentences(fault.Message); fault.Code == plan.CodeNoValidHost {
+		fault.Message = Sentences(fault.Message)
+		if fault.Code == plan.CodeNoValidHost {
 			fault.Message = noValidHost(o.Fault.Message)
 		}
 		return &fault

@@ -222,7 +222,8 @@ func (v *View) editSubnets(
 			return err
 		}
 		all, err := edit(s, slices.DeleteFunc(v.subnetsIn(p), func(other Subnet) bool { return other.ID == id }))
-		if p.Action = action; err == nil {
+		p.Action = action
+		if err == nil {
 			v.setSubnets(p, all)
 		}
 		return err

@@ -69,7 +69,8 @@ func (v *View) UploadVolume(ctx context.Context, n VolumeUpload) (*Image, error)
 func (n VolumeUpload) settingsFor(vol *Volume) (ImageSettings, error) {
 	s, pool := n.ImageSettings, vol.Have.Pool.Traits()
 	s.DiskFormat, s.ContainerFormat = cmp.Or(s.DiskFormat, pool.Format), cmp.Or(s.ContainerFormat, "bare")
-	if s.Visibility = cmp.Or(s.Visibility, VisibilityPrivate); vol.Image != nil {
+	s.Visibility = cmp.Or(s.Visibility, VisibilityPrivate)
+	if vol.Image != nil {
 		s.MinRAM = vol.Image.MinRAM
 	}
 	s.Properties = vol.ImageProperties()

@@ -105,7 +105,8 @@ func (v *View) volumes(selects func(spec.Address) bool) (all []*Volume) {
 func (v *View) volumeAt(a, attachedBy spec.Address) *Volume {
 	vol := &Volume{Item: Item[spec.Volume]{ID: v.IDOf(a), Name: a.Short(), Address: a}}
 	vol.Have, _ = v.State.Volumes.Get(string(a))
-	if vol.Block = v.State.Desired.Index.Volumes[a]; vol.Block != nil {
+	vol.Block = v.State.Desired.Index.Volumes[a]
+	if vol.Block != nil {
 		vol.Item = ItemOf(v, vol.Block)
 	} else if o, ok := v.State.Objects.Get(string(a)); ok {
 		vol.Object, vol.Block, vol.Name, vol.Created, vol.Updated = o, o.Block.Volume, o.Name, o.Created, o.Updated

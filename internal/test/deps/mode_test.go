@@ -34,7 +34,8 @@ func TestOneAnswerForHostMode(t *testing.T) {
 				if !ok || l.info.Uses[use.Sel] != mode || l.isBelow(file, module+"spec") {
 					continue
 				}
-				if used[name] = true; modeUsers[name] == "" {
+				used[name] = true
+				if modeUsers[name] == "" {
 					t.Errorf("%s: use State.HostMode or State.ModeOf", l.fset.Position(use.Pos()))
 				}
 			}

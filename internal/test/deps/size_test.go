@@ -4,13 +4,15 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"slices"
 	"testing"
 )
 
-// The lengths beyond which a function or a file is split. Tests don't count.
+// The lengths beyond which a function or a file is split. Tests don't count. A function is measured in statements, so
+// nothing is gained by squeezing two into a line.
 const (
-	maxFunctionLines = 60
-	maxFileLines     = 500
+	maxFunctionStatements = 55
+	maxFileLines          = 500
 )
 
 func TestSizes(t *testing.T) {
@@ -20,14 +22,60 @@ func TestSizes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text := set.File(file.Pos())
-		if text.LineCount() > maxFileLines {
-			t.Errorf("%s has %d lines, the limit is %d", name, text.LineCount(), maxFileLines)
+		if lines := set.File(file.Pos()).LineCount(); lines > maxFileLines {
+			t.Errorf("%s has %d lines, the limit is %d", name, lines, maxFileLines)
 		}
 		for _, decl := range file.Decls {
-			length := text.Line(decl.End()) - text.Line(decl.Pos()) + 1
-			if f, ok := decl.(*ast.FuncDecl); ok && length > maxFunctionLines {
-				t.Errorf("%s: %s has %d lines, the limit is %d", name, f.Name, length, maxFunctionLines)
+			if f, ok := decl.(*ast.FuncDecl); ok && countStatements(f) > maxFunctionStatements {
+				t.Errorf("%s: %s has %d statements, the limit is %d",
+					name, f.Name, countStatements(f), maxFunctionStatements)
+			}
+		}
+	}
+}
+
+// countStatements includes those in the heads of other statements, and in function literals.
+func countStatements(root ast.Node) (n int) {
+	for node := range ast.Preorder(root) {
+		switch node.(type) {
+		case *ast.BlockStmt:
+		case ast.Stmt:
+			n++
+		}
+	}
+	return n
+}
+
+// The head of an if or a switch may set variables for its condition. An assignment to a field or an element outlasts
+// the statement, and is overlooked there.
+func TestHeadsAssignOnlyVariables(t *testing.T) {
+	isNoVariable := func(x ast.Expr) bool {
+		_, isName := x.(*ast.Ident)
+		return !isName
+	}
+	for _, name := range goFiles(t) {
+		set := token.NewFileSet()
+		file, err := parser.ParseFile(set, "../../../"+name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			var head ast.Stmt
+			switch s := node.(type) {
+			case *ast.IfStmt:
+				head = s.Init
+			case *ast.SwitchStmt:
+				head = s.Init
+			}
+			var assigned []ast.Expr
+			switch s := head.(type) {
+			case *ast.AssignStmt:
+				assigned = s.Lhs
+			case *ast.IncDecStmt:
+				assigned = []ast.Expr{s.X}
+			}
+			if slices.ContainsFunc(assigned, isNoVariable) {
+				t.Errorf("%s:%d: give this assignment a line of its own", name, set.Position(head.Pos()).Line)
 			}
 		}
 	}

@@ -68,7 +68,8 @@ func serve(f *fleet, settings string) *kept {
 	})
 	socket := filepath.Join(data, "sock")
 	f.env = []string{"NOVAPLAN_ADDR=" + socket}
-	if k.api, err = (client.Remote{Addresses: []string{socket}}).Open(); err != nil {
+	k.api, err = (client.Remote{Addresses: []string{socket}}).Open()
+	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(k.api.Close)

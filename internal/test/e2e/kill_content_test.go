@@ -105,7 +105,8 @@ func (k *trial) observe(disk string, now content) {
 	}
 	delete(k.approved, disk)
 	k.replaced = slices.DeleteFunc(k.replaced, func(c content) bool { return c == now }) // It is out of the trash.
-	if k.newest[disk] = now; now == noDisk {
+	k.newest[disk] = now
+	if now == noDisk {
 		delete(k.newest, disk)
 	}
 }

@@ -158,7 +158,8 @@ func (f *fleet) accounted() {
 	for _, line := range f.files() {
 		_, name, _ := strings.Cut(line, " ")
 		_, has := known[name]
-		if known[name] = true; !has && !strings.HasSuffix(name, ".label") {
+		known[name] = true
+		if !has && !strings.HasSuffix(name, ".label") {
 			f.t.Errorf("%s is on no record", line)
 		}
 	}

@@ -113,7 +113,8 @@ const answerWithin = 10 * time.Second
 // running lists the domains that run on a host.
 func (h *watched) running() (names []string, err error) {
 	if h.wire == nil {
-		if h.wire, err = net.DialTimeout("unix", h.socket, answerWithin); err != nil {
+		h.wire, err = net.DialTimeout("unix", h.socket, answerWithin)
+		if err != nil {
 			h.wire = nil
 			return nil, err
 		}

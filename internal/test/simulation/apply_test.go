@@ -120,7 +120,8 @@ func planAndApprove(
 	ctx context.Context, c *reconcile.Controller, part *spec.Spec, opts planner.Options, request string,
 ) attempt {
 	a := attempt{part: part}
-	if a.plan, _, a.err = c.Plan(ctx, part, opts); a.err == nil {
+	a.plan, _, a.err = c.Plan(ctx, part, opts)
+	if a.err == nil {
 		a.approved, a.err = c.Approve(ctx, planner.Approval{
 			Spec: part, Options: opts, Base: a.plan.Base, Digest: a.plan.Digest, By: "simulated", Request: request,
 		})

@@ -114,7 +114,8 @@ func (s *simulation) askWith(part *spec.Spec, a planner.Ask) (ids []string) {
 		err = fmt.Errorf("refused: %+v", plan.Errors)
 	}
 	var approved planner.Approved
-	if s.requests++; err == nil {
+	s.requests++
+	if err == nil {
 		approved, err = c.Approve(ctx, planner.Approval{
 			Spec: part, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated",
 			Request: fmt.Sprintf("once-%d", s.requests),

@@ -70,7 +70,8 @@ type version struct {
 func (d *guestDisk) note() {
 	var from time.Time
 	if n := len(d.history); n > 0 {
-		if from, d.history[n-1].until = d.history[n-1].until, time.Now(); d.history[n-1].data == d.now.data {
+		from, d.history[n-1].until = d.history[n-1].until, time.Now()
+		if d.history[n-1].data == d.now.data {
 			return
 		}
 	}
@@ -91,7 +92,8 @@ var volumeName = regexp.MustCompile(`np-([0-9a-f-]{36})-volume`)
 func identify(guest string, disks []sim.DiskView) []diskID {
 	ids, data := make([]diskID, len(disks)), 0
 	for i, d := range disks {
-		switch ids[i] = (diskID{guest, string(d.Role)}); d.Role {
+		ids[i] = (diskID{guest, string(d.Role)})
+		switch d.Role {
 		case hypervisor.DiskSwap:
 			ids[i] = diskID{}
 		case hypervisor.DiskVolume:

@@ -204,7 +204,8 @@ const byOperator = "operator"
 // requestFence asks for a host to be fenced. Operators give their word only for a host that is off.
 func (s *simulation) requestFence(host string) {
 	r := planner.FenceRequest{Host: hostAddress(host), By: byOperator, IfSilent: s.random.IntN(3) == 0}
-	if r.ByHand = s.random.IntN(3) == 0; r.ByHand {
+	r.ByHand = s.random.IntN(3) == 0
+	if r.ByHand {
 		s.startOutage(host, sim.Down, 2*time.Minute)
 	}
 	if m, c := s.pickController(); c != nil {

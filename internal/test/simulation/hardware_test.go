@@ -82,7 +82,8 @@ func (s *simulation) checkHardware(truth sim.Truth, st state.State) {
 			continue
 		}
 		take := func(what string, amount, limit int64) {
-			if used[d.Host+what] += amount; used[d.Host+what] > limit {
+			used[d.Host+what] += amount
+			if used[d.Host+what] > limit {
 				s.failf("I5: %s and another guest have %s of %s", d.Name, what, d.Host)
 			}
 		}

@@ -111,10 +111,14 @@ func (s *simulation) followLegacyGuests() {
 	truth, st := s.world.Truth(), s.newestRecord()
 	for _, g := range s.workload.storage.legacy {
 		d, defined := findDomain(truth, g.uuid)
-		if _, g.recorded = st.Instances.Get(string(g.address())); g.recorded {
+		_, g.recorded = st.Instances.Get(string(g.address()))
+		if g.recorded {
 			g.power = spec.Running
-		} else if g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""; d.Power.Active() {
-			g.power = spec.Running
+		} else {
+			g.wanted, g.power, g.pool = g.wanted && defined, spec.Stopped, ""
+			if d.Power.Active() {
+				g.power = spec.Running
+			}
 		}
 		s.undefineLeftovers(truth, g)
 		if defined && d.Stamp == nil && d.Definition.MemoryMiB != legacyMiB { // It was given back with an edit.

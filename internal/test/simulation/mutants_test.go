@@ -64,7 +64,8 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(bug[1], func(t *testing.T) {
 			t.Parallel()
 			for i, tr := range trials {
-				if tr.Bug = bug[1]; findsBug(t, tr, controls[i]) {
+				tr.Bug = bug[1]
+				if findsBug(t, tr, controls[i]) {
 					return
 				}
 			}

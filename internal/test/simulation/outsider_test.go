@@ -194,7 +194,8 @@ func (s *simulation) cloneDisk() {
 		c.file = s.respell(c.host, c.file, name)
 	}
 	var err error
-	if c.uuid, err = s.world.CloneDisk(c.host, name, c.file); err != nil {
+	c.uuid, err = s.world.CloneDisk(c.host, name, c.file)
+	if err != nil {
 		return
 	}
 	s.log("somebody clones %s on %s", c.file, c.host)

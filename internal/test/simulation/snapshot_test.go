@@ -113,7 +113,8 @@ func (s *simulation) noteFilledVolumes(st state.State) {
 		case op.Kind == state.OfDisks:
 			c.takes[id] = op
 		case (op.Kind == state.FromSnapshot || op.Action == state.RestoreVolume) && !c.filled[id]:
-			if c.filled[id] = true; last[op.Volume.UUID] == nil || op.Ended.After(last[op.Volume.UUID].Ended) {
+			c.filled[id] = true
+			if last[op.Volume.UUID] == nil || op.Ended.After(last[op.Volume.UUID].Ended) {
 				last[op.Volume.UUID] = op
 			}
 		}

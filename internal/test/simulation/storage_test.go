@@ -166,7 +166,8 @@ func (v *volume) addTo(s *spec.Spec) {
 
 // addSource makes the block of a volume that of a copy.
 func (v *volume) addSource(s *spec.Spec, block *spec.Volume) {
-	if block.Size = max(v.size, v.source.size); !v.bySnapshot {
+	block.Size = max(v.size, v.source.size)
+	if !v.bySnapshot {
 		block.SourceVolume = v.source.address()
 		return
 	}

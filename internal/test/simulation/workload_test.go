@@ -237,7 +237,8 @@ func (s *simulation) editWorkload() string {
 		return fmt.Sprintf("%s what doesn't get on", w.onTimeout)
 	case 12:
 		end := []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}[s.random.IntN(2)]
-		if b.resize = (&spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end}); s.random.IntN(
+		b.resize = (&spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end})
+		if s.random.IntN(
 			2) == 0 {
 			b.resize = nil
 		}

@@ -80,7 +80,8 @@ func choosePool(given *input.Given, address spec.Address) state.Pool {
 	}
 	best, counts := given.PoolOf(&spec.Instance{Pool: given.Spec.Pools[0].Address}), map[state.Pool]int{}
 	for _, in := range given.State.Instances.All() {
-		if counts[in.Pool]++; counts[in.Pool] > counts[best] {
+		counts[in.Pool]++
+		if counts[in.Pool] > counts[best] {
 			best = in.Pool
 		}
 	}

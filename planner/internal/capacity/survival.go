@@ -152,7 +152,8 @@ func (t *trial) run(visit func(l *loss, destinations []int, absorbed bool)) {
 }
 
 func (t *trial) noteFailure(l *loss, found placement.Solution) {
-	if t.result.Failing = append(t.result.Failing, l.name); len(t.messages) == maxExplained {
+	t.result.Failing = append(t.result.Failing, l.name)
+	if len(t.messages) == maxExplained {
 		if found.Outcome == placement.GaveUp {
 			t.undecided = append(t.undecided, l.name)
 		}
@@ -193,7 +194,8 @@ func CheckSurvival(
 	}
 	out.Survival = &t.result
 	for k, m := range t.messages {
-		if m.Source, m.Blocks = given.Spec.Scheduler.Source, blocks; !blocks {
+		m.Source, m.Blocks = given.Spec.Scheduler.Source, blocks
+		if !blocks {
 			out.Warn(m)
 			continue
 		}

@@ -41,7 +41,8 @@ func (c *Creator) buildInstance(
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
 		HardwareVersion: c.given.State.NewHardwareVersion(),
 	}
-	if b.BootImage = c.volumes.BootImage(in); in.Image != "" {
+	b.BootImage = c.volumes.BootImage(in)
+	if in.Image != "" {
 		b.TakeImage(q.Image, c.given.State.Level)
 	}
 	if c.given.SupportsSecurity() {

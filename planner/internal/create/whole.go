@@ -57,7 +57,8 @@ func (c *Creator) searchHosts(rs []*placement.Request, makeRoom RoomMaker, told 
 	for len(rs) > 0 {
 		found := c.picker.Search(rs)
 		if advice := ""; found.Outcome != placement.Found && isRoomUnknown(told) {
-			if found.Hosts, advice = makeRoom(rs); advice != "" && advice != told {
+			found.Hosts, advice = makeRoom(rs)
+			if advice != "" && advice != told {
 				c.draft.Warn(plan.Message{Code: schedule.CodeOfAdvice(advice), Address: rs[0].Instance,
 					Summary: describeLack(rs[0]) + advice})
 				told = advice

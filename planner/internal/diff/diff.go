@@ -248,7 +248,8 @@ func (c *comparison) sortShelved(in *spec.Instance, s *state.Shelved) {
 	if guard.RefuseLocked(c.draft, inst, in.Locked, "unshelve") {
 		return
 	}
-	if inst.Shelved = c.hosts.Readable(s); inst.Shelved == nil {
+	inst.Shelved = c.hosts.Readable(s)
+	if inst.Shelved == nil {
 		c.draft.Fail(plan.Message{Code: plan.CodeHostUnreachable, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s can't come back: its images are on %s, which can't be looked at",
 				in.Address, fleet.DescribeHolders(c.given, s)),

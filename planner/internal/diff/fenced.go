@@ -84,7 +84,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 	case ask.Action == plan.AskRevert:
 		c.updater.ConfirmOrRevert(inst, ask)
 	default:
-		if inst.NewPools = survey.FindPoolsElsewhere(c.given, c.hosts, inst.Have); inst.NewPools == nil {
+		inst.NewPools = survey.FindPoolsElsewhere(c.given, c.hosts, inst.Have)
+		if inst.NewPools == nil {
 			survey.WarnUnusableDisks(c.given, c.hosts, c.draft, inst)
 		}
 		if oneoff.RestoreLost(c.given, c.draft, inst, ask) {

@@ -69,7 +69,8 @@ func (r *review) showMoves(was, is *spec.Spec, follow func(spec.Address) spec.Ad
 		if now == head.Address {
 			continue
 		}
-		if moves[head.Address] = now; !r.isMentioned(now) {
+		moves[head.Address] = now
+		if !r.isMentioned(now) {
 			ch := newLine(now, plan.ReasonBlockEdited, "renamed")
 			ch.Attributes = []plan.AttributeChange{{Name: "address", Old: string(head.Address), New: string(now)}}
 			r.added = append(r.added, ch)

@@ -76,7 +76,8 @@ func compareFences(was, is []spec.Fence) []plan.AttributeChange {
 func describeFences(all []spec.Fence) string {
 	names := make([]string, len(all))
 	for i, f := range all {
-		if names[i] = f.Agent; f.Level > 1 {
+		names[i] = f.Agent
+		if f.Level > 1 {
 			names[i] += fmt.Sprintf(" (level %d)", f.Level)
 		}
 	}

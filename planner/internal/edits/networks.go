@@ -143,7 +143,8 @@ func formatAllocationPool(n *spec.Network) string {
 func formatRoutes(n *spec.Network) string {
 	all := make([]string, len(n.Routes))
 	for i, r := range n.Routes {
-		if all[i] = spec.CanonicalIP(r.To) + " via " + spec.CanonicalIP(r.Via); r.Metric > 0 {
+		all[i] = spec.CanonicalIP(r.To) + " via " + spec.CanonicalIP(r.Via)
+		if r.Metric > 0 {
 			all[i] += fmt.Sprint(" metric ", r.Metric)
 		}
 	}

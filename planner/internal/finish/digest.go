@@ -74,7 +74,8 @@ func withoutPlacement(p *plan.Plan) *plan.Plan {
 			counted[op.Instance], op.Reason = true, state.Reason{}
 		}
 		op.ID, op.From, op.To, op.After = "", "", "", nil
-		if op.KeptAssignment = nil; op.Assignment != nil {
+		op.KeptAssignment = nil
+		if op.Assignment != nil {
 			op.Assignment = &hardware.Assignment{Needs: op.Assignment.Needs}
 		}
 		if op.Build != nil {

@@ -47,7 +47,8 @@ func newEdit(base, next *spec.Spec, exists, isExempt func(spec.Address) bool) *e
 		}
 	}
 	mode := ifEdited
-	if ed.takenModules = ed.modules.targets(); len(ed.takenModules) > 0 {
+	ed.takenModules = ed.modules.targets()
+	if len(ed.takenModules) > 0 {
 		mode = always // An unedited instance may have to follow its module.
 	}
 	ed.instances = ed.match(collectElements(ed, base.Instances, next.Instances, sameInstance, mode))
@@ -66,7 +67,8 @@ func (ed *edit) matchSnapshots() *match {
 	var old, fresh []element
 	had := map[spec.Address]bool{}
 	for _, s := range ed.base.Snapshots {
-		if had[s.Address] = ed.exists(s.Address); had[s.Address] {
+		had[s.Address] = ed.exists(s.Address)
+		if had[s.Address] {
 			old = append(old, element{address: s.Address, name: s.Name, source: s.Source, owner: string(s.Of())})
 		}
 	}

@@ -59,7 +59,8 @@ func (m *match) pairRenamed(clues []clue) {
 		var keys []string
 		for _, j := range now {
 			k := c.key(&m.fresh[j], fresh[m.fresh[j].address.Block()])
-			if is[k] = append(is[k], j); k != "" && len(is[k]) == 1 {
+			is[k] = append(is[k], j)
+			if k != "" && len(is[k]) == 1 {
 				keys = append(keys, k)
 			}
 		}

@@ -96,7 +96,8 @@ func (u *Updater) withMemberRules(members *state.Membership, in *spec.Instance, 
 				in.Address, len(rules)),
 			Detail: []string{"Members beyond that are not admitted. Name their subnet in cidr_blocks, or fewer ports."}}
 		// Only a proposal can be refused. Otherwise the members that have left must still be removed.
-		if m.Blocks = u.given.Desired.Base != nil && !isCurrent; m.Blocks {
+		m.Blocks = u.given.Desired.Base != nil && !isCurrent
+		if m.Blocks {
 			u.draft.Fail(m)
 		} else {
 			u.draft.WarnUnreached(m)

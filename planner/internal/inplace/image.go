@@ -98,7 +98,8 @@ func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
 		return false
 	}
 	then := *inst
-	if then.Have = inst.Have.From(*inst.Have.TakenBack); len(images.Diff(u.given, &then)) > 0 {
+	then.Have = inst.Have.From(*inst.Have.TakenBack)
+	if len(images.Diff(u.given, &then)) > 0 {
 		return false
 	}
 	kept, undone := inst.Have.Image.Short(), inst.Have.TakenBack.Image.Short()

@@ -30,7 +30,8 @@ func (u *Updater) revertMigration(inst *fleet.Instance, reason state.Reason) {
 	}
 	j := u.draft.Act(inst, state.Migrate, plan.ActRevert, reason)
 	j.Change.To, j.Change.Kind, op.Phase = op.To, op.Kind, state.Pending
-	if j.Change.Interrupts = inst.Domain != nil && inst.Domain.Power.Active(); j.Change.Interrupts {
+	j.Change.Interrupts = inst.Domain != nil && inst.Domain.Power.Active()
+	if j.Change.Interrupts {
 		op.Block = u.given.State.UpdateScope(inst.Want)
 	}
 	j.Op, j.From, j.To = op, inst.Host.Ordinal, u.hosts.Ordinal(op.To)

@@ -70,7 +70,8 @@ func describeReach(have, want *state.Setup) string {
 	}
 	if have.IO != want.IO || have.Tuning != want.Tuning {
 		rest := *want
-		if rest.IO, rest.Tuning = have.IO, have.Tuning; rest.Equal(have) {
+		rest.IO, rest.Tuning = have.IO, have.Tuning
+		if rest.Equal(have) {
 			return "no interruption; the limits apply at once"
 		}
 		return describeReach(have, &rest) + ", but the limits at once"

@@ -40,7 +40,8 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 		asked.TPM = spec.TPM{}
 	}
 	if flavor == nil { // It keeps what may have come from one.
-		if asked.SecureBoot = have.SecureBoot; !have.TPM.IsZero() && !inst.Want.GivesUpTPM() {
+		asked.SecureBoot = have.SecureBoot
+		if !have.TPM.IsZero() && !inst.Want.GivesUpTPM() {
 			asked.TPM = have.TPM
 		}
 	}

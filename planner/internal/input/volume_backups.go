@@ -25,7 +25,8 @@ type VolumeSource struct {
 func RestoredBackup(st state.State, v *state.Volume, ask *plan.Ask) (from VolumeSource, err error) {
 	q := state.BackupQuery{Fleet: st.Fleet, Instance: v.Address, UUID: v.UUID, ID: ask.Name}
 	if ask.From != "" {
-		if from.Store, err = st.StoreAt(ask.From, ask.Host); err != nil {
+		from.Store, err = st.StoreAt(ask.From, ask.Host)
+		if err != nil {
 			return from, err
 		}
 		q.Place = from.Store.String()
@@ -42,7 +43,8 @@ func RestoredBackup(st state.State, v *state.Volume, ask *plan.Ask) (from Volume
 		c := BackupCandidate(st, b, from.Store, ask.From != "", func(host spec.Address) (string, bool) {
 			return host.Short(), st.HostMode(host) == spec.ModeFenced
 		})
-		if c.Instance = v.Address; has {
+		c.Instance = v.Address
+		if has {
 			c.UUID = v.UUID
 		}
 		all = append(all, c)

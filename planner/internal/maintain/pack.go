@@ -42,7 +42,8 @@ func (r *balancer) pack() (before, after float64) {
 			defer r.undo(0)
 			return r.empty(hosts, r.extra.Part(placement.SearchWork/16))
 		})
-		if r.gaveUp = r.gaveUp || gaveUp; len(set) > len(best) {
+		r.gaveUp = r.gaveUp || gaveUp
+		if len(set) > len(best) {
 			best = set
 		}
 	}

@@ -263,7 +263,8 @@ func (r *roller) reportUnmovable(hosts []int, mayStop bool) {
 		m.Detail = append(m.Detail, fmt.Sprintf("%s on %s: %s", g.Address(), g.Host.Name(), r.unmovable[g]))
 		r.checkStoppable(g)
 	}
-	switch m.Summary = phrase.Count(len(m.Detail), "running guest", "running guests") + " can't move"; {
+	m.Summary = phrase.Count(len(m.Detail), "running guest", "running guests") + " can't move"
+	switch {
 	case len(m.Detail) == 0:
 	case mayStop:
 		m.Summary += ", and will be stopped and started again"

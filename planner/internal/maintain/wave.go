@@ -146,7 +146,8 @@ func (r *roller) whyStuck(hosts []int, guests []*guest) (why plan.Message) {
 	why = r.picker.DescribeFailure(rs, found)
 	_, bystanders := r.bystanders()
 	if found = r.picker.Index.MakeRoom(rs, bystanders, r.picker.Budget()); found.Outcome == placement.Found {
-		if why.Detail = []string{relocate.AdviseRoom(found)}; r.makesRoom {
+		why.Detail = []string{relocate.AdviseRoom(found)}
+		if r.makesRoom {
 			return plan.Message{}
 		}
 	} else if found.CutShort {

@@ -21,7 +21,8 @@ func Rollouts(given *input.Given, out *draft.Draft) (all []plan.Rollout) {
 		if j.Dropped || !takesGuestAway(j) || j.Op.Action == state.Stop || listed[a] || !given.Owns(a) {
 			continue
 		}
-		if listed[a], guests[scope] = true, append(guests[scope], a); len(guests[scope]) == 2 {
+		listed[a], guests[scope] = true, append(guests[scope], a)
+		if len(guests[scope]) == 2 {
 			scopes = append(scopes, scope)
 		}
 	}

@@ -194,7 +194,8 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 				continue
 			}
 			var err error
-			if *former.ip, err = al.takeNext(former.subnet, use("")); err != nil {
+			*former.ip, err = al.takeNext(former.subnet, use(""))
+			if err != nil {
 				al.reportUnassigned(in, former.subnet, err)
 				return false
 			}
@@ -225,7 +226,8 @@ func (al *Allocator) takeAgain(a *subnet, u Use) bool {
 // takeNext takes the lowest spare address of a subnet for u, which has none yet.
 func (al *Allocator) takeNext(a *subnet, u Use) (_ string, err error) {
 	for u.IP == "" || !al.rules.IsSpare(u) {
-		if u.IP, err = a.pool.Next(); err != nil {
+		u.IP, err = a.pool.Next()
+		if err != nil {
 			return "", err
 		}
 		if virtual, ok := al.rules.Virtual(u); ok { // One of IPv6 is too large to go through.

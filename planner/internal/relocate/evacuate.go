@@ -120,7 +120,8 @@ func fencedReason(h *fleet.Host) state.Reason {
 // reportUnevacuated reports the lost instances that fit on no other host.
 func (r *relocator) reportUnevacuated() {
 	if f := r.failures[allLost]; f != nil && len(r.todo.lost) > 0 {
-		if f.Address = r.todo.lost[0].Have.Host; f.Code != "" {
+		f.Address = r.todo.lost[0].Have.Host
+		if f.Code != "" {
 			r.draft.Warn(f.Message)
 		}
 		if f.advice != "" {

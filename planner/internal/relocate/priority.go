@@ -162,7 +162,8 @@ func (a *allotment) extend(rs []*placement.Request) bool {
 func (a *allotment) rearrange(rs []*placement.Request) bool {
 	m := a.mover
 	mayFit := m.future.HasRoomInTotal(rs[len(a.served):])
-	if a.gaveUp = mayFit && a.budget.IsSpent(); a.gaveUp || !mayFit {
+	a.gaveUp = mayFit && a.budget.IsSpent()
+	if a.gaveUp || !mayFit {
 		return false
 	}
 	a.vacate()

@@ -24,7 +24,8 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 			g.Priority = inst.Want.Priority
 		}
 		saved := guard.FindSavedFirmware(m.given, inst.Have)
-		if g.LacksFirmware = saved.LacksTPM || saved.LacksVariables; saved.Noun != "" {
+		g.LacksFirmware = saved.LacksTPM || saved.LacksVariables
+		if saved.Noun != "" {
 			g.FirmwareAge = max(time.Minute, m.given.Now.Sub(saved.At))
 		}
 		if to != "" && inst.Restore == nil {

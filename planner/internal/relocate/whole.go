@@ -144,7 +144,8 @@ func (r *relocator) makeRoom() (progress bool) {
 		r.lift(b.instances)
 		hosts, advice := r.mover.MakeRoom(r.moveRequests(b.instances))
 		r.putBack(b.instances)
-		if r.failureOf(b).advice = advice; hosts != nil {
+		r.failureOf(b).advice = advice
+		if hosts != nil {
 			r.leave(b.instances, hosts)
 			progress = true
 		}

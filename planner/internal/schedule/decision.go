@@ -21,7 +21,8 @@ func (pk *Picker) NoteDecision(q *placement.Request, at int) {
 		return
 	}
 	delete(pk.decisions, q.Instance)
-	if pk.decisionWork += len(pk.future.Hosts); pk.decisionWork <= maxDecisionWork {
+	pk.decisionWork += len(pk.future.Hosts)
+	if pk.decisionWork <= maxDecisionWork {
 		pk.decisions[q.Instance] = pk.given.Scheduler.Decision(pk.future, q, at)
 	}
 }

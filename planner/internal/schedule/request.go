@@ -161,7 +161,8 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 			pk.askForRunningCPU(q, inst.Have, d.CPUChoice)
 		}
 	}
-	if q.Demand = Demand(inst); inst.Resize != nil { // It will be resized on the new host.
+	q.Demand = Demand(inst)
+	if inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
 		q.Demand = placement.NewDemand(inst.Have.Assignment.Asked(), keptLive(inst), inst.Resize.Needs)
 		// A move for the sake of the resize is pointless if the disks can't grow. Other moves don't wait for that.
@@ -198,7 +199,8 @@ func (pk *Picker) AskForMachine(q *placement.Request, in *state.Instance) {
 
 // askForRunningCPU adds what a live move needs, for a guest that was started with a choice.
 func (pk *Picker) askForRunningCPU(q *placement.Request, in *state.Instance, running spec.CPUChoice) {
-	if q.CPU.Running = running; running.UsesBaseline() {
+	q.CPU.Running = running
+	if running.UsesBaseline() {
 		q.Built = pk.builtAs(in, running)
 	}
 	if i := pk.future.Find(in.Host); i >= 0 && in.VirtType == "kvm" &&

@@ -23,7 +23,8 @@ func RestoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
 		for k, place := range b.Places() {
 			r := &restorer{given: given, out: draft.New(given), inst: inst, source: b,
 				ask: &plan.Ask{Action: plan.AskRestore, Instance: inst.Address(), Disk: disks}}
-			if r.job.IDs = []string{b.ID}; k > 0 {
+			r.job.IDs = []string{b.ID}
+			if k > 0 {
 				r.job.Store = place
 			}
 			flaw := cmp.Or(r.candidate(b).Flaw, lacking)

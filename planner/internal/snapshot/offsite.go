@@ -19,7 +19,8 @@ import (
 // time of the backup.
 func newBackupJob(x *spec.Index, b *spec.Backup, tenant string) (job *state.BackupJob, err error) {
 	job = &state.BackupJob{}
-	if job.Store, err = offsiteStore(x, b.Bucket, b.Key); err == nil && b.CopyTo != "" {
+	job.Store, err = offsiteStore(x, b.Bucket, b.Key)
+	if err == nil && b.CopyTo != "" {
 		job.CopyTo, err = offsiteStore(x, b.CopyTo, b.Key)
 		job.CopyTo.Managed = true
 	}

@@ -138,7 +138,8 @@ func (r *restorer) decide(have *state.Instance) bool {
 	}
 	var err error
 	r.job.Disk = r.ask.Disk
-	if r.replaced, err = r.source.Replacements(have, r.ask.Disk); err != nil {
+	r.replaced, err = r.source.Replacements(have, r.ask.Disk)
+	if err != nil {
 		return r.refuse(plan.CodeTransition, err.Error())
 	}
 	for _, one := range r.replaced {

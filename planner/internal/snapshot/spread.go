@@ -42,7 +42,8 @@ func spreadFullCopies(given *input.Given, tt *timetable, due []*backup) {
 		}
 		share, tonight, then := total/int64(len(c.nights)), c.nights[0], c.nights[c.night]
 		// The margins keep disks that grow a little from changing nights back and forth.
-		if b.full = tonight < share && then > share+share/20 && then-tonight > c.bytes*3/2; b.full {
+		b.full = tonight < share && then > share+share/20 && then-tonight > c.bytes*3/2
+		if b.full {
 			c.nights[0], c.nights[c.night] = tonight+c.bytes, then-c.bytes
 		}
 	}

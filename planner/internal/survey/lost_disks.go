@@ -34,7 +34,8 @@ func FindLoss(given *input.Given, in *state.Instance, d *observed.Domain) Loss {
 		return loss
 	}
 	isActive := d != nil && d.Power.Active()
-	if loss.leaving = findNewPools(given, in, seen); isActive && !loss.leaving.LeavesPool() {
+	loss.leaving = findNewPools(given, in, seen)
+	if isActive && !loss.leaving.LeavesPool() {
 		return loss
 	}
 	for _, disk := range in.BackedUpDisks() {

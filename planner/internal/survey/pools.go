@@ -71,7 +71,8 @@ func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held
 			if !isNetworked(p.Path) || p.Why == "" {
 				continue
 			}
-			if affected[p] = append(affected[p], h.Address()); len(affected[p]) == 1 {
+			affected[p] = append(affected[p], h.Address())
+			if len(affected[p]) == 1 {
 				faults = append(faults, p)
 			}
 			if given.Options.Unasked {

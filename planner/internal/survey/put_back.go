@@ -145,7 +145,8 @@ func (m mender) report(file string, advice ...string) {
 		message.Summary = fmt.Sprintf("%s must not be stopped: it runs on %s, which is gone from %s",
 			a, file, m.inst.Host.Name())
 	}
-	if message.Blocks = isActive && m.hasJob(endsGuest); message.Blocks {
+	message.Blocks = isActive && m.hasJob(endsGuest)
+	if message.Blocks {
 		m.out.Fail(message)
 	} else if m.isSurveyed() || m.hasJob((*draft.Job).MayBoot) {
 		m.out.WarnUnreached(message)

@@ -145,7 +145,8 @@ func (l Loss) renameLogicalVolumes(j *draft.Job) {
 		if r.Pools == nil {
 			r.Pools = map[string]state.Pool{}
 		}
-		if r.Pools[d.Path] = pool; isBlank {
+		r.Pools[d.Path] = pool
+		if isBlank {
 			j.Change.Details = append(j.Change.Details,
 				d.Path+" stays in the trash until you purge it, in case it comes back")
 		}

@@ -26,7 +26,8 @@ func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spe
 	for i := range proposed.Hosts {
 		h := &proposed.Hosts[i]
 		first := len(base.Hosts) == 0 // The first targeted apply needs hosts.
-		if need[h.Address] = need[h.Address] || first; (need[h.Address] || pick(h.Address)) && !out[h.Address] {
+		need[h.Address] = need[h.Address] || first
+		if (need[h.Address] || pick(h.Address)) && !out[h.Address] {
 			need[h.Zone] = true
 		}
 	}

@@ -76,7 +76,8 @@ func readArchive(r *io.SectionReader) (*archive, error) {
 		if h.Typeflag != tar.TypeReg || isSparse(h) {
 			ar.odd[m.Name] = true
 		}
-		if m.Offset, err = r.Seek(0, io.SeekCurrent); err != nil {
+		m.Offset, err = r.Seek(0, io.SeekCurrent)
+		if err != nil {
 			return nil, err
 		}
 		ar.members = append(ar.members, m)

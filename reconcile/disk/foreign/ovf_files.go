@@ -82,12 +82,14 @@ func (d *Disk) locate(find Files) error {
 		names = []string{decoded, href}
 	}
 	for _, name := range names {
-		if d.Name = path.Clean(name); !fs.ValidPath(d.Name) || strings.Contains(name, `\`) || hasScheme(name) {
+		d.Name = path.Clean(name)
+		if !fs.ValidPath(d.Name) || strings.Contains(name, `\`) || hasScheme(name) {
 			return fmt.Errorf("the OVF names %.80q, and no file outside its own folder or archive is opened: "+
 				"put the file there, and its bare name into the OVF", href)
 		}
 		whole, err := find(d.Name)
-		if d.Parts = []Member{whole}; errors.Is(err, fs.ErrNotExist) {
+		d.Parts = []Member{whole}
+		if errors.Is(err, fs.ErrNotExist) {
 			err = d.locateChunks(find)
 		} else if err == nil && whole.Size < d.size {
 			return fmt.Errorf("%.80q is cut off: it has %d bytes, and the OVF says %d; copy or download it again, "+

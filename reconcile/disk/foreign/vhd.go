@@ -85,7 +85,8 @@ func VHDX(r *io.SectionReader) (int64, error) {
 		if item == nil {
 			return 0, errVHDX
 		}
-		if values[i], err = read(r, at+uint64(little.Uint32(item)), 8, "the metadata"); err != nil {
+		values[i], err = read(r, at+uint64(little.Uint32(item)), 8, "the metadata")
+		if err != nil {
 			return 0, err
 		}
 	}

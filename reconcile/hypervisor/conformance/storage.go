@@ -245,7 +245,8 @@ var errLocalEnd = errors.New("our own end failed")
 type failingWriter struct{ left int }
 
 func (w *failingWriter) Write(p []byte) (int, error) {
-	if w.left -= len(p); w.left < 0 {
+	w.left -= len(p)
+	if w.left < 0 {
 		return 0, errLocalEnd
 	}
 	return len(p), nil

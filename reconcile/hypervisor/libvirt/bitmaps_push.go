@@ -125,7 +125,8 @@ func (d bitmaps) pollOwnJobs(copies []backupCopy, progress func(hypervisor.JobPr
 		}
 		sum.BytesDone, sum.BytesTotal = sum.BytesDone+jobs[at].Done, sum.BytesTotal+jobs[at].Total
 	}
-	if sum.BytesRemaining = sum.BytesTotal - sum.BytesDone; progress != nil {
+	sum.BytesRemaining = sum.BytesTotal - sum.BytesDone
+	if progress != nil {
 		progress(sum)
 	}
 	return !slices.ContainsFunc(jobs, pushJob.isRunning), nil

@@ -87,7 +87,8 @@ func encodePull(copies []backupCopy, server string) string {
 func (doc backupXML) encode(copies []backupCopy) string {
 	for _, c := range copies {
 		d := backupDiskXML{Name: c.dev, Backup: "yes", Type: "file", Mode: "full", Driver: driverXML{"qcow2"}}
-		if d.Target = (&backupFileXML{c.to}); doc.Mode == "pull" {
+		d.Target = (&backupFileXML{c.to})
+		if doc.Mode == "pull" {
 			d.Target, d.Scratch = nil, d.Target
 		}
 		if c.usesMemory() {

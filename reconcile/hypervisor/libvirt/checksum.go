@@ -118,7 +118,8 @@ func (h *host) withHasher(
 					return rpc.StorageVolUpload(ref, bytes.NewReader(frames), 0, uint64(len(frames)), 0)
 				})
 			})
-			if file.ReadOnly = true; err != nil {
+			file.ReadOnly = true
+			if err != nil {
 				return err
 			}
 			return h.onCopier(ctx, s.id, append(slices.Clip(disks), file), run)

@@ -88,7 +88,8 @@ func (h *host) withConsoleLog(
 	}
 	defer h.destroyTransientPool(ctx, pool)
 	find := func(name string) (file logFile, err error) {
-		if file.volume, err = h.lookupInPool(ctx, pool, name); isNotFound(err) {
+		file.volume, err = h.lookupInPool(ctx, pool, name)
+		if isNotFound(err) {
 			return file, nil
 		} else if err != nil {
 			return file, err

@@ -40,7 +40,8 @@ func (h *host) CopyLayers(
 			})
 		})
 	}
-	if to.ReadOnly = true; err == nil {
+	to.ReadOnly = true
+	if err == nil {
 		err = c.compare(ctx, []domainxml.CopierSource{from, to})
 	}
 	return h.failChange("fill "+c.To.Path, err)

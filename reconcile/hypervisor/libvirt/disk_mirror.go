@@ -45,7 +45,8 @@ func (h *host) startMirror(
 			return err
 		}
 		size, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) { return diskSize(rpc, dom, dev) })
-		if target.Format = traits.Format; err == nil && size < volume.Bytes {
+		target.Format = traits.Format
+		if err == nil && size < volume.Bytes {
 			rest := domainxml.CopierSource{Path: to.Path, Offset: size, Length: volume.Bytes - size}
 			target.Length, err = size, h.withStaging(ctx, copierID(to.Path), func(s staging) error {
 				return s.fill(ctx, domainxml.CopierSource{}, rest, rest.Length, nil)

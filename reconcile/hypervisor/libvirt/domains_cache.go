@@ -87,7 +87,8 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	var active, onCeph, inactive []golibvirt.Domain
 	exists := map[golibvirt.UUID]bool{}
 	for _, r := range listed {
-		if exists[r.Dom.UUID] = true; !stateFromStats(r).isActive() {
+		exists[r.Dom.UUID] = true
+		if !stateFromStats(r).isActive() {
 			inactive = append(inactive, r.Dom)
 		} else if h.mayBeOnCeph(ctx, r.Dom) { // While Ceph hangs, a question about its disks would make QEMU hang too.
 			onCeph = append(onCeph, r.Dom)
@@ -198,7 +199,8 @@ func (l cachedListing) describe(
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.entries, id)
-	if now.domain = d; err == nil && d != nil && isSettled(d) && c.changedAt[id] <= l.began {
+	now.domain = d
+	if err == nil && d != nil && isSettled(d) && c.changedAt[id] <= l.began {
 		c.entries[id] = now
 	}
 	return d, err

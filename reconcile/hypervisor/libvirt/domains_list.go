@@ -248,7 +248,8 @@ func (h *host) describeJob(
 	waiting := state.state == golibvirt.DomainPaused
 	startingUp := waiting && golibvirt.DomainPausedReason(state.reason) == golibvirt.DomainPausedStartingUp
 	if startingUp && domain.Persistent { // A query of the job would wait for the start, and fill the connection.
-		if domain.Held = true; !h.hasStartJob(ctx, dom) {
+		domain.Held = true
+		if !h.hasStartJob(ctx, dom) {
 			domain.PauseReason = pauseReason(golibvirt.DomainPausedUnknown)
 		}
 		return nil

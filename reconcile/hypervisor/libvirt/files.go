@@ -72,7 +72,8 @@ func (h *host) statInPool(
 		if text == "" || !storagexml.IsTemporary(pool.Name) && !isInFolder(text, path.Dir(files[i])) {
 			continue
 		}
-		if infos[files[i]], err = storagexml.DecodeFileInfo(text); err != nil {
+		infos[files[i]], err = storagexml.DecodeFileInfo(text)
+		if err != nil {
 			return nil, err
 		}
 	}

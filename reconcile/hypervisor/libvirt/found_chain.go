@@ -53,7 +53,8 @@ func (h *host) readChain(
 			return dataFiles, nil
 		}
 		loops := below.Path == disk.Path || slices.Contains(disk.Backing, below.Path) || depth == maxChain
-		if disk.Backing = append(disk.Backing, below.Path); loops {
+		disk.Backing = append(disk.Backing, below.Path)
+		if loops {
 			return dataFiles, errBrokenChain
 		}
 		if foundxml.IsDevice(below.Path) {
@@ -112,7 +113,8 @@ func (h *host) backingFiles(ctx context.Context, dom golibvirt.Domain) ([]string
 // appendImage appends a file, and all that its headers lead to. A file that libvirt can't read ends the chain.
 func (h *host) appendImage(ctx context.Context, used []string, f foundxml.File) (_ []string, err error) {
 	if f.Volume != "" {
-		if f.Path, err = h.volumePath(ctx, f.Pool, f.Volume); f.Path == "" {
+		f.Path, err = h.volumePath(ctx, f.Pool, f.Volume)
+		if f.Path == "" {
 			return used, err
 		}
 	}

@@ -58,7 +58,8 @@ func peekDevice(rpc *golibvirt.Libvirt, device string) (head []byte, err error) 
 func (h *host) sampleDevices(ctx context.Context, disks []hypervisor.FoundDisk) (err error) {
 	for i := range disks {
 		if d := &disks[i]; d.Block && d.Ceph == nil && !d.CDROM {
-			if d.Sample, err = h.sampleDevice(ctx, d.Path); err != nil && !isFileMissing(err) {
+			d.Sample, err = h.sampleDevice(ctx, d.Path)
+			if err != nil && !isFileMissing(err) {
 				return err
 			}
 		}

@@ -75,7 +75,8 @@ func (h *host) locateVolumes(ctx context.Context, def *foundDefinition) error {
 			continue
 		}
 		disk := &found.Disks[i]
-		switch disk.Path = named.Path; {
+		disk.Path = named.Path
+		switch {
 		case disk.Path == "":
 			def.lostVolumes[disk.Target] = "the volume " + named.Volume + " of pool " + named.Pool
 			prevent(found, disk.Target+" is "+def.lostVolumes[disk.Target]+", which has no path",
@@ -148,7 +149,8 @@ func (h *host) measureDisk(
 	if reply.Is(err) && isFile {
 		return unread
 	}
-	if disk.Bytes = bytes; open >= 0 && err == nil {
+	disk.Bytes = bytes
+	if open >= 0 && err == nil {
 		checkOpenDisk(&def.Found, disk, unread)
 		disk.Backing = live[open].Backing
 	}

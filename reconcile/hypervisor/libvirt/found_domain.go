@@ -48,7 +48,8 @@ func (h *host) inspectDisks(ctx context.Context, dom golibvirt.Domain) (found hy
 		return found, err
 	}
 	found.Disks = def.Disks
-	if found.Obstacles, err = foundxml.HiddenDisks(def.text); err != nil {
+	found.Obstacles, err = foundxml.HiddenDisks(def.text)
+	if err != nil {
 		return found, err
 	}
 	return found, h.checkSnapshots(ctx, dom, &found)
@@ -95,7 +96,8 @@ func (h *host) readFound(
 // describeFound reads a domain's XML, with the paths that its volumes have on this host.
 func (h *host) describeFound(ctx context.Context, text string) (def *foundDefinition, err error) {
 	def = &foundDefinition{text: text, lostVolumes: map[string]string{}}
-	if def.Found, err = foundxml.Describe(text); err == nil {
+	def.Found, err = foundxml.Describe(text)
+	if err == nil {
 		def.chains, err = foundxml.Chains(text)
 	}
 	if err != nil {

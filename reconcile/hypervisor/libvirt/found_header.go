@@ -58,7 +58,8 @@ func (h *host) readImage(ctx context.Context, name, format string) (f imageFile,
 		return f, fmt.Errorf("%s: %w: it is no file", name, hypervisor.ErrNotFound)
 	}
 	read := func(ref golibvirt.StorageVol) (err error) {
-		if f.FoundFile, err = h.readFoundFile(ctx, ref); err == nil && f.FileBytes > 0 {
+		f.FoundFile, err = h.readFoundFile(ctx, ref)
+		if err == nil && f.FileBytes > 0 {
 			f.head, err = h.readHead(ctx, ref, min(headBytes, f.FileBytes))
 		}
 		return err

@@ -98,7 +98,8 @@ func (h *host) readFoundFile(ctx context.Context, ref golibvirt.StorageVol) (fil
 }
 
 func decodeFoundFile(text string) (file hypervisor.FoundFile, err error) {
-	if file.Volume, err = storagexml.DecodeVolume(text); err != nil {
+	file.Volume, err = storagexml.DecodeVolume(text)
+	if err != nil {
 		return file, err
 	}
 	var doc struct {

@@ -37,7 +37,8 @@ func (q *pendingJobQueries) begin(id golibvirt.UUID, timeout time.Duration) bool
 	if q.open == nil {
 		q.since, q.open = map[golibvirt.UUID]time.Time{}, map[golibvirt.UUID]int{}
 	}
-	if q.open[id]++; q.open[id] == 1 {
+	q.open[id]++
+	if q.open[id] == 1 {
 		q.since[id] = time.Now()
 	}
 	return true
@@ -46,7 +47,8 @@ func (q *pendingJobQueries) begin(id golibvirt.UUID, timeout time.Duration) bool
 func (q *pendingJobQueries) end(id golibvirt.UUID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.open[id]--; q.open[id] == 0 {
+	q.open[id]--
+	if q.open[id] == 0 {
 		delete(q.open, id)
 		delete(q.since, id)
 	}

@@ -99,7 +99,8 @@ func watchTestGuest(
 		if err != nil && !errors.As(err, new(golibvirt.Error)) { // After a refusal, the event is on its way.
 			return got, err
 		}
-		if got.cpuTime = max(got.cpuTime, time.Duration(now)-time.Duration(before)); got.cpuTime > budget {
+		got.cpuTime = max(got.cpuTime, time.Duration(now)-time.Duration(before))
+		if got.cpuTime > budget {
 			got.fault = fmt.Sprintf("is still in its firmware after %.1f s of CPU time", got.cpuTime.Seconds())
 		}
 		if state == uint8(golibvirt.DomainPaused) { // QEMU also pauses for a moment when it shuts down.

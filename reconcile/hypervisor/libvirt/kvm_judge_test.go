@@ -24,7 +24,8 @@ func TestJudgeKVM(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fault, err := judgeKVM(t.Context(), func(_ string, budget time.Duration) (testGuestOutcome, error) {
 				got := c.runs[0]
-				if c.runs = c.runs[1:]; got.cpuTime > budget {
+				c.runs = c.runs[1:]
+				if got.cpuTime > budget {
 					got.fault = "is slow"
 				}
 				return got, nil

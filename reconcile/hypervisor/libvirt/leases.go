@@ -156,7 +156,8 @@ func (h *host) ProbeLease(ctx context.Context, dir, id string) (probe hypervisor
 			return nil
 		}
 		probe.Evidence = "sanlock hasn't ended the lease of " + who
-		if probe.Expired, err = d.judge(ctx, space, other); probe.Expired {
+		probe.Expired, err = d.judge(ctx, space, other)
+		if probe.Expired {
 			probe.Evidence = "sanlock has given another host a lease of " + who + ", as " + h.name + " shows"
 		}
 		probe.Undecided = !probe.Expired

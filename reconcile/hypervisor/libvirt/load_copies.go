@@ -212,7 +212,8 @@ func (w *comparingWriter) zero(offset, length int64) error {
 // start runs a request that changes length bytes, as soon as it has its turn.
 func (w *comparingWriter) start(length int64, request func() error) error {
 	w.requests.Go(request)
-	if w.unflushed += length; w.unflushed >= flushBytes {
+	w.unflushed += length
+	if w.unflushed >= flushBytes {
 		w.unflushed = 0
 		w.requests.Go(w.to.Flush)
 	}

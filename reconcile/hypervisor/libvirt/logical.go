@@ -33,7 +33,8 @@ type volumeGroup struct {
 // findGroup returns a group if the host has an active pool for it.
 func (h *host) findGroup(ctx context.Context, dir string) (g volumeGroup, err error) {
 	g = volumeGroup{h: h, path: path.Clean(dir)}
-	if g.ref, err = h.findActivePool(hypervisor.ForMeasuring(ctx), g.path); err != nil {
+	g.ref, err = h.findActivePool(hypervisor.ForMeasuring(ctx), g.path)
+	if err != nil {
 		return g, err
 	}
 	doc, err := h.readPoolXML(ctx, g.ref)
@@ -137,7 +138,8 @@ func (g volumeGroup) activate(ctx context.Context) error {
 func (g *volumeGroup) scan(ctx context.Context) error {
 	err := g.h.refreshPool(ctx, g.ref)
 	if reply.Is(err) {
-		if *g, err = g.h.openGroup(ctx, g.path); err == nil {
+		*g, err = g.h.openGroup(ctx, g.path)
+		if err == nil {
 			err = g.explain(ctx, g.h.refreshPool(ctx, g.ref))
 		}
 	}

@@ -95,13 +95,15 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, err
 	}
-	if args.source, err = h.readMigrationSource(ctx, live); err != nil {
+	args.source, err = h.readMigrationSource(ctx, live)
+	if err != nil {
 		return args, err
 	}
 	if req.SynchronousWrites && (args.source.libvirt < 8_000_000 || args.source.qemu < 7_002_000) {
 		return args, fmt.Errorf("%w: synchronous writes need libvirt 8.0 and QEMU 7.2", hypervisor.ErrUnsupported)
 	}
-	if args.disks, err = h.readMigratedDisks(ctx, dom, req, live); err != nil {
+	args.disks, err = h.readMigratedDisks(ctx, dom, req, live)
+	if err != nil {
 		return args, err
 	}
 	if live, err = args.disks.keepThin(live); err != nil {
@@ -116,7 +118,8 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, err
 	}
-	if args.params, err = migrationParams(req, live, persistent); err != nil {
+	args.params, err = migrationParams(req, live, persistent)
+	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	for i, p := range args.params[:2] { // the two definitions

@@ -72,7 +72,8 @@ func (p *prober) testRoute(address string, tls golibvirt.DomainMigrateFlags) (hy
 		retry, fault = p.offer, hypervisor.RouteNoCertificate
 	}
 	via, plain := retry(address, 0)
-	if route.Via = via; plain != nil {
+	route.Via = via
+	if plain != nil {
 		return route, plain
 	}
 	return route, &hypervisor.RouteError{Fault: fault, Via: via, Cause: err}

@@ -57,7 +57,8 @@ func newProber(ends routeEnds) (*prober, error) {
 	}
 	pair := uuid.NewSHA1(uuid.Nil, []byte(source.UUID+dest.UUID))
 	p := &prober{routeEnds: ends, arch: source.Arch, name: probePrefix + pair.String()[:8]}
-	if p.machine, err = commonMachine(source, dest); err != nil {
+	p.machine, err = commonMachine(source, dest)
+	if err != nil {
 		return nil, err
 	}
 	p.hostname, err = ends.dest.ConnectGetHostname()

@@ -51,10 +51,12 @@ func (h *host) SendVolume(
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	s := &sending{SendRequest: req, h: h, guest: id, progress: progress}
-	if s.from, err = h.lookupVolume(ctx, req.FromPool, req.From); err != nil {
+	s.from, err = h.lookupVolume(ctx, req.FromPool, req.From)
+	if err != nil {
 		return h.failRead(action, err)
 	}
-	if s.dest, err = openSession(ctx, endpoint, h.opts); err != nil {
+	s.dest, err = openSession(ctx, endpoint, h.opts)
+	if err != nil {
 		return h.failRead(action, &rpcconn.NotSentError{Err: err})
 	}
 	defer s.dest.close(errClosed)
@@ -107,7 +109,8 @@ func (s *sending) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.to, err = s.dest.rpc.StorageVolLookupByPath(path.Join(s.ToPool.Path, s.To)); err != nil {
+	s.to, err = s.dest.rpc.StorageVolLookupByPath(path.Join(s.ToPool.Path, s.To))
+	if err != nil {
 		return err
 	}
 	size := int64(length)

@@ -32,7 +32,8 @@ func (c *sideSession) connect(ctx context.Context, h *host, opened func()) (*ses
 		return nil, &rpcconn.NotSentError{Err: err}
 	}
 	stop := context.AfterFunc(h.background, func() { s.close(errClosed) })
-	if c.session = s; opened != nil {
+	c.session = s
+	if opened != nil {
 		opened()
 	}
 	c.idleTimer = time.AfterFunc(sideSessionIdle, func() {

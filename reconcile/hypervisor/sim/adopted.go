@@ -38,7 +38,8 @@ func (c *conn) InspectDomain(ctx context.Context, uuid string) (hypervisor.Found
 		if hypervisor.IsNovaName(def.Name) {
 			f.Nova, f.Managers = &hypervisor.NovaServer{}, []hypervisor.Manager{{Name: spec.Nova, Forbids: true}}
 		}
-		if f.Document, f.Digest = documentOf(*def); d.Power.Active() {
+		f.Document, f.Digest = documentOf(*def)
+		if d.Power.Active() {
 			f.Running = f.Document
 		}
 		for i, disk := range def.Disks {
@@ -155,7 +156,8 @@ func (c *conn) inspectDisk(disk hypervisor.Disk) hypervisor.FoundDisk {
 		Block: strings.HasPrefix(disk.Path, "/dev/") || hypervisor.TypeOf(disk.Path) == spec.PoolRBD,
 	}
 	_, v := c.world.findDisk(c.host, disk.Path)
-	if found.Missing = v == nil && !found.Block; v != nil {
+	found.Missing = v == nil && !found.Block
+	if v != nil {
 		found.Bytes, found.Sample = v.Bytes, strconv.FormatInt(v.fileBytes(), 10)
 	}
 	if found.Block {

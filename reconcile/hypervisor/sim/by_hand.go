@@ -27,7 +27,8 @@ func (w *World) SetStartup(hostName, name string, s Startup) {
 	w.transact(func(t *txn) {
 		h := w.host(hostName)
 		h.Startups = maps.Collect(maps.All(h.Startups))
-		if h.Startups[name] = s; s == Autostart {
+		h.Startups[name] = s
+		if s == Autostart {
 			delete(h.Startups, name)
 		}
 		t.logHost(h)

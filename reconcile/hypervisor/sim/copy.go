@@ -97,7 +97,8 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*d
 		return nil, err
 	}
 	copying := &diskCopy{written: t.w.lastWriteOf(h, v), payload: t.w.payloadOf(h, disk), power: d.Power}
-	if copying.data, err = t.w.readChain(h, disk); err != nil {
+	copying.data, err = t.w.readChain(h, disk)
+	if err != nil {
 		return nil, err
 	}
 	for ; v != nil; _, v = t.w.findDisk(h, v.BackingPath) {

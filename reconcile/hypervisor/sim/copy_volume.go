@@ -92,7 +92,8 @@ func (w *World) readVolume(h *host, from hypervisor.Content, to file) (job *volu
 	if err := w.connectDisks(h, from.Path); err != nil {
 		return nil, err
 	}
-	if job.data, err = w.readChain(h, from.Path); err != nil {
+	job.data, err = w.readChain(h, from.Path)
+	if err != nil {
 		return nil, err
 	}
 	f := w.findFile(h, from.Path)
@@ -133,7 +134,8 @@ func (job *volumeCopy) begin(t *txn, h *host, uuid string, to hypervisor.Content
 	half := f.layer()
 	copy(half[:diskBlocks/2], job.data[:])
 	pool := hypervisor.Pool{Path: f.pool.path, Shared: f.pool.host == ""}
-	if job.into, err = t.openVolume(h, pool, f.name, job.bytes); err != nil {
+	job.into, err = t.openVolume(h, pool, f.name, job.bytes)
+	if err != nil {
 		return err
 	}
 	t.setData(f, half)

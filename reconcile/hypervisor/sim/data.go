@@ -27,7 +27,8 @@ func (t *txn) setData(f file, data Data) {
 	for mark := range f.Dirty {
 		f.Dirty[mark] |= data.Differs(f.layer())
 	}
-	if f.Data = nil; data != (Data{}) {
+	f.Data = nil
+	if data != (Data{}) {
 		f.Data = data[:]
 	}
 	if f.pool.volumes[f.name] != f.volume {

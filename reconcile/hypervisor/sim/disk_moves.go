@@ -78,7 +78,8 @@ func (t *txn) fill(to file, h *host, disk string) {
 	data := from.layer()
 	to.pool.setAllocated(to.volume, from.Allocated)
 	to.Booted, to.Incomplete, to.Written = from.Booted, from.Incomplete, from.Written
-	if to.Content, to.Size = from.Content, from.Size; from.BackingPath != to.BackingPath || from.Format != to.Format {
+	to.Content, to.Size = from.Content, from.Size
+	if from.BackingPath != to.BackingPath || from.Format != to.Format {
 		to.setPayload(t.w.payloadOf(h, disk)) // It has a header of its own.
 	}
 	if to.BackingPath == "" {

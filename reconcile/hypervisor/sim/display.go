@@ -46,7 +46,8 @@ func (h *host) watchDisplay(uuid string, protocol hypervisor.DisplayProtocol) (c
 	if protocol == hypervisor.SPICE && !d.currentDef().SPICE {
 		return nil, fmt.Errorf("%w: it has no SPICE server now", hypervisor.ErrState)
 	}
-	if h.displays = orEmpty(h.displays); h.displays[uuid] == nil {
+	h.displays = orEmpty(h.displays)
+	if h.displays[uuid] == nil {
 		h.displays[uuid] = make(chan struct{})
 	}
 	return h.displays[uuid], nil

@@ -114,7 +114,8 @@ func (w *World) triggerFault(fits func(Fault) bool) Fault {
 			continue
 		}
 		if r.Times > 0 {
-			if r.left--; r.left == 0 {
+			r.left--
+			if r.left == 0 {
 				w.rules = slices.Delete(w.rules, i, i+1)
 			}
 		}
@@ -150,7 +151,8 @@ func (t *txn) setCondition(h *host, c Condition) {
 			h.Outlets[plug] = true
 		}
 	}
-	if h.Condition, h.since = c, t.now; c == Down {
+	h.Condition, h.since = c, t.now
+	if c == Down {
 		h.Boots++
 		h.Marked = false
 	}

@@ -334,7 +334,8 @@ func (t *txn) completeMigration(m *migration) {
 	there.Power, there.Reason = d.Power, d.Reason
 	there.BootedAt, there.Starts, there.Pressed, there.Ports = d.BootedAt, d.Starts, d.Pressed, d.Ports
 	there.Unready, there.Edits = d.Unready, d.Edits
-	if there.ShutdownAt = d.ShutdownAt; !d.ShutdownAt.IsZero() {
+	there.ShutdownAt = d.ShutdownAt
+	if !d.ShutdownAt.IsZero() {
 		t.w.scheduleShutdown(m.dest, m.uuid, there)
 	}
 	if err := t.w.lockDisks(t, m.dest, &there.Def); err != nil {

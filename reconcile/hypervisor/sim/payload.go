@@ -25,7 +25,8 @@ func (w *World) payloadOf(h *host, at string) *payload {
 
 // setPayload gives a copy the payload of its source, which may be nil.
 func (v *volume) setPayload(p *payload) {
-	switch v.Content, v.Size, v.Payload = nil, 0, nil; {
+	v.Content, v.Size, v.Payload = nil, 0, nil
+	switch {
 	case p == nil:
 	case v.Format == "raw":
 		v.Content, v.Size = p.Content, max(p.Size, v.Bytes)

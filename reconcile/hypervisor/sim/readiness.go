@@ -26,7 +26,8 @@ func (w *World) SetFailingBoots(name string, n int) {
 
 // beginBoot decides whether a guest that starts gets ready.
 func (t *txn) beginBoot(h *host, d *domain) {
-	if d.Unready = h.FailingBoots > 0; d.Unready {
+	d.Unready = h.FailingBoots > 0
+	if d.Unready {
 		h.FailingBoots--
 		t.logHost(h)
 	}

@@ -188,7 +188,8 @@ func (f *Fault) parseOption(word string) error {
 	case named && name == "p":
 		f.Chance, err = strconv.ParseFloat(value, 64)
 	case named && name == "err":
-		if f.Err = failures[value]; f.Err == nil {
+		f.Err = failures[value]
+		if f.Err == nil {
 			return fmt.Errorf("unknown kind of error %q", value)
 		}
 	case strings.HasPrefix(word, "x"):

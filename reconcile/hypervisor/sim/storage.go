@@ -319,7 +319,8 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 
 // resize changes the virtual size of a file.
 func (t *txn) resize(f file, bytes int64) {
-	if f.Bytes = bytes; f.Format == "qcow2" && (f.Size == headSize || f.Data != nil) {
+	f.Bytes = bytes
+	if f.Format == "qcow2" && (f.Size == headSize || f.Data != nil) {
 		f.Content, f.Size = nil, 0 // The uploaded header has the old size.
 	}
 	t.setData(f, f.layer())

@@ -32,7 +32,8 @@ func TestSwitchFaults(t *testing.T) {
 			on, err := w.ReadSwitch(t.Context(), switchOf("a", ""))
 			got.answers, got.on, got.now = err == nil, on, w.HostTruth("a").Condition
 			time.Sleep(SwitchDelay)
-			if got.later = w.HostTruth("a").Condition; got != want {
+			got.later = w.HostTruth("a").Condition
+			if got != want {
 				t.Errorf("%s: %+v, want %+v", fault, got, want)
 			}
 		})

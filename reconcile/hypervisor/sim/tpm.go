@@ -26,7 +26,8 @@ func (t *txn) putTPM(h *host, key, content string) {
 	if key == "" {
 		return
 	}
-	if h.TPMs = spec.MergeProperties(h.TPMs, map[string]string{key: content}); content == "" {
+	h.TPMs = spec.MergeProperties(h.TPMs, map[string]string{key: content})
+	if content == "" {
 		delete(h.TPMs, key)
 	}
 	t.logHost(h)

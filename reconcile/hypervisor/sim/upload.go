@@ -76,7 +76,8 @@ type admission struct {
 // admitTransfer matches a whole transfer against the faults, once.
 func (c *conn) admitTransfer(ctx context.Context, method string) admission {
 	var a admission
-	if a.err = c.passHolds(ctx, method); a.err != nil {
+	a.err = c.passHolds(ctx, method)
+	if a.err != nil {
 		return a
 	}
 	var f Fault

@@ -35,7 +35,8 @@ func (w *World) availableBytes(h *host, p *pool) int64 {
 // allocateExtents gives a new logical volume extents that another guest has had.
 func (t *txn) allocateExtents(h *host, v file) error {
 	p := v.pool
-	if v.Bytes = roundUp(v.Bytes, extent); v.Bytes > t.w.availableBytes(h, p) {
+	v.Bytes = roundUp(v.Bytes, extent)
+	if v.Bytes > t.w.availableBytes(h, p) {
 		return hypervisor.ErrNoSpace
 	}
 	at := v.lock().path

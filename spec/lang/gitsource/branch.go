@@ -55,7 +55,8 @@ func (b *Branch) SetURL(text, base string) (err error) {
 	case !scpPattern.MatchString(text), strings.Contains(text[len(before):], "@"):
 		err = errNoURL
 	}
-	if b.url = text; err == nil && len(b.URL()) > maxNameLength {
+	b.url = text
+	if err == nil && len(b.URL()) > maxNameLength {
 		err = fmt.Errorf("the URL is longer than %d bytes", maxNameLength)
 	}
 	if err != nil {
@@ -107,7 +108,8 @@ func (b *Branch) SetPath(folder string) error {
 	if !filepath.IsLocal(clean) || len(clean) > maxNameLength || strings.ContainsFunc(clean, unicode.IsControl) {
 		return fmt.Errorf("%.60q: want a folder inside the repository, such as fleets/prod", folder)
 	}
-	if b.Path = clean; clean == "." {
+	b.Path = clean
+	if clean == "." {
 		b.Path = ""
 	}
 	return nil

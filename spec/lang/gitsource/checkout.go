@@ -96,7 +96,8 @@ func listTree(ctx context.Context, repository string, args ...string) (files []*
 			continue
 		}
 		f := &file{path: name, mode: fields[0], object: fields[2], repository: repository}
-		if f.size, err = strconv.Atoi(fields[3]); err != nil && !f.isFolder() {
+		f.size, err = strconv.Atoi(fields[3])
+		if err != nil && !f.isFolder() {
 			return nil, fmt.Errorf("it lacks the content of %q; is it a partial clone?", name)
 		}
 		files = append(files, f)

@@ -101,7 +101,8 @@ func (x *Extraction) fetchSubmodule(ctx context.Context, remote Branch, submodul
 		Branch: remote, Dir: filepath.Join(x.submodulesDir(), fmt.Sprintf("%x", id[:12])),
 		isForeign: remote.server() != x.mirror.server(),
 	}
-	if x.copies[m.Dir] = true; m.fetchedTip(ctx) == submodule.object {
+	x.copies[m.Dir] = true
+	if m.fetchedTip(ctx) == submodule.object {
 		return m.Clone(), nil
 	}
 	if err := m.fetchPinned(ctx, submodule.object); err != nil {

@@ -200,7 +200,8 @@ type progressLog struct {
 func (l *progressLog) Write(p []byte) (int, error) {
 	const most = 8 << 10
 	l.silence.Reset(silenceLimit)
-	if l.tail = append(l.tail, p...); len(l.tail) > most {
+	l.tail = append(l.tail, p...)
+	if len(l.tail) > most {
 		_, l.tail, _ = bytes.Cut(l.tail[len(l.tail)-most:], []byte("\n"))
 	}
 	return len(p), nil

@@ -63,7 +63,8 @@ func (m *module) findURL(ctx context.Context, at string) (string, error) {
 	values, section := map[string]string{}, ""
 	for entry := range strings.SplitSeq(string(out), "\x00") {
 		key, value, _ := strings.Cut(entry, "\n")
-		if values[key] = value; strings.HasSuffix(key, ".path") && path.Clean(value) == at {
+		values[key] = value
+		if strings.HasSuffix(key, ".path") && path.Clean(value) == at {
 			section = strings.TrimSuffix(key, ".path")
 		}
 	}

@@ -38,7 +38,8 @@ func Mode(
 	for _, a := range hosts {
 		targeted.Target = append(targeted.Target, string(a))
 	}
-	if targeted.Edits, err = opts.EditModes(ctx, c, folder, hosts, goal); err != nil {
+	targeted.Edits, err = opts.EditModes(ctx, c, folder, hosts, goal)
+	if err != nil {
 		return err
 	}
 	targeted.drains = goal == spec.ModeDrain

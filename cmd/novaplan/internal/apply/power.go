@@ -51,7 +51,8 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	addresses = slices.Concat(opts.Modules, slices.DeleteFunc(addresses, func(a spec.Address) bool {
 		return slices.ContainsFunc(opts.Modules, func(m spec.Address) bool { return m.Covers(a) })
 	}))
-	if targeted.Edits, err = opts.EditStates(ctx, c, folder, addresses, goal); err != nil {
+	targeted.Edits, err = opts.EditStates(ctx, c, folder, addresses, goal)
+	if err != nil {
 		return err
 	}
 	preview := previewEvent(ctx, c, dir, opts, command)

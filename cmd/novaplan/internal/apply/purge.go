@@ -125,10 +125,12 @@ func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) e
 		p.Folder = nil // Its outputs have nothing left to refer to.
 	}
 	var err error
-	if p.Plan, err = p.Session.Plan(ctx, request); err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
+	p.Plan, err = p.Session.Plan(ctx, request)
+	if err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
 		return err
 	}
-	if p.Request = request; len(request.Options.Asks) > 0 { // What the last plan says is kept does stay.
+	p.Request = request
+	if len(request.Options.Asks) > 0 { // What the last plan says is kept does stay.
 		p.Plan = asPurge(p.Plan)
 	}
 	return (&applier{c: a.c, p: &p, opts: &opts, command: a.command}).run(ctx)

@@ -23,8 +23,9 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 	if p == nil {
 		p = &planning.Proposal{Location: opts.Locate(c, dir, command)}
 	}
-	if p.Session, err = connect.OpenShared(ctx, p.Location,
-		reconcile.Options{Parallelism: opts.Parallelism}); err != nil {
+	p.Session, err = connect.OpenShared(ctx, p.Location,
+		reconcile.Options{Parallelism: opts.Parallelism})
+	if err != nil {
 		return err
 	}
 	defer p.Session.Close()
@@ -96,10 +97,12 @@ func planRecorded(
 	}
 	var err error
 	p.Request = wire.PlanRequest{From: from, Options: opts.ToWire()}
-	if p.Request.Options.Fresh, err = planning.ResolveFresh(ctx, p.Session, opts.Fresh); err != nil {
+	p.Request.Options.Fresh, err = planning.ResolveFresh(ctx, p.Session, opts.Fresh)
+	if err != nil {
 		return err
 	}
-	if p.Plan, err = p.Session.Plan(ctx, p.Request); err != nil || len(opts.Asks) == 0 || command == "rebuild" {
+	p.Plan, err = p.Session.Plan(ctx, p.Request)
+	if err != nil || len(opts.Asks) == 0 || command == "rebuild" {
 		return err
 	}
 	return checkAgainstFiles(ctx, c, p, opts)

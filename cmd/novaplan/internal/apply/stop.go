@@ -70,7 +70,8 @@ func (o *Options) takeReason() (reason string) {
 	for i := range o.Asks {
 		reason, o.Asks[i].Reason = o.Asks[i].Reason, ""
 	}
-	if o.Message = cmp.Or(o.Message, reason); state.CheckStopReason(o.Message) != nil {
+	o.Message = cmp.Or(o.Message, reason)
+	if state.CheckStopReason(o.Message) != nil {
 		return reason
 	}
 	return cmp.Or(reason, o.Message)

@@ -43,7 +43,8 @@ func (f *File) Commit() (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if f.Info, err = cluster.InspectArchive(f); err != nil {
+	f.Info, err = cluster.InspectArchive(f)
+	if err != nil {
 		return fmt.Errorf("the downloaded archive is incomplete: %w", err)
 	}
 	return durable.Install(f.File, f.path)

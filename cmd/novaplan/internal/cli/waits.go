@@ -63,13 +63,15 @@ func (w *Waits) Begin(what string) (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	added := &wait{what, time.Now()}
-	if w.open = append(w.open, added); len(w.open) == 1 {
+	w.open = append(w.open, added)
+	if len(w.open) == 1 {
 		w.timer = time.AfterFunc(firstWaitNote, w.report)
 	}
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.open = slices.DeleteFunc(w.open, func(o *wait) bool { return o == added }); len(w.open) == 0 {
+		w.open = slices.DeleteFunc(w.open, func(o *wait) bool { return o == added })
+		if len(w.open) == 0 {
 			w.timer.Stop()
 		}
 	}

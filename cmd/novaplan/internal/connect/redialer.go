@@ -32,7 +32,8 @@ func (r *redialer) dial(ctx context.Context) (net.Conn, error) {
 			return conn, err
 		}
 		// The session lives as long as the command, so no request's context may end it.
-		if r.next, err = OpenReader(context.WithoutCancel(ctx), r.location); err != nil {
+		r.next, err = OpenReader(context.WithoutCancel(ctx), r.location)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -144,7 +144,8 @@ func isInFolder() bool {
 
 func newTarget(c *cli.Context, server client.Remote) *Target {
 	server.Waiting = func(reason error) { c.Notef("Waiting for the server: %v.", reason) }
-	if server.CACert = c.Getenv(EnvCACert); server.CACert != "" {
+	server.CACert = c.Getenv(EnvCACert)
+	if server.CACert != "" {
 		server.CACertPEM = ""
 	}
 	return &Target{Remote: server}
@@ -196,14 +197,17 @@ func namedLogin(c *cli.Context) *Target {
 		t.Addresses = addresses
 		list, _ := canonicalAddresses(addresses) // No login covers an invalid one.
 		t.claimed = slices.ContainsFunc(list, func(a string) bool { return !slices.Contains(l.Addresses, a) })
-	} else if t.Token = oldLoginOf(addresses).read(); t.Token != "" {
-		t.old = oldLoginOf(addresses)
-	} else if err != nil {
-		t.notice = func() { c.Warnf("%v", err) }
-	} else if l := all.covering(addresses[:1]); l != nil && CredentialVariable(c) == "" {
-		t.notice = func() {
-			c.NoteOnce(fmt.Sprintf("The login %s isn't used, because it is only for %s.",
-				l.Name, strings.Join(l.Servers(), ", ")))
+	} else {
+		t.Token = oldLoginOf(addresses).read()
+		if t.Token != "" {
+			t.old = oldLoginOf(addresses)
+		} else if err != nil {
+			t.notice = func() { c.Warnf("%v", err) }
+		} else if l := all.covering(addresses[:1]); l != nil && CredentialVariable(c) == "" {
+			t.notice = func() {
+				c.NoteOnce(fmt.Sprintf("The login %s isn't used, because it is only for %s.",
+					l.Name, strings.Join(l.Servers(), ", ")))
+			}
 		}
 	}
 	return t
@@ -298,7 +302,8 @@ func loginForFolder(c *cli.Context, addresses []string) *Target {
 	found := all.touching(list)
 	if found.List == nil {
 		t := newTarget(c, client.Remote{Addresses: addresses, Token: oldLoginOf(addresses).read()})
-		if t.old = oldLoginOf(addresses); t.Token == "" {
+		t.old = oldLoginOf(addresses)
+		if t.Token == "" {
 			return nil
 		}
 		return t

@@ -58,7 +58,8 @@ func (m *memberAPI) Admit(req pki.Request, public *ecdsa.PublicKey) (admission w
 
 func readIfExists(text *string, path string) error {
 	data, err := os.ReadFile(path)
-	if *text = string(data); errors.Is(err, fs.ErrNotExist) {
+	*text = string(data)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err

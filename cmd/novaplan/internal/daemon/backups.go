@@ -26,7 +26,8 @@ func (s *server) logBackupProblems(ctx context.Context) {
 			now := map[string]bool{}
 			for _, p := range problems {
 				key := string(p.Instance + " " + p.Host) // The figures in the text change.
-				if now[key] = true; !known[key] {
+				now[key] = true
+				if !known[key] {
 					s.log.Warn("a backup block won't work", "instance", string(p.Instance), "why", p.Why)
 				}
 			}

@@ -103,7 +103,8 @@ func (s *servers) in(t *testing.T) *servers {
 func (s *servers) createAuthority() {
 	s.t.Helper()
 	var err error
-	if s.ca, err = pki.NewAuthority("default", nil, time.Now(), pki.AuthorityLife); err == nil {
+	s.ca, err = pki.NewAuthority("default", nil, time.Now(), pki.AuthorityLife)
+	if err == nil {
 		err = s.ca.WriteNew(s.file("ca.pem"), s.file("ca-key.pem"))
 	}
 	if err != nil {

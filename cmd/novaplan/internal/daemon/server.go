@@ -124,7 +124,8 @@ func (s *server) open(ctx context.Context) error {
 	s.openFleetConfig()
 	s.refuseRevoked()
 	s.images = s.newTenantImages()
-	if s.uploads, err = s.openUploads(); err != nil {
+	s.uploads, err = s.openUploads()
+	if err != nil {
 		return err
 	}
 	s.metrics = metrics.New(s.metricSources())

@@ -23,7 +23,8 @@ type unavailableRecord struct {
 }
 
 func (r *unavailableRecord) Propose(ctx context.Context, c state.Command) (state.Result, error) {
-	if r.tries++; time.Now().Before(r.until) {
+	r.tries++
+	if time.Now().Before(r.until) {
 		return state.Result{}, errors.New("no majority")
 	}
 	return r.Memory.Propose(ctx, c)

@@ -55,7 +55,8 @@ func (s *server) Servers(ctx context.Context) (all planner.Servers) {
 		if err == nil {
 			m.Addresses = append(m.Addresses, address)
 		}
-		if found.Host, found.Guest, err = m.Locate(s.node.State()); err != nil {
+		found.Host, found.Guest, err = m.Locate(s.node.State())
+		if err != nil {
 			found.Problem = err.Error()
 		}
 		all = append(all, found)

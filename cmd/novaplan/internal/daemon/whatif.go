@@ -67,7 +67,8 @@ func (f *specFolder) tryChange(ctx context.Context, change whatif.Change) (api.F
 	case s == nil:
 		return api.FolderTrial{Outcome: result.Outcome, Obstacle: result.Obstacle}, nil
 	}
-	if result.Outcome.Spec, err = f.prepare(ctx, s); err != nil {
+	result.Outcome.Spec, err = f.prepare(ctx, s)
+	if err != nil {
 		return api.FolderTrial{Obstacle: spec.WithoutLogins(err.Error())}, ctx.Err()
 	}
 	check := func(p *wire.Plan) { specdir.RefuseMisnamed(p, result.Misnamed) }

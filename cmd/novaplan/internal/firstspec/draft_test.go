@@ -97,7 +97,8 @@ func (h *host) InspectDomain(_ context.Context, uuid string) (hypervisor.Found, 
 		return strings.Contains(text, uuid)
 	})])
 	for i := range found.Disks {
-		if found.Disks[i].Bytes = 2 << 30; found.Disks[i].Path == "" {
+		found.Disks[i].Bytes = 2 << 30
+		if found.Disks[i].Path == "" {
 			found.Disks[i].Path = "/srv/vms/volume.qcow2"
 		}
 	}

@@ -190,7 +190,8 @@ func (w *writer) flavor(g *discover.Guest) string {
 		w.flavors.comment("The sizes of the guests below, named by vCPUs, memory and root disk.")
 	}
 	want.Address = w.labels.take("flavor", cmp.Or(name, label))
-	if want.Name = cmp.Or(name, want.Address.Label()); name != "" {
+	want.Name = cmp.Or(name, want.Address.Label())
+	if name != "" {
 		body = "name = " + quote(name) + remark("as in Nova") + "\n" + body
 		w.labels[spec.NewAddress("flavor", name)] = true
 	}

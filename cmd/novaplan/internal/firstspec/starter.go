@@ -35,7 +35,8 @@ func (w *writer) writeStarter(choices Choices, enabled bool) (images, starter *t
 		starter.disabled(blocks)
 		return images, starter
 	}
-	if w.Created = address; choices.PublicKey == "" {
+	w.Created = address
+	if choices.PublicKey == "" {
 		w.Warnings = append(w.Warnings, "~/.ssh has no public key, so nobody can log in to "+string(address)+
 			". Make one with ssh-keygen, and see the comment in instances.np.hcl before you apply.")
 	}

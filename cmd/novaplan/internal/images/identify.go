@@ -69,7 +69,8 @@ func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state
 		if id.Store == nil || image.Content() != "" {
 			continue
 		}
-		if image.Digest = id.Store.KnownDigest(*image); image.Digest == "" && !spec.IsURL(image.Location) {
+		image.Digest = id.Store.KnownDigest(*image)
+		if image.Digest == "" && !spec.IsURL(image.Location) {
 			label := fmt.Sprintf("Reading %s once, to compute its checksum", image.Location)
 			progress, done := id.startProgress(label)
 			// A broken or missing file is reported when a plan needs it.

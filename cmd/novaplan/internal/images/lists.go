@@ -39,7 +39,8 @@ func (r *listReader) resolve(ctx context.Context, image *spec.Image, mode state.
 		return nil
 	}
 	if r.KeepChecksums {
-		if image.Checksum, _ = r.checksumInForce(image); image.Checksum != "" { // A failure is reported below.
+		image.Checksum, _ = r.checksumInForce(image)
+		if image.Checksum != "" { // A failure is reported below.
 			return nil
 		}
 	}
@@ -49,7 +50,8 @@ func (r *listReader) resolve(ctx context.Context, image *spec.Image, mode state.
 		return err
 	}
 	recorded, unread := r.checksumInForce(image)
-	switch image.Checksum = cmp.Or(recorded, sum); {
+	image.Checksum = cmp.Or(recorded, sum)
+	switch {
 	case unread != nil: // This machine's last answer may be older than the checksum in force.
 		image.Checksum = ""
 		return fmt.Errorf("%w, and the checksum in force can't be read: %v", err, unread)

@@ -55,7 +55,8 @@ func fleet(instances ...spec.Instance) (*spec.Spec, Ways, []wire.Instance) {
 	var status []wire.Instance
 	for i := range instances {
 		in := &instances[i]
-		if in.Image = "image.debian"; in.Address != "instance.old" {
+		in.Image = "image.debian"
+		if in.Address != "instance.old" {
 			plan.Changes = append(plan.Changes, wire.Change{Address: string(in.Address), Action: "create"})
 		}
 		in.NICs = []spec.NIC{{Network: "network.lan"}}

@@ -41,7 +41,8 @@ func (w *workspace) cursorAt(file *source, pos hcl.Pos) *cursor {
 	if dir := folderOf(file.path, w.open); dir != "" {
 		c.here = c.folder(dir)
 	}
-	if c.roots = map[string]*name{}; isSpec(file.path) { // Values of variables are constants.
+	c.roots = map[string]*name{}
+	if isSpec(file.path) { // Values of variables are constants.
 		maps.Copy(c.roots, c.here.roots)
 	}
 	c.enter(body, nil)

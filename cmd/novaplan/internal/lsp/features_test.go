@@ -78,7 +78,8 @@ func typeIn(s *server, path, text string) protocol.TextDocumentPositionParams {
 	lines := strings.Split(before, "\n")
 	at := protocol.Position{Line: uint32(len(lines) - 1)}
 	for _, r := range lines[at.Line] {
-		if at.Character++; r > 0xffff {
+		at.Character++
+		if r > 0xffff {
 			at.Character++
 		}
 	}

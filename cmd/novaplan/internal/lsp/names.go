@@ -129,7 +129,8 @@ func (f *folder) addBlock(b *hcl.Block, file *source) {
 	args, doc := content.Attributes, language().blocks[b.Type]
 	n := &name{typ: cty.DynamicPseudoType, detail: b.Type, at: b.DefRange}
 	n.doc = asMarkdown.Replace(literalText(args["description"]))
-	switch n.declared = true; {
+	n.declared = true
+	switch {
 	case b.Type == "variable":
 		if a := args["type"]; a != nil {
 			if typ, _, diags := typeexpr.TypeConstraintWithDefaults(a.Expr); !diags.HasErrors() {

@@ -98,13 +98,16 @@ func (o *Init) discover(
 	choices := firstspec.Choices{CanRead: canRead}
 	choices.PublicKey, choices.KeyFile = findPublicKey()
 	var err error
-	if choices.Zones, err = parseZones(o.Zones, names); err != nil {
+	choices.Zones, err = parseZones(o.Zones, names)
+	if err != nil {
 		return nil, err
 	}
-	if choices.Subnets, err = parseSubnets(o.Networks); err != nil {
+	choices.Subnets, err = parseSubnets(o.Networks)
+	if err != nil {
 		return nil, err
 	}
-	if choices.Image, err = chooseImage(o.Image, dir); err != nil {
+	choices.Image, err = chooseImage(o.Image, dir)
+	if err != nil {
 		return nil, err
 	}
 	if spec.WithoutLogins(choices.Image) != choices.Image {
@@ -147,9 +150,12 @@ func checkFleet(fleet *discover.Fleet) error {
 		identity := [2]string{h.Info.UUID, h.Info.Hostname}
 		if first, twice := seen[identity]; twice {
 			problems = append(problems, fmt.Sprintf("%s and %s are the same host; name it once", first, h.Target.Name))
-		} else if seen[identity] = h.Target.Name; h.Claim.Cluster != "" {
-			problems = append(problems, fmt.Sprintf("%s belongs to novaplan's fleet %q already; run novaplan adopt "+
-				"in that fleet's folder, or novaplan takeover if its record is lost", h.Target.Name, h.Claim.Fleet))
+		} else {
+			seen[identity] = h.Target.Name
+			if h.Claim.Cluster != "" {
+				problems = append(problems, fmt.Sprintf("%s belongs to novaplan's fleet %q already; run novaplan adopt "+
+					"in that fleet's folder, or novaplan takeover if its record is lost", h.Target.Name, h.Claim.Fleet))
+			}
 		}
 	}
 	if len(problems) == 0 {

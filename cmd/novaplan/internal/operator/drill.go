@@ -32,7 +32,8 @@ func newSnapshotDrill(c *cli.Context) *cobra.Command {
 			if d.maxAge < 0 {
 				return cli.UsageError(cmd, fmt.Sprintf("-max-age %s: want a time such as 2h", d.maxAge))
 			}
-			if d.file, err = archive.Newest(args[0]); err != nil {
+			d.file, err = archive.Newest(args[0])
+			if err != nil {
 				return err
 			}
 			report := d.run(cmd.Context())

@@ -62,7 +62,8 @@ func (d *drill) run(ctx context.Context) *drillReport {
 		r.Passed = r.Passed && check.Result != drillFailed
 	}
 	add("archive", d.checkArchive())
-	if r.Archive = d.info; d.info != nil {
+	r.Archive = d.info
+	if d.info != nil {
 		add("age", d.checkAge())
 		add("restore", d.checkRestore(ctx))
 	}

@@ -26,7 +26,8 @@ func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpos
 		return nil, err
 	}
 	opts.NoteTargets(c)
-	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
+	p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead)
+	if err != nil {
 		return nil, err
 	}
 	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
@@ -111,7 +112,8 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 			return nil, err
 		}
 	}
-	if p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead); err != nil {
+	p.Session, err = connect.OpenPreloaded(ctx, p.Location, ahead)
+	if err != nil {
 		return nil, err
 	}
 	if command != "doctor" && p.Location.HasOnlySimulation() {

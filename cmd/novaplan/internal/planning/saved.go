@@ -149,18 +149,23 @@ func OpenSaved(
 	at.Fleet, at.Simulate = s.Fleet, f.Simulate
 	at.SetStack(s)
 	if f.Served {
-		if at.Server = connect.ServerOfPlan(c, f.Cluster); at.Server == nil {
+		at.Server = connect.ServerOfPlan(c, f.Cluster)
+		if at.Server == nil {
 			return nil, f.noServerError(path)
 		}
-	} else if at.Dir, err = f.findDir(ctx, path); err != nil {
-		return nil, err
 	} else {
-		c.PlanDir, c.PlanSimulated = at.Dir, at.Simulate
+		at.Dir, err = f.findDir(ctx, path)
+		if err != nil {
+			return nil, err
+		} else {
+			c.PlanDir, c.PlanSimulated = at.Dir, at.Simulate
+		}
 	}
 	p := &Proposal{Spec: s, Request: f.Request, Plan: f.Plan, Location: at, Saved: true, commit: f.Commit}
 	p.Logins, p.Checkout = f.Logins, &specdir.Checkout{Dir: at.Dir, Provenance: f.Provenance.OrNone()}
 	p.Checkout.Commit, p.Standing = f.Commit, specdir.Standing{Unsure: f.Unsure, Defaulted: f.Defaulted}
-	if p.Folder, err = lang.RestoreOutputs(ctx, at.Dir, s, f.Outputs); err != nil {
+	p.Folder, err = lang.RestoreOutputs(ctx, at.Dir, s, f.Outputs)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if f.Simulate {
@@ -169,8 +174,9 @@ func OpenSaved(
 	if err := p.checkImagesExist(path); err != nil {
 		return nil, err
 	}
-	if p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: s.Fleet, ID: f.Cluster},
-		opts); err != nil {
+	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: s.Fleet, ID: f.Cluster},
+		opts)
+	if err != nil {
 		return nil, err
 	}
 	if id := p.Session.Peer; id.Cluster != f.Cluster {

@@ -133,7 +133,8 @@ func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
 	}
 	modules := *r.Last
 	modules.Files = readModuleFiles(modules.Dir, result.Reads)
-	if r.modules = modules.Files; r.modules == nil || r.holdIfTruncated(ctx, r.goodModules, modules) {
+	r.modules = modules.Files
+	if r.modules == nil || r.holdIfTruncated(ctx, r.goodModules, modules) {
 		return nil, nil
 	}
 	r.warnings = result.Text

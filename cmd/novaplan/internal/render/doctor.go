@@ -83,7 +83,8 @@ func foldPairs(checks []wire.Check, names map[string]string) []checkRow {
 			rows = append(rows, checkRow{c, checkSubject(c, names)})
 			continue
 		}
-		if peers[k]++; peers[k] == 1 {
+		peers[k]++
+		if peers[k] == 1 {
 			at[k] = len(rows)
 			rows = append(rows, checkRow{c, checkSubject(c, names)})
 			continue

@@ -65,7 +65,8 @@ func foldWarnings(rows []checkRow) (folded []checkRow) {
 func foldFindings(checks []wire.Check, names map[string]string) []checkRow {
 	fold := func(checks []wire.Check, detail string) checkRow {
 		row := checkRow{checks[0], Count(len(checks), "host")}
-		switch row.Detail = detail; {
+		row.Detail = detail
+		switch {
 		case len(checks) == 1:
 			row.subject = checkSubject(row.Check, names)
 		case row.Peer != "":

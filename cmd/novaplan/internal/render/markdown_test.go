@@ -82,7 +82,8 @@ func TestMarkdownFitsIntoAComment(t *testing.T) {
 	for i := range 10000 {
 		c := kinds[i%len(kinds)]
 		c.Address = fmt.Sprintf("instance.guest%d", i)
-		if p.Changes = append(p.Changes, c); i < 200 {
+		p.Changes = append(p.Changes, c)
+		if i < 200 {
 			m := wire.Message{Summary: c.Address + long}
 			p.Errors, p.Warnings = append(p.Errors, m), append(p.Warnings, m)
 			p.LeftOut = append(p.LeftOut, wire.LeftOut{Name: long})

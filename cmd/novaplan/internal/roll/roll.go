@@ -56,12 +56,14 @@ func Run(ctx context.Context, c *cli.Context, opts *Options) (err error) {
 	}
 	defer d.session.Close()
 	if !opts.DryRun {
-		if d.locked, err = d.lock(ctx); err != nil {
+		d.locked, err = d.lock(ctx)
+		if err != nil {
 			return err
 		}
 		defer d.locked.Close()
 	}
-	if d.roll, err = d.session.Roll(ctx); err != nil {
+	d.roll, err = d.session.Roll(ctx)
+	if err != nil {
 		return err
 	}
 	switch {

@@ -41,7 +41,8 @@ func (id *Identity) complete(guess func() (string, error)) (err error) {
 		}
 	}
 	if id.Address == "" {
-		if id.Address, err = guess(); err != nil {
+		id.Address, err = guess()
+		if err != nil {
 			return err
 		}
 	}

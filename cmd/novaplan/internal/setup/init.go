@@ -156,7 +156,8 @@ func (m *Machine) describeAttempt(opts InitOptions, from *source, earlier *attem
 	if earlier == nil {
 		return now, nil
 	}
-	if now.From = earlier.From; now != *earlier {
+	now.From = earlier.From
+	if now != *earlier {
 		return now, &wire.Error{
 			Code: wire.CodeRefused, Message: "an init with other arguments was interrupted here; nothing was changed",
 			Detail: []string{fmt.Sprintf("Repeat it with name %s, address %s, fleet %s, %s hosts and -from %q.",
@@ -217,7 +218,8 @@ func (f *founding) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.result.SSHKey, err = f.writeSSH(sshKey, ""); err != nil {
+	f.result.SSHKey, err = f.writeSSH(sshKey, "")
+	if err != nil {
 		return err
 	}
 	return f.finish(f.member(), f.authority.Cert.Raw, cert.Raw)

@@ -122,7 +122,8 @@ func (m *Machine) Join(ctx context.Context, c *cli.Context, token enroll.Token, 
 		return "", err
 	}
 	req := wire.JoinRequest{Token: token.Text(), Level: state.Level}
-	if req.Request, err = pki.SignRequest(id.request(), private); err != nil {
+	req.Request, err = pki.SignRequest(id.request(), private)
+	if err != nil {
 		return "", err
 	}
 	admission, err := Ask(ctx, servers, func(ctx context.Context, api *client.Client) (*wire.Admission, error) {

@@ -50,14 +50,17 @@ func Open(dir string) (_ *Machine, err error) {
 	m, data := &Machine{ConfigFile: filepath.Join(dir, "server.hcl")}, "data"
 	if dir == "" {
 		m.ConfigFile, data = config.DefaultPath, config.DefaultDataDir
-		if m.service, err = findServiceUser(); err != nil {
+		m.service, err = findServiceUser()
+		if err != nil {
 			return nil, err
 		}
 	}
-	if m.draft, err = config.ReadDraft(m.ConfigFile); err != nil {
+	m.draft, err = config.ReadDraft(m.ConfigFile)
+	if err != nil {
 		return nil, err
 	}
-	if m.DataDir = cmp.Or(m.draft.Text("data_dir"), data); !filepath.IsAbs(m.DataDir) {
+	m.DataDir = cmp.Or(m.draft.Text("data_dir"), data)
+	if !filepath.IsAbs(m.DataDir) {
 		m.DataDir = m.configPath(m.DataDir)
 	}
 	made := append(missingFolders(m.DataDir), missingFolders(m.configPath(""))...)
@@ -69,7 +72,8 @@ func Open(dir string) (_ *Machine, err error) {
 		return nil, err
 	}
 	defer root.Close()
-	if m.lock, err = root.OpenFile(lockFile, os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+	m.lock, err = root.OpenFile(lockFile, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", m.DataDir, err)
 	}
 	if err := platform.TryLock(m.lock); err != nil {

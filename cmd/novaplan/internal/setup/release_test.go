@@ -109,7 +109,8 @@ func listRequests(t *testing.T, document []byte) map[string][]string {
 		name := strings.TrimPrefix(s.Ref, "#/components/schemas/")
 		for field, inner := range cmp.Or(doc.Components.Schemas[name], s).Properties {
 			key := cmp.Or(name, parent) + "." + field
-			if all[key] = append(all[key], parent); len(all[key]) == 1 {
+			all[key] = append(all[key], parent)
+			if len(all[key]) == 1 {
 				walk(inner, key)
 			}
 		}

@@ -89,7 +89,8 @@ func (m *Machine) openFolder(ctx context.Context, c *cli.Context, dir string) (_
 		return nil, fmt.Errorf("nothing was ever applied from %s: leave out -from, and apply it to the servers", dir)
 	}
 	s := &source{isMoved: true, close: func() {}}
-	if s.simDir, err = filepath.Abs(filepath.Join(recordDir, "hosts")); err != nil {
+	s.simDir, err = filepath.Abs(filepath.Join(recordDir, "hosts"))
+	if err != nil {
 		return nil, err
 	}
 	root, err := os.OpenRoot(recordDir) // Its owner could make the path lead elsewhere before the end.

@@ -34,7 +34,8 @@ type catalogLookup struct {
 func (l *catalogLookup) get(ctx context.Context) *spec.Spec {
 	if !l.asked && l.fetch != nil {
 		l.asked = true
-		if l.spec, l.err = l.fetch(ctx); l.err != nil {
+		l.spec, l.err = l.fetch(ctx)
+		if l.err != nil {
 			l.spec = cmp.Or(l.spec, emptyCatalog())
 		}
 	}
@@ -61,7 +62,8 @@ func ReadKeptCatalog(dir string) KeptCatalog {
 	if err != nil || json.Unmarshal(data, &kept) != nil || kept.Encoded == nil {
 		return KeptCatalog{}
 	}
-	if kept.Spec, err = api.DecodeSpec(kept.Encoded); err != nil {
+	kept.Spec, err = api.DecodeSpec(kept.Encoded)
+	if err != nil {
 		return KeptCatalog{}
 	}
 	return kept

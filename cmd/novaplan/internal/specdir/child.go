@@ -142,7 +142,8 @@ func (r *request) evaluateWith(ctx context.Context, opts lang.Options) (*Result,
 	s := folder.Spec
 	var err error
 	if r.Change != nil {
-		if result.Outcome, err = patch.Find(ctx, folder, opts, *r.Change); err != nil {
+		result.Outcome, err = patch.Find(ctx, folder, opts, *r.Change)
+		if err != nil {
 			result.Obstacle = err.Error()
 			return result, nil
 		}

@@ -45,7 +45,8 @@ func TestBackgroundTimeRefusesNoEvaluation(t *testing.T) {
 	if limit := m.check() + m.check(); limit != "" {
 		t.Fatalf("40 s have exceeded %s", limit)
 	}
-	if m.began -= 30 * time.Second; m.check() != "60 s of processor time" {
+	m.began -= 30 * time.Second
+	if m.check() != "60 s of processor time" {
 		t.Error("70 s are allowed")
 	}
 }

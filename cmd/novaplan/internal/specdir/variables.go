@@ -137,7 +137,8 @@ func (in Inputs) WarnOfLacks(p *wire.Plan, lacks []Lack) (objection string) {
 		Summary: "the spec in force was applied with values that are not given now: " + strings.Join(sources, "; "),
 		Detail:  []string{"That may be the only reason why these change: " + strings.Join(touched, ", ") + "."},
 	}
-	if p.Warnings = slices.Insert(p.Warnings, 0, m); !harmful {
+	p.Warnings = slices.Insert(p.Warnings, 0, m)
+	if !harmful {
 		return ""
 	}
 	return m.Summary

@@ -141,7 +141,8 @@ func (w *watcher) handleApplyEnd(ctx context.Context, pressed cli.Interrupts) {
 // handleStale handles the current plan after the approved one proved stale.
 func (w *watcher) handleStale(ended *activeApply) {
 	p := *ended.p
-	if p.Plan = ended.out.Stale; needsPerson(&p) {
+	p.Plan = ended.out.Stale
+	if needsPerson(&p) {
 		w.replan(w.base, newSpec)
 		return
 	}

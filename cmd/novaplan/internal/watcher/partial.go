@@ -25,7 +25,8 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 		part.Request.Options.Exclude = append(part.Request.Options.Exclude, string(a))
 	}
 	var err error
-	if part.Plan, err = w.session.Plan(w.base, part.Request); err != nil {
+	part.Plan, err = w.session.Plan(w.base, part.Request)
+	if err != nil {
 		return false // The user can still approve the whole plan.
 	}
 	begun := len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 && w.active != nil
@@ -55,7 +56,8 @@ func (w *watcher) applyModes(p *planning.Proposal) bool {
 			part.Request.Options.Target = append(part.Request.Options.Target, string(a))
 		}
 		var err error
-		if part.Plan, err = w.session.Plan(w.base, part.Request); err != nil {
+		part.Plan, err = w.session.Plan(w.base, part.Request)
+		if err != nil {
 			return nil // The user can still approve the whole plan.
 		}
 		return new(toPlannerPlan(part.Plan))

@@ -92,7 +92,8 @@ func (w *watcher) ensureSession(ctx context.Context, s *spec.Spec) error {
 		return err
 	}
 	var err error
-	if w.session, err = w.openSession(ctx, loc); err != nil {
+	w.session, err = w.openSession(ctx, loc)
+	if err != nil {
 		return err
 	}
 	w.location = loc

@@ -146,7 +146,8 @@ func (r *Reservation) add(bytes int64) {
 	key, callers := r.caller.Account(), r.budget.callers
 	r.held += bytes
 	r.share.used += bytes
-	if callers[key] += bytes; callers[key] == 0 {
+	callers[key] += bytes
+	if callers[key] == 0 {
 		delete(callers, key)
 	}
 }

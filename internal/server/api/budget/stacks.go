@@ -42,7 +42,8 @@ func (b *Budget) Open(caller auth.Caller) (end func(), err error) {
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.open[account]--; b.open[account] == 0 {
+		b.open[account]--
+		if b.open[account] == 0 {
 			delete(b.open, account)
 		}
 	}, nil

@@ -56,7 +56,8 @@ func FromFailover(f *planner.Failover) wire.Failover {
 		Host: string(f.Host), Name: f.Name, Obstacles: f.Obstacles, Total: len(f.Guests), Waiting: map[string]int{},
 	}
 	for _, g := range f.Guests {
-		if out.FirmwareAge = max(out.FirmwareAge, int(g.FirmwareAge.Seconds())); g.LacksFirmware {
+		out.FirmwareAge = max(out.FirmwareAge, int(g.FirmwareAge.Seconds()))
+		if g.LacksFirmware {
 			out.NoFirmware++
 		}
 		if g.To != "" {

@@ -176,7 +176,8 @@ func (f *Folder) adaptOthers() {
 	}
 	for i := range f.Spec.Images {
 		image := &f.Spec.Images[i]
-		if image.Properties = normalMap(image.Properties); image.Format == "" {
+		image.Properties = normalMap(image.Properties)
+		if image.Format == "" {
 			image.Format, image.Compression = spec.FormatOfName(image.FileName())
 			image.Format = cmp.Or(image.Format, "qcow2")
 		}

@@ -117,7 +117,8 @@ func randomStack(f *fleet, r *rand.Rand) {
 		}
 		p := f.edit(a)
 		in := *p.Block.Instance
-		switch p.Block.Instance = &in; r.IntN(6) {
+		p.Block.Instance = &in
+		switch r.IntN(6) {
 		case 0:
 			f.delete(a)
 			continue

@@ -226,7 +226,8 @@ func (f *fleet) edit(a spec.Address) state.Put {
 
 func (f *fleet) delete(a spec.Address) {
 	p := f.edit(a)
-	if p.Delete = true; a.Kind() == "instance" {
+	p.Delete = true
+	if a.Kind() == "instance" {
 		p.Task = "deleting"
 	}
 	f.want(p)

@@ -66,7 +66,8 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		ShutdownTimeout: have.ShutdownTimeout, TrashRetention: have.TrashRetention,
 	}
 	if same := false; !have.IsBlank() && !have.IsVolumeBacked() {
-		if in.Image, same = f.imageOf(have); !same {
+		in.Image, same = f.imageOf(have)
+		if !same {
 			in.Lifecycle.IgnoreChanges = []string{"image"}
 		}
 	}
@@ -84,7 +85,8 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		if len(nic.AllowedAddresses) == 0 {
 			nic.AllowedAddresses = nil
 		}
-		if nic.VLAN = n.VLAN; n.Extra != "" {
+		nic.VLAN = n.VLAN
+		if n.Extra != "" {
 			nic.ExtraIPs = strings.Fields(n.Extra)
 		}
 		nic.Allow = slices.Collect(strings.FieldsSeq(n.Allow))
@@ -184,7 +186,8 @@ func (f *Folder) imageOf(have *state.Instance) (a spec.Address, same bool) {
 		Properties: have.ImageProperties,
 	}
 	var isNew bool
-	if image.Address, isNew = f.standIn("image", have.Image.Short(), image.Location, image.Checksum); !isNew {
+	image.Address, isNew = f.standIn("image", have.Image.Short(), image.Location, image.Checksum)
+	if !isNew {
 		return image.Address, false
 	}
 	if !spec.IsURL(image.Location) && !image.IsUpload() {

@@ -64,7 +64,8 @@ func (f *Folder) relabel() {
 		if wanted == "" || a.Kind() != "instance" && (wanted == was.Label() || len(wanted) > maxName) {
 			wanted = a.Label()
 		}
-		if *name = names.take(a.Kind(), wanted); *name != wanted && a.Kind() == "instance" {
+		*name = names.take(a.Kind(), wanted)
+		if *name != wanted && a.Kind() == "instance" {
 			f.comment(was, "The guest is called %s, like another one. It gets this name if it is rebuilt.", wanted)
 		}
 	}
@@ -138,10 +139,12 @@ func (f *Folder) newAddresses() map[spec.Address]spec.Address {
 		// Other stacks' folders refer to a shared block by its label, and a volume that is still to be made gets its id
 		// from its address.
 		stays := shared[a] || kind == "volume" && !f.st.Exists(a)
-		if now[a] = a; !stays && a != spec.NewAddress(kind, label).In(f.tenant) {
+		now[a] = a
+		if !stays && a != spec.NewAddress(kind, label).In(f.tenant) {
 			now[a] = spec.NewAddress(kind, labels.take(kind, label)).In(f.tenant)
 		}
-		if f.was[now[a]] = a; now[a] != a && !madeUp {
+		f.was[now[a]] = a
+		if now[a] != a && !madeUp {
 			f.Spec.Moved = append(f.Spec.Moved, spec.Moved{From: a, To: now[a]})
 		}
 	}

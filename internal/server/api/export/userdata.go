@@ -57,7 +57,8 @@ func (f *Folder) openUserData(in *spec.Instance) (data userData, err error) {
 	case text != sent:
 		data.warning = "Its user data was compressed, and is written as text."
 	}
-	if f.userDataBytes += len(text); f.userDataBytes > maxUserData {
+	f.userDataBytes += len(text)
+	if f.userDataBytes > maxUserData {
 		return data, &wire.Error{
 			Code: wire.CodeTooLarge, Message: fmt.Sprintf("an export has %d MiB of user data at most", maxUserData>>20),
 		}

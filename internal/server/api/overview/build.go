@@ -32,7 +32,8 @@ func FromStatus(s *wire.Status, st state.State) *wire.Overview {
 	}
 	ofKind := map[string]int{}
 	for _, item := range s.Attention {
-		if ofKind[item.Kind]++; ofKind[item.Kind] <= maxOfKind {
+		ofKind[item.Kind]++
+		if ofKind[item.Kind] <= maxOfKind {
 			out.Summary.Attention = append(out.Summary.Attention, item)
 		}
 	}

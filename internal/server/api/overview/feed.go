@@ -122,7 +122,8 @@ func (v *Version) Since(cursor string) *wire.Overview {
 	out.Cursor, out.Now, out.Removed = v.Cursor(), time.Now().UTC(), []string{}
 	digits, ours := strings.CutPrefix(cursor, v.series)
 	seen, err := strconv.ParseUint(digits, 10, 64)
-	if out.Full = !ours || err != nil || seen > v.number; out.Full {
+	out.Full = !ours || err != nil || seen > v.number
+	if out.Full {
 		return &out
 	}
 	out.Hosts, out.Instances = rowsAfter(seen, out.Hosts, v.hosts), rowsAfter(seen, out.Instances, v.instances)

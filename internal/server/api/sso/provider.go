@@ -131,8 +131,10 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	if err := errors.Join(found.Claims(&d.offers), CheckURL(config.Endpoint.AuthURL)); err != nil {
 		return nil, err
 	}
-	if config.Scopes = p.config.Scopes; config.Scopes == nil {
-		if config.Scopes = []string{"profile", "email"}; slices.Contains(d.Scopes, "groups") {
+	config.Scopes = p.config.Scopes
+	if config.Scopes == nil {
+		config.Scopes = []string{"profile", "email"}
+		if slices.Contains(d.Scopes, "groups") {
 			config.Scopes = append(config.Scopes, "groups")
 		}
 	}
@@ -145,7 +147,8 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	if p.config.DeviceClientID != "" {
 		config.ClientID, config.ClientSecret = p.config.DeviceClientID, p.config.DeviceClientSecret
 	}
-	if d.device = newClient(config, d.Methods); config.ClientSecret != "" {
+	d.device = newClient(config, d.Methods)
+	if config.ClientSecret != "" {
 		// At Entra one client has a secret for the page, and must not send it with device codes.
 		d.device.methods = append(d.device.methods, byName)
 	}

@@ -37,7 +37,8 @@ func BackupSets(st state.State, now time.Time) []wire.BackupSet {
 			continue
 		}
 		set := setOf(s.Of())
-		if set.Snapshots++; s.At.After(set.Newest) {
+		set.Snapshots++
+		if s.At.After(set.Newest) {
 			set.Newest, set.Backup, set.Where = s.At, "", ""
 		}
 	}

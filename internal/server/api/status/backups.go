@@ -28,7 +28,8 @@ func listBackups(st state.State, isChosen func(*state.Backup) bool) (all []wire.
 			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaw, WhyFull: b.WhyFull(),
 			Guest: describeGuest(b.Guest),
 		}
-		if one.Origin = (*wire.BackupOrigin)(st.OriginOf(b)); b.Store.InPool() && !b.Store.Pool.Shared {
+		one.Origin = (*wire.BackupOrigin)(st.OriginOf(b))
+		if b.Store.InPool() && !b.Store.Pool.Shared {
 			one.Host = string(b.Store.Host)
 		}
 		one.Key = b.Store.Key

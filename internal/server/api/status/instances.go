@@ -45,7 +45,8 @@ func (v *fleetView) describeInstances() []wire.Instance {
 func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.Instance {
 	out := v.describeInstance(want, &s.Instance)
 	out.Host, out.HostName, out.Domain, out.State, out.Hardware = "", "", "", string(spec.Shelved), nil
-	if out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04"); len(s.Images) > 0 {
+	out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04")
+	if len(s.Images) > 0 {
 		out.Note += ", images in " + s.Pool.Dir()
 	}
 	if s.Replica != nil {
@@ -65,7 +66,8 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
 		}
-		if out.BootVolume = string(want.BootVolume()); out.BootVolume != "" {
+		out.BootVolume = string(want.BootVolume())
+		if out.BootVolume != "" {
 			out.DiskMiB = 0
 		}
 	}

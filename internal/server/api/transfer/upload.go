@@ -96,7 +96,8 @@ func (u *Upload) nextPiece() {
 		earned := time.Duration(u.received) * time.Second >> 20
 		u.limit, u.left = u.limit+earned, u.left+earned
 	}
-	if u.total += int64(u.received); u.total > unthrottled {
+	u.total += int64(u.received)
+	if u.total > unthrottled {
 		time.Sleep(u.throttle.pause(time.Now(), u.received))
 		runtime.Gosched() // a machine that is slower than the rate never sleeps above
 	}

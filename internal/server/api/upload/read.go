@@ -95,7 +95,8 @@ func (m *meter) Read(p []byte) (int, error) {
 		return 0, m.form.stopped
 	}
 	n, err := m.Reader.Read(p)
-	if *m.count += n; *m.count > maxStreamBytes {
+	*m.count += n
+	if *m.count > maxStreamBytes {
 		m.form.stopped = tooLargeError("an upload, compressed or not,", maxStreamBytes)
 	} else if refused := m.form.charge(n); refused != nil {
 		m.form.stopped = refused
@@ -116,7 +117,8 @@ func (r *formReader) readParts(body io.Reader, boundary string) error {
 		case err != nil:
 			return err
 		}
-		if r.entries++; r.entries > maxEntries {
+		r.entries++
+		if r.entries > maxEntries {
 			return tooManyError()
 		}
 		// Part.FileName would drop the folders of a path.
@@ -137,7 +139,8 @@ func (r *formReader) readParts(body io.Reader, boundary string) error {
 
 func (r *formReader) readField(name string, content io.Reader) error {
 	value, err := io.ReadAll(io.LimitReader(content, maxValuesBytes+1))
-	if r.fieldBytes += len(name) + len(value); r.fieldBytes > maxValuesBytes {
+	r.fieldBytes += len(name) + len(value)
+	if r.fieldBytes > maxValuesBytes {
 		return tooLargeError("the fields of a form", maxValuesBytes)
 	}
 	r.Fields.Add(name, string(value))
@@ -147,7 +150,8 @@ func (r *formReader) readField(name string, content io.Reader) error {
 func (r *formReader) readFile(name string, content io.Reader) error {
 	name = strings.TrimPrefix(name, "./")
 	text, err := io.ReadAll(io.LimitReader(content, maxFileBytes+1))
-	switch r.fileBytes += len(text); {
+	r.fileBytes += len(text)
+	switch {
 	case len(text) > maxFileBytes:
 		return tooLargeError("each file of a spec", maxFileBytes)
 	case r.fileBytes > maxBytes:
@@ -193,7 +197,8 @@ func (r *formReader) readArchive(content io.Reader) error {
 }
 
 func (r *formReader) readEntry(header *tar.Header, content io.Reader) error {
-	if r.entries++; r.entries > maxEntries {
+	r.entries++
+	if r.entries > maxEntries {
 		return tooManyError()
 	}
 	switch header.Typeflag {

@@ -38,7 +38,8 @@ func parseFilters(p params, paths map[string]string) (all filters, err error) {
 			return nil, fail("FilterLimitExceeded", "A request has %d values of filters at most, of %d bytes each.",
 				maxFilterValues, maxFilterValue)
 		}
-		if f.values, err = compileWildcards(values); err != nil {
+		f.values, err = compileWildcards(values)
+		if err != nil {
 			return nil, fail("InvalidParameterValue", "The values of the filter '%.80s' are invalid", name)
 		}
 		all = append(all, f)

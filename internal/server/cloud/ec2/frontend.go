@@ -96,7 +96,8 @@ func (fe *Frontend) newRequest(
 		return nil, err
 	}
 	r = &request{frontend: fe, exchange: exchange, region: region}
-	if r.params, err = parseParams(in.URL.RawQuery, string(body)); err != nil {
+	r.params, err = parseParams(in.URL.RawQuery, string(body))
+	if err != nil {
 		return nil, err
 	}
 	r.View, err = fe.cloud.View(exchange.Caller(), key.Stack, exchange.RequestID())

@@ -45,7 +45,8 @@ func (r *request) permissions(rules []cloud.Rule, direction spec.Direction) (all
 	pairs, paired := map[spec.SecurityRule][]fields{}, map[spec.SecurityRule]bool{}
 	for _, rule := range rules {
 		key := rule.SecurityRule
-		if key.CIDR, key.Group = "", ""; key.Direction != direction {
+		key.CIDR, key.Group = "", ""
+		if key.Direction != direction {
 			continue
 		}
 		both, seen := ranges[key]
@@ -53,7 +54,8 @@ func (r *request) permissions(rules []cloud.Rule, direction spec.Direction) (all
 			order = append(order, key)
 		}
 		if rule.Group != "" {
-			if rule.CIDR = ""; !paired[rule.SecurityRule] { // One pair stands for both IP versions.
+			rule.CIDR = ""
+			if !paired[rule.SecurityRule] { // One pair stands for both IP versions.
 				pairs[key] = append(pairs[key], fields{
 					"groupId", groups.id(rule.Remote.ID), "userId", r.accountOf(rule.Group.Tenant()),
 					"description", rule.Description,
@@ -176,7 +178,8 @@ func parseRemoteGroups(permission params, base spec.SecurityRule) (rules []cloud
 			return nil, err
 		}
 		for _, ipv6 := range []bool{false, true} {
-			if rule.CIDR = cloud.Anywhere(ipv6); base.FitsVersionOf(rule.CIDR) {
+			rule.CIDR = cloud.Anywhere(ipv6)
+			if base.FitsVersionOf(rule.CIDR) {
 				rules = append(rules, rule)
 			}
 		}
@@ -250,7 +253,8 @@ func parsePorts(p params) (rule spec.SecurityRule, err error) {
 	case spec.IsICMP(protocol):
 		typ, noType := strconv.Atoi(cmp.Or(p.get("FromPort"), "-1"))
 		code, noCode := strconv.Atoi(cmp.Or(p.get("ToPort"), "-1"))
-		if rule.ICMP, err = spec.FormatICMP(typ, code); cmp.Or(err, noType, noCode) != nil {
+		rule.ICMP, err = spec.FormatICMP(typ, code)
+		if cmp.Or(err, noType, noCode) != nil {
 			err = invalidValue("FromPort and ToPort", p.get("FromPort")+"-"+p.get("ToPort"),
 				"Expected an ICMP type and code, or -1 for all.")
 		}

@@ -220,7 +220,8 @@ func (r *request) modifySecurityGroupRules(ctx context.Context) (fields, error) 
 			}
 			rule := has[at]
 			removed, has = append(removed, rule.parts...), slices.Delete(has, at, at+1)
-			if rule.parts, err = r.readRules(permissionOf(update), rule.parts[0].Direction); err != nil {
+			rule.parts, err = r.readRules(permissionOf(update), rule.parts[0].Direction)
+			if err != nil {
 				return nil, nil, err
 			} else if len(joinParts(rule.group, rule.parts)) != 1 {
 				return nil, nil, fail("InvalidParameterCombination", "A rule names one subnet or one group.")

@@ -134,12 +134,14 @@ func (r *request) launch() (l cloud.Launch, err error) {
 		return l, err
 	}
 	l.Image, l.Flavor = image.ID, flavor.ID
-	if l.Keypair = r.get("KeyName"); l.Keypair != "" {
+	l.Keypair = r.get("KeyName")
+	if l.Keypair != "" {
 		if _, err := findNamed(r, keyPairs, r.Keypairs(), l.Keypair); err != nil {
 			return l, err
 		}
 	}
-	if l.UserData, err = r.decoded("UserData"); err != nil {
+	l.UserData, err = r.decoded("UserData")
+	if err != nil {
 		return l, err
 	}
 	if err := cmp.Or(r.setInterfaces(&l), r.setGroups(&l), r.setVolumes(&l, flavor.Block, image)); err != nil {

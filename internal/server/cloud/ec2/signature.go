@@ -67,7 +67,8 @@ func (s *signature) set(parts map[string]string) (problem string) {
 	credential := strings.Split(parts["Credential"], "/")
 	s.key, s.scope, s.headers = credential[0], credential[1:], strings.Split(parts["SignedHeaders"], ";")
 	var err error
-	if s.at, err = time.Parse(timeLayout, parts["Date"]); err != nil {
+	s.at, err = time.Parse(timeLayout, parts["Date"])
+	if err != nil {
 		s.at, err = http.ParseTime(parts["Date"])
 	}
 	switch {
@@ -82,12 +83,14 @@ func (s *signature) set(parts map[string]string) (problem string) {
 		return "must cover the header host, and name its headers in lower case, in order and once each"
 	}
 	s.region = s.scope[1]
-	if s.sum, err = hex.DecodeString(parts["Signature"]); err != nil || len(s.sum) != sha256.Size {
+	s.sum, err = hex.DecodeString(parts["Signature"])
+	if err != nil || len(s.sum) != sha256.Size {
 		return "must have 64 hex digits"
 	}
 	if text := parts["Expires"]; text != "" {
 		seconds, err := strconv.ParseUint(text, 10, 31)
-		if s.lifetime = time.Duration(seconds) * time.Second; err != nil || s.lifetime > maxExpires {
+		s.lifetime = time.Duration(seconds) * time.Second
+		if err != nil || s.lifetime > maxExpires {
 			return "can last a week at most: X-Amz-Expires is in seconds"
 		}
 	}

@@ -63,10 +63,12 @@ func tagsOfServer(s *cloud.Server) map[string]string {
 // tagServer replaces the name and the metadata of the server with a UUID.
 func tagServer(p *state.Put, uuid string, tags map[string]string) (err error) {
 	in := *p.Block.Instance
-	if p.Name, in.Metadata, err = takeName(tags, instances.id(uuid)); err != nil {
+	p.Name, in.Metadata, err = takeName(tags, instances.id(uuid))
+	if err != nil {
 		return err
 	}
-	if p.Block.Instance = &in; len(in.Metadata) == 0 {
+	p.Block.Instance = &in
+	if len(in.Metadata) == 0 {
 		in.Metadata = nil
 	}
 	return cloud.CheckMetadata(in.Metadata)

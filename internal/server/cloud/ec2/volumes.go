@@ -148,7 +148,8 @@ func (r *request) createVolume(ctx context.Context) (fields, error) {
 		return nil, err
 	}
 	var vol *cloud.Volume
-	if n.Attributes[cloud.AttrZone] = zone; len(before) > 0 {
+	n.Attributes[cloud.AttrZone] = zone
+	if len(before) > 0 {
 		vol, err = r.Volume(before[0].ID)
 	} else {
 		maps.Copy(n.Attributes, attributes)

@@ -99,7 +99,8 @@ func (s *Store) Append(ctx context.Context, digest string, size, offset int64, r
 	}
 	if p.file == nil || p.size != size {
 		p.drop()
-		if p.file, err = s.newPartial(); err != nil {
+		p.file, err = s.newPartial()
+		if err != nil {
 			return wire.UploadState{}, err
 		}
 		p.sum, p.size = sha256.New(), size

@@ -72,7 +72,8 @@ func (u *Upload) End() {
 func (u *Upload) Receive(r io.Reader, format string) (err error) {
 	name, weak, strong := sha256.New(), md5.New(), sha512.New()
 	to := io.MultiWriter(quotaMeter{u}, &guardedFile{store: u.store, file: u.file}, name, weak, strong)
-	if u.Size, err = io.Copy(to, r); err != nil {
+	u.Size, err = io.Copy(to, r)
+	if err != nil {
 		return err
 	}
 	u.Digest = "sha256:" + hex.EncodeToString(name.Sum(nil))

@@ -46,12 +46,14 @@ func runChecks(t *testing.T, suffix string, checks []check, options ...string) {
 	var f fleet
 	for _, check := range checks {
 		passed := t.Run(check.name, func(sub *testing.T) {
-			if f.T = sub; f.name == "" {
+			f.T = sub
+			if f.name == "" {
 				f.up(t, deb, suffix, options)
 			}
 			check.run(f)
 		})
-		if f.T = t; !passed {
+		f.T = t
+		if !passed {
 			for _, host := range hosts {
 				out, _ := f.machines("exec", host, hostErrors).CombinedOutput()
 				t.Logf("%s:\n%s", host, out)

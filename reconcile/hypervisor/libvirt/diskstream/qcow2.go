@@ -39,7 +39,8 @@ func (l *Layout) arrange() sections {
 	for blocks := int64(1); ; blocks = divideUp(s.end, perBlock) { // The blocks count themselves too.
 		s.blocks = s.refcounts + divideUp(blocks, perTable)
 		s.tables = s.blocks + blocks
-		if s.end = s.tables + body; s.end <= blocks*perBlock {
+		s.end = s.tables + body
+		if s.end <= blocks*perBlock {
 			return s
 		}
 	}

@@ -172,7 +172,8 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 	case isDrive:
 		d.Drives = append(d.Drives, hypervisor.Drive{Slot: slot, Path: one.Path})
 	case IsPatched(alias):
-		if d.PatchAliases = append(d.PatchAliases, alias); one.Path != "" {
+		d.PatchAliases = append(d.PatchAliases, alias)
+		if one.Path != "" {
 			d.PatchedDisks = append(d.PatchedDisks, one.Path)
 		}
 	default:

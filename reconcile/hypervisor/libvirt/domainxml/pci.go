@@ -107,10 +107,12 @@ func boardOf(root *xmlpatch.Element) *board {
 		if key == "" {
 			continue
 		}
-		if counts[key]++; counts[key] > 1 {
+		counts[key]++
+		if counts[key] > 1 {
 			key += "#" + strconv.Itoa(counts[key])
 		}
-		if b.devices = append(b.devices, pciDevice{e, key}); isPlaced {
+		b.devices = append(b.devices, pciDevice{e, key})
+		if isPlaced {
 			b.at[key] = address
 		}
 	}

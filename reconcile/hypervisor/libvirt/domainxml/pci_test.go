@@ -154,7 +154,8 @@ func TestNewGuestTakesAllItsVolumes(t *testing.T) {
 				t.Fatalf("%s, volume %d of %d: %v", machine, n+1, *most, err)
 			}
 			live = strings.Replace(live, "</devices>", element+"</devices>", 1)
-			if def.Disks = append(def.Disks, d); n == spec.MaxVolumes-1 {
+			def.Disks = append(def.Disks, d)
+			if n == spec.MaxVolumes-1 {
 				if hot, cold := describeDisks(t, live), describeDisks(t, placed(t, def)); hot != cold {
 					t.Errorf("%s runs with\n%s\nand starts with\n%s", machine, hot, cold)
 				}

@@ -126,7 +126,8 @@ func (f *file) readHeader(w *window) error {
 	u32 := func(at int) uint32 { return binary.BigEndian.Uint32(head[at:]) }
 	i64 := func(at int) int64 { return int64(binary.BigEndian.Uint64(head[at:])) }
 	version, backing, encryption, l1Size, l1, features := u32(4), i64(8), u32(32), int64(u32(36)), i64(40), i64(72)
-	if f.clusterBits, f.size = u32(20), i64(24); version == 2 {
+	f.clusterBits, f.size = u32(20), i64(24)
+	if version == 2 {
 		features = 0
 	}
 	switch {
@@ -146,7 +147,8 @@ func (f *file) readHeader(w *window) error {
 		f.later = append(f.later, run{l1 + 8*n, n * f.tableSpan(), int32(min(8*(entries-n), f.cluster)), l1Entries})
 	}
 	f.disk.refine(f.cluster)
-	if f.unpacked = make([]byte, f.cluster); features&compressionFeature != 0 {
+	f.unpacked = make([]byte, f.cluster)
+	if features&compressionFeature != 0 {
 		f.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(4*MaxWrite))
 	}
 	return err

@@ -31,7 +31,8 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 		more := int(min(end-w.end(), lookBehind))
 		w.held = slices.Grow(w.held, more)
 		got, err := w.r.Read(w.held[len(w.held):][:more])
-		if w.held, w.ended = w.held[:len(w.held)+got], err == io.EOF; err != nil && !w.ended {
+		w.held, w.ended = w.held[:len(w.held)+got], err == io.EOF
+		if err != nil && !w.ended {
 			return nil, err
 		}
 	}

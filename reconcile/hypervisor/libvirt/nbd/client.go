@@ -159,7 +159,8 @@ func (c *Client) Extents(context string, offset, length int64, visit func(offset
 func (c *Client) call(r *request) error {
 	var payload []byte
 	var flags uint32
-	switch r.done = make(chan struct{}); r.command {
+	r.done = make(chan struct{})
+	switch r.command {
 	case commandWrite:
 		payload = r.data
 	case commandRead:

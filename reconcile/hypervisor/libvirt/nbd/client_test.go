@@ -27,7 +27,8 @@ func (s *script) Read(p []byte) (int, error) {
 }
 
 func (s *script) Write(p []byte) (int, error) {
-	if s.received += len(p); be.Uint32(p) == requestMagic && be.Uint64(p[8:]) == 1 {
+	s.received += len(p)
+	if be.Uint32(p) == requestMagic && be.Uint64(p[8:]) == 1 {
 		close(s.asked)
 		if be.Uint32(p[4:]) == commandRead {
 			return 0, errors.New("a read without flags lets the server guess at holes")

@@ -126,8 +126,11 @@ func (n *Network) Reserve(want []hypervisor.Reservation) (edits []Edit, hindranc
 		for _, e := range s.Entries {
 			if !e.isOurs() {
 				others = append(others, e)
-			} else if present[e] = true; !wanted[e] {
-				edits = append(edits, Edit{Delete: true, Subnet: i, XML: e.element()})
+			} else {
+				present[e] = true
+				if !wanted[e] {
+					edits = append(edits, Edit{Delete: true, Subnet: i, XML: e.element()})
+				}
 			}
 		}
 	}

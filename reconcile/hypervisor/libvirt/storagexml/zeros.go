@@ -43,7 +43,8 @@ func (m Monitor) AllowHoles(file string) error {
 	err = reopen(byDriver["file"])
 	// QEMU doesn't tell the I/O mode that a file was opened with, and refuses any other.
 	for _, mode := range []string{"native", "threads", "io_uring"} {
-		if options["aio"] = mode; errors.Is(err, hypervisor.ErrAborted) {
+		options["aio"] = mode
+		if errors.Is(err, hypervisor.ErrAborted) {
 			err = reopen(byDriver["file"])
 		}
 	}

@@ -153,7 +153,8 @@ func (c *checker) checkCertificate() {
 		c.errorf("name", "Not the name in the certificate",
 			"%s is for %q. Leave the name out here, or make a certificate for %q.", c.TLS.Cert, id.Name, c.Name)
 	}
-	if c.Name = id.Name; c.Renewal.Enabled {
+	c.Name = id.Name
+	if c.Renewal.Enabled {
 		return
 	}
 	if left := time.Until(certs.Expires()); left < expiryWarning {

@@ -26,7 +26,8 @@ func setRequestMemory(r *reader, v cty.Value) error {
 	if err != nil {
 		return err
 	}
-	if r.c.RequestMemory = int64(size) << 20; r.c.RequestMemory < minRequestMemory {
+	r.c.RequestMemory = int64(size) << 20
+	if r.c.RequestMemory < minRequestMemory {
 		return fmt.Errorf("%q: want %dMiB or more", v.AsString(), minRequestMemory>>20)
 	}
 	return nil

@@ -83,7 +83,8 @@ func setList[T any](field *[]T, parse func(string) (T, error)) func(*reader, cty
 			if text.IsNull() {
 				return errors.New("an entry is null")
 			}
-			if list[i], err = parse(text.AsString()); err != nil {
+			list[i], err = parse(text.AsString())
+			if err != nil {
 				return err
 			}
 		}
@@ -105,7 +106,8 @@ func setFromFile(set func(string) error) func(*reader, cty.Value) error {
 
 func setSecretLine(field *string) func(*reader, cty.Value) error {
 	return setFromFile(func(text string) error {
-		if *field = text; strings.ContainsFunc(text, unicode.IsControl) {
+		*field = text
+		if strings.ContainsFunc(text, unicode.IsControl) {
 			return errors.New("want a file with one line")
 		}
 		return nil
@@ -144,7 +146,8 @@ func (r *reader) readMail(block *hcl.Block) *notify.Mail {
 	m := &notify.Mail{Security: notify.StartTLS}
 	attributes := []attribute{
 		{"server", cty.String, func(_ *reader, v cty.Value) error {
-			if m.Server = v.AsString(); strings.HasSuffix(m.Server, ":465") {
+			m.Server = v.AsString()
+			if strings.HasSuffix(m.Server, ":465") {
 				m.Security = notify.ImplicitTLS
 			}
 			if reason := dialProblem(m.Server); reason != "" {
@@ -195,7 +198,8 @@ func (r *reader) readCommand(block *hcl.Block) *notify.Command {
 	}
 	attributes := []attribute{
 		{"program", cty.String, func(r *reader, v cty.Value) (err error) {
-			if c.Program, err = filepath.Abs(r.resolvePath(v.AsString())); err == nil {
+			c.Program, err = filepath.Abs(r.resolvePath(v.AsString()))
+			if err == nil {
 				_, err = exec.LookPath(c.Program)
 			}
 			if err != nil {

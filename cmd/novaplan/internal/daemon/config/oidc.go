@@ -20,7 +20,8 @@ import (
 func oidcAttributes(o *sso.Config) []attribute {
 	return []attribute{
 		{"issuer", cty.String, func(_ *reader, v cty.Value) error {
-			if o.Issuer = v.AsString(); strings.ContainsAny(o.Issuer, "?#") ||
+			o.Issuer = v.AsString()
+			if strings.ContainsAny(o.Issuer, "?#") ||
 				strings.Contains(o.Issuer, "/.well-known/") {
 				return fmt.Errorf("%q: want the issuer alone, without /.well-known/, ? or #", o.Issuer)
 			}
@@ -66,7 +67,8 @@ func setAuthorities(field **x509.CertPool) func(*reader, cty.Value) error {
 			read = r.readLocalFile
 		}
 		text, err := read(v.AsString())
-		if *field = x509.NewCertPool(); err == nil && !(*field).AppendCertsFromPEM([]byte(text)) {
+		*field = x509.NewCertPool()
+		if err == nil && !(*field).AppendCertsFromPEM([]byte(text)) {
 			return fmt.Errorf("%s has no certificate in PEM format", v.AsString())
 		}
 		return err
@@ -76,7 +78,8 @@ func setAuthorities(field **x509.CertPool) func(*reader, cty.Value) error {
 // setFilled returns a setter for a text that must not be empty.
 func setFilled(field *string) func(*reader, cty.Value) error {
 	return func(_ *reader, v cty.Value) error {
-		if *field = v.AsString(); *field == "" {
+		*field = v.AsString()
+		if *field == "" {
 			return errors.New(`"": want a name`)
 		}
 		return nil

@@ -41,7 +41,8 @@ func (m *memory) load(key *seal.Key) error {
 		if key == nil {
 			return errNoKey
 		}
-		if texts[name] = open(key, secret); texts[name] == unreadable {
+		texts[name] = open(key, secret)
+		if texts[name] == unreadable {
 			return nil
 		}
 	}

@@ -22,7 +22,8 @@ func collectAttention(list attention.List, set setter) {
 			continue
 		}
 		labels := [2]string{string(item.Kind), item.Severity}
-		if counts[labels]++; counts[labels] <= maxItems { // A stamp on a host can have any bytes.
+		counts[labels]++
+		if counts[labels] <= maxItems { // A stamp on a host can have any bytes.
 			set(descItem, 1, labels[0], labels[1], strings.ToValidUTF8(item.Subject, "?"), item.Detail)
 		}
 	}

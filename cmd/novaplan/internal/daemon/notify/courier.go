@@ -114,7 +114,8 @@ func (c *courier) tellOfLeader(ctx context.Context) {
 	if !c.toldLeaderless {
 		c.flaps.noteBeginning(string(noLeader))
 	}
-	if c.toldLeaderless = !isOver; isOver {
+	c.toldLeaderless = !isOver
+	if isOver {
 		c.leaderless = condition{}
 	}
 }

@@ -62,7 +62,8 @@ func (c *courier) addEvents(d *draft, st state.State, after uint64) {
 			Event: e.Seq,
 		}
 		if stage, _, _ := strings.Cut(e.Message, ":"); e.Kind == state.EventFencing && stage != "device" {
-			if n.Kind, n.Stage = fencing, stage; e.By != "" {
+			n.Kind, n.Stage = fencing, stage
+			if e.By != "" {
 				n.Text += " (by " + e.By + ")"
 			}
 		}

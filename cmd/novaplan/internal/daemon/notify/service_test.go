@@ -102,7 +102,8 @@ func (in *inbox) Send(ctx context.Context, m *Message) error {
 		return ctx.Err()
 	}
 	return locked(in.w, func() error {
-		if in.tried = append(in.tried, m.ID); in.down {
+		in.tried = append(in.tried, m.ID)
+		if in.down {
 			return errors.New("down")
 		}
 		in.got = append(in.got, m)
@@ -124,7 +125,8 @@ func (in *inbox) expect(d time.Duration, want ...string) {
 			got = append(got, string(n.Kind)+" "+n.line())
 		}
 	}
-	if in.got = nil; !slices.EqualFunc(got, want, strings.HasPrefix) {
+	in.got = nil
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
 		in.w.Fatalf("got %q, want %q", got, want)
 	}
 }

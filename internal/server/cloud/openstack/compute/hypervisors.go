@@ -58,7 +58,8 @@ func detailedHypervisor(r *rest.Request, h *cloud.Host) rest.Object {
 		"arch": h.Inventory.Arch, "model": h.Capability("cpu_model"), "vendor": h.Capability("cpu_vendor"),
 		"features": []string{}, "topology": rest.Object{},
 	}
-	if o["cpu_info"] = cpu; r.Version < 28 {
+	o["cpu_info"] = cpu
+	if r.Version < 28 {
 		text, _ := json.Marshal(cpu) // can't fail for strings
 		o["cpu_info"] = string(text)
 	}

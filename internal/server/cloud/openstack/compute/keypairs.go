@@ -140,7 +140,8 @@ func createKeypair(r *rest.Request) error {
 		return err
 	}
 	o := briefKeypair(r, k)
-	if o["user_id"] = in.User; private != "" {
+	o["user_id"] = in.User
+	if private != "" {
 		o["private_key"] = private
 	}
 	if r.Version < 2 {

@@ -154,7 +154,8 @@ func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
 	for _, group := range s.SecurityGroups {
 		l.SecurityGroups = append(l.SecurityGroups, group.Name)
 	}
-	if l.Attributes, err = s.attributes(r); err != nil {
+	l.Attributes, err = s.attributes(r)
+	if err != nil {
 		return l, err
 	}
 	if len(s.Tags) > 0 {
@@ -229,7 +230,8 @@ func (s *newServer) nics(r *rest.Request, attributes map[string]string) ([]spec.
 		if err = cmp.Or(checkDeviceTag(r, n.Tag, 32), err); err != nil {
 			return nil, err
 		}
-		if nic.Name = fmt.Sprint("nic", i); n.Tag != "" {
+		nic.Name = fmt.Sprint("nic", i)
+		if n.Tag != "" {
 			attributes[state.AttrNICTag+nic.Name] = n.Tag
 		}
 		nics = append(nics, nic)

@@ -99,7 +99,8 @@ func (s *newServer) setBlockDevices(l *cloud.Launch) error {
 		case d.isEphemeral(): // See checkBlockDevices.
 		default:
 			a, err := d.attachment()
-			if a.Boot = boots; err != nil {
+			a.Boot = boots
+			if err != nil {
 				return err
 			}
 			l.Volumes = append(l.Volumes, a)

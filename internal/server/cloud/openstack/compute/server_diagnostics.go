@@ -106,7 +106,8 @@ func (g guestStats) byDevice() rest.Object {
 	for _, kind := range deviceKinds {
 		details := make([]rest.Object, g.count(kind))
 		for i := range details {
-			if details[i] = (rest.Object{}); kind.name == "cpu" {
+			details[i] = (rest.Object{})
+			if kind.name == "cpu" {
 				details[i]["id"] = i
 			}
 			for _, c := range kind.counters {

@@ -43,7 +43,8 @@ func addServerGroups(r *rest.Request, s *cloud.Server, o rest.Object) {
 	if r.Version < 71 {
 		return
 	}
-	if o["server_groups"] = []string{}; s.Block().Group != "" {
+	o["server_groups"] = []string{}
+	if s.Block().Group != "" {
 		o["server_groups"] = []string{r.View.IDOf(s.Block().Group)}
 	}
 }

@@ -124,7 +124,8 @@ func (l *serverLabels) attributes(r *rest.Request) (map[string]string, error) {
 		if value == nil {
 			continue
 		}
-		if all[key] = *value; utf8.RuneCountInString(*value) > cloud.MaxText {
+		all[key] = *value
+		if utf8.RuneCountInString(*value) > cloud.MaxText {
 			return nil, invalidField(key, "it has 255 characters at most")
 		}
 	}

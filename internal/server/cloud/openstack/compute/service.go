@@ -90,11 +90,13 @@ func prepare(r *rest.Request) error {
 	header := r.W.Header()
 	header.Set("Vary", versionHeader+", "+legacyVersionHeader)
 	header.Set("X-Compute-Request-Id", r.Exchange.RequestID())
-	if r.Version, r.ZeroIsLimit = minVersion, true; isLegacy {
+	r.Version, r.ZeroIsLimit = minVersion, true
+	if isLegacy {
 		return nil
 	}
 	var err error
-	if r.Version, err = requestedVersion(r.Header); err != nil {
+	r.Version, err = requestedVersion(r.Header)
+	if err != nil {
 		return err
 	}
 	header.Set(versionHeader, "compute "+versionText(r.Version))

@@ -35,7 +35,8 @@ func periodOf(r *rest.Request) (p period, err error) {
 	p = period{now, now}
 	for name, t := range map[string]*time.Time{"start": &p.start, "end": &p.stop} {
 		if text := r.URL.Query().Get(name); text != "" {
-			if *t, err = rest.ParseTime(name, text); err != nil {
+			*t, err = rest.ParseTime(name, text)
+			if err != nil {
 				return p, err
 			}
 		}
@@ -98,7 +99,8 @@ func replyUsage(r *rest.Request, key string, of func(tenant string) bool) error 
 	usages := rest.Map(slices.Sorted(maps.Keys(byTenant)), func(tenant string) rest.Object {
 		return tenantUsage(r.View, p, byTenant[tenant], single || r.Flag("detailed"))
 	})
-	if body[key] = usages; single {
+	body[key] = usages
+	if single {
 		body[key] = append(usages, rest.Object{})[0]
 	}
 	return r.OK(body)

@@ -60,11 +60,13 @@ func logIn(r *rest.Request) error {
 		return err
 	}
 	t := token{method: request.Auth.Identity.Methods[0]}
-	if t.view, t.scope, err = resolveScope(r, request.Auth.Scope); err != nil {
+	t.view, t.scope, err = resolveScope(r, request.Auth.Scope)
+	if err != nil {
 		return err
 	}
 	var text string
-	if t.view.Caller, text, err = r.Exchange.Login(r.Context(), lifetime); err != nil {
+	t.view.Caller, text, err = r.Exchange.Login(r.Context(), lifetime)
+	if err != nil {
 		return err
 	}
 	if t.scope == "" {

@@ -89,7 +89,8 @@ func parseOrder(query url.Values) (func(a, b rest.Object) int, error) {
 			return nil, cloud.Errorf(cloud.Invalid, "Invalid sort key: %.40q. It must be one of %s.", key,
 				strings.Join(sortKeys, ", "))
 		}
-		if signs[i] = -1; len(dirs) == 0 {
+		signs[i] = -1
+		if len(dirs) == 0 {
 			continue
 		}
 		if dir := dirs[min(i, len(dirs)-1)]; dir == "asc" {

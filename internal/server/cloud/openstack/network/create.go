@@ -61,7 +61,8 @@ func create[Body interface{ enter(*rest.Request) error }, T any](
 			} else if i > 0 && r.View.Tenant != previous {
 				return cloud.Errorf(cloud.Invalid, "The %ss of one request must be of one project.", c.name)
 			}
-			if parsed[i], err = parse(body, r.View); err != nil {
+			parsed[i], err = parse(body, r.View)
+			if err != nil {
 				return err
 			}
 		}

@@ -122,7 +122,8 @@ func (n *NewRule) setPorts(rule *cloud.Rule) error {
 	case spec.IsICMP(rule.Protocol):
 		all := new(rest.Int(spec.AnyICMP))
 		icmp, err := spec.FormatICMP(int(*cmp.Or(n.First, all)), int(*cmp.Or(n.Last, all)))
-		if rule.ICMP = icmp; err != nil {
+		rule.ICMP = icmp
+		if err != nil {
 			part := "code"
 			if _, err := spec.FormatICMP(int(*cmp.Or(n.First, all)), spec.AnyICMP); err != nil {
 				part = "type"
@@ -140,7 +141,8 @@ func (n *NewRule) setPorts(rule *cloud.Rule) error {
 }
 
 func (n *NewRule) setSubnet(rule *cloud.Rule, ipv6 bool) error {
-	if rule.CIDR = cloud.Anywhere(ipv6); n.Subnet == "" {
+	rule.CIDR = cloud.Anywhere(ipv6)
+	if n.Subnet == "" {
 		return nil
 	}
 	subnet, err := netip.ParsePrefix(n.Subnet)
@@ -176,7 +178,8 @@ func createRules(r *rest.Request) error {
 	group, parsed := body.Many[0].Group, make([]cloud.Rule, len(body.Many))
 	for i, n := range body.Many {
 		var err error
-		if parsed[i], err = n.Parse(); err != nil {
+		parsed[i], err = n.Parse()
+		if err != nil {
 			return err
 		} else if n.Group != group {
 			return cloud.Errorf(cloud.Invalid, "The rules of one request must be of one security group.")

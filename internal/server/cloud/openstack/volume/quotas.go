@@ -56,7 +56,8 @@ func showQuota(r *rest.Request, tenant string) error {
 func replyWithQuota(r *rest.Request, q cloud.Quota) error {
 	o := rest.Object{"id": r.PathValue("project")}
 	for name, a := range allowances(q) {
-		if o[name] = a.limit; r.Flag("usage") {
+		o[name] = a.limit
+		if r.Flag("usage") {
 			o[name] = rest.Object{"limit": a.limit, "in_use": a.used, "reserved": 0}
 		}
 	}

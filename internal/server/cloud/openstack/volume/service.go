@@ -79,7 +79,8 @@ func prepare(r *rest.Request) error {
 		if parts == nil {
 			return cloud.Errorf(cloud.Invalid, "API Version String %.40q is of invalid format.", asked[1])
 		}
-		if r.Version, _ = strconv.Atoi(parts[2]); parts[1] != "3" || r.Version > maxVersion {
+		r.Version, _ = strconv.Atoi(parts[2])
+		if parts[1] != "3" || r.Version > maxVersion {
 			return cloud.Errorf(cloud.NotAcceptable,
 				"Version %s is not supported by the API. Minimum is 3.0 and maximum is 3.%d.", parts[0], maxVersion)
 		}
