@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
-	"github.com/novaplan/novaplan/reconcile/sharedpool"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/takeover"
+	"github.com/novaplan/novaplan/reconcile/remedy/takeover"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -92,7 +92,7 @@ func (c *Controller) planWithVerdicts(
 	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
 ) *planner.Plan {
 	defer c.hosts.hold()()
-	return verdict.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
+	return portability.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
 		plan := extscheduler.Plan(ctx, st, seen, seen.At, opts)
 		opts.Answers = plan.Answers
 		return plan
@@ -179,5 +179,5 @@ func (c *Controller) Explain(
 		st = planner.Propose(st, desired, planner.Options{})
 	}
 	defer c.hosts.hold()()
-	return extscheduler.Explain(ctx, st, verdict.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
+	return extscheduler.Explain(ctx, st, portability.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
 }

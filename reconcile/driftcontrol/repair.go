@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -164,7 +164,7 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 	if r.seen.At.After(now) {
 		now = r.seen.At
 	}
-	return verdict.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
+	return portability.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
 		opts.Answers = r.answers
 		plan := extscheduler.Plan(ctx, st, seen, now, opts)
 		r.answers = plan.Answers

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -141,9 +141,9 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 	} else if f.TPM != "" {
 		f.Obstacles = append(f.Obstacles, hypervisor.TPMStaysBehind())
 	}
-	guest := verdict.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
+	guest := portability.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
 	for i, d := range f.Disks {
-		if verdict.PoolOfDevice(ob.Pools, d) != nil {
+		if portability.PoolOfDevice(ob.Pools, d) != nil {
 			guest.Pooled = append(guest.Pooled, d.Path)
 		} else if level := ob.Adoptions.record.Level; d.Block && level > 0 && level < state.LevelTeams {
 			f.Disks[i].Sample = "" // Without the obstacle, an older member would move the guest unchecked.
@@ -152,7 +152,7 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 	for _, n := range f.NICs { // Blocks come and go without an inspection, so only the verdict of a plan judges them.
 		guest.Plugged = append(guest.Plugged, n.MAC)
 	}
-	seen.Found.Obstacles = verdict.ToRecord(guest.Obstacles())
+	seen.Found.Obstacles = portability.ToRecord(guest.Obstacles())
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
 		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.

@@ -6,14 +6,14 @@ import (
 	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 )
 
 // measurePooled asks the pools for the sizes that a domain can't tell while it is off.
 func (ob Observer) measurePooled(ctx context.Context, conn hypervisor.Host, disks []hypervisor.FoundDisk) error {
 	for i := range disks {
 		d := &disks[i]
-		if p := verdict.PoolOfDevice(ob.Pools, *d); p != nil && d.Bytes == 0 {
+		if p := portability.PoolOfDevice(ob.Pools, *d); p != nil && d.Bytes == 0 {
 			v, err := conn.GetVolume(ctx, hypervisor.Pool{Path: p.Path, Shared: p.Shared}, path.Base(d.Path))
 			d.Bytes, d.Missing = v.Bytes, errors.Is(err, hypervisor.ErrNotFound)
 			if err != nil && !d.Missing {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/newest"
 )
 
 // coldSteps migrate a guest that is off, shutting it down first if necessary. The source's definition is removed before

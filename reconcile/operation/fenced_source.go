@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/newest"
+	"github.com/novaplan/novaplan/reconcile/disk/newest"
 )
 
 // endIfFenced ends an operation that would otherwise wait for a fenced host. It reports false if the operation has to

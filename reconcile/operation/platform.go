@@ -9,8 +9,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
-	"github.com/novaplan/novaplan/reconcile/baseline"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/baseline"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 )
 
 // checkVerdict refuses a move or a copy that would lose a part of the guest, or after which it couldn't start. The plan
@@ -35,10 +35,10 @@ func (r *Runner) checkVerdict(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to := &verdict.Destination{Host: h, Knows: verdict.KnownFiles(r.env.Record.State, r.op.To, &r.op)}
+	to := &portability.Destination{Host: h, Knows: portability.KnownFiles(r.env.Record.State, r.op.To, &r.op)}
 	obstacles, err := g.ObstaclesAt(ctx, to, r.op.Kind)
 	if len(obstacles) > 0 {
-		return fmt.Errorf("%s %s", r.hostName(r.op.To), verdict.Describe(obstacles))
+		return fmt.Errorf("%s %s", r.hostName(r.op.To), portability.Describe(obstacles))
 	}
 	return err
 }
@@ -55,19 +55,19 @@ func (r *Runner) mayHaveLeft(ctx context.Context) bool {
 	return err != nil || d == nil || d.Migrating
 }
 
-func (r *Runner) inspectGuest(ctx context.Context) (*verdict.Guest, error) {
+func (r *Runner) inspectGuest(ctx context.Context) (*portability.Guest, error) {
 	if r.op.Kind.FromDead() {
-		return verdict.Lost(r.inst), nil
+		return portability.Lost(r.inst), nil
 	}
 	h, err := r.host(ctx, r.inst.Host)
 	if err != nil {
 		return nil, err
 	}
-	return verdict.Inspect(ctx, h, r.inst)
+	return portability.Inspect(ctx, h, r.inst)
 }
 
 // checkObstacles fails if the guest lacks an ability that the operation needs.
-func (r *Runner) checkObstacles(ctx context.Context, g *verdict.Guest) error {
+func (r *Runner) checkObstacles(ctx context.Context, g *portability.Guest) error {
 	v, running := g.Verdict(), false
 	if r.op.Volume != nil {
 		v.Obstacles = v.Volumes[r.inst.Disks[max(0, r.movingDisks()[0])].Path]

@@ -11,8 +11,8 @@ import (
 var deleters = map[string][]string{
 	"DeleteVolume": {
 		"reconcile/disk/gate.go: Delete",
-		"reconcile/operation/timed.go: DeleteVolume", // It only adds a deadline.
-		"reconcile/sharedpool/host.go: DeleteVolume", // It only chooses the host.
+		"reconcile/operation/timed.go: DeleteVolume",      // It only adds a deadline.
+		"reconcile/disk/sharedpool/host.go: DeleteVolume", // It only chooses the host.
 	},
 	"StorageVolDelete": {
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: removeImage",
@@ -32,7 +32,7 @@ var deleters = map[string][]string{
 	},
 	"SwapTPM": {
 		"reconcile/operation/tpm.go: writeTPM", "reconcile/operation/timed_tpm.go: SwapTPM",
-		"reconcile/trash/purge.go: deleteTPM",
+		"reconcile/housekeeping/trash/purge.go: deleteTPM",
 	},
 	"deleteVolumeRef": {
 		"reconcile/hypervisor/libvirt/tpm.go: SwapTPM",        // It compares the content first.

@@ -27,11 +27,12 @@ var layers = []string{
 
 	// Only the command wires the raft node, the controller, the drivers and the server together.
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
-	"reconcile/{discover,doctor,driftcontrol,fencing,imagecache,recovery,resolve,site,sweep,takeover,trash} " +
-		"internal/server/cloud",
+	"reconcile/{doctor,driftcontrol,fencing,observe/discover,operation/recovery,site} " +
+		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,sweep,trash} internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/{backup,baseline,dhcp,fenceagent,internal,newest,sharedpool,usage,verdict}",
+	"reconcile/{backup,dhcp,fencing/fenceagent,internal} reconcile/disk/{newest,sharedpool} " +
+		"reconcile/observe/{baseline,portability,usage}",
 	"reconcile/disk cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",
 
 	"planner",

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/fenceagent"
+	"github.com/novaplan/novaplan/reconcile/fencing/fenceagent"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/reconcile"
-	"github.com/novaplan/novaplan/reconcile/usage"
+	"github.com/novaplan/novaplan/reconcile/observe/usage"
 )
 
 // errLeadershipChanged cancels calls in flight when this member gains or loses leadership.

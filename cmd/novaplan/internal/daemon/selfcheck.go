@@ -20,7 +20,7 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/fenceagent"
+	"github.com/novaplan/novaplan/reconcile/fencing/fenceagent"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/reconcile/usage"
+	"github.com/novaplan/novaplan/reconcile/observe/usage"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 )
 
 // diskLoad is the bytes of some disks: those that hold data, and those that are only promised.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 )
 
 // The first of two hosts has a guest with one disk, and both have 200 GiB free.

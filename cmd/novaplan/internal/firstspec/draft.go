@@ -5,7 +5,7 @@ package firstspec
 import (
 	"slices"
 
-	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
 

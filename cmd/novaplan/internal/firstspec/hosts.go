@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/planner/placement"
-	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )

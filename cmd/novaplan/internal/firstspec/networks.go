@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
 

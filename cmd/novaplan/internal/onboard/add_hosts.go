@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
 

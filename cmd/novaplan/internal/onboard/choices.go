@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/login"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/reconcile/discover"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 

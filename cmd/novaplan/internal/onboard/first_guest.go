@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/login"
-	"github.com/novaplan/novaplan/reconcile/discover"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/discover"
 )
 
 // prepareFirstGuest provides what a first guest needs for a login, and a new machine lacks: a key and a network.

@@ -48,7 +48,7 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 			o.add(target+" has the format "+format, "convert it to qcow2 with `qemu-img convert`",
 				hypervisor.CanMove, hypervisor.CanSnapshot)
 		}
-	case "block": // Package verdict judges these, and RBD images.
+	case "block": // Package portability judges these, and RBD images.
 	case "network":
 		// State.WriterRisk finds such a disk by these words.
 		if !isRemovable(e) && source.Attr("protocol") != "rbd" {

@@ -69,7 +69,7 @@ func (t *ties) checkDiskServer(disk *xmlpatch.Element) {
 
 func (t *ties) checkInterface(e *xmlpatch.Element) {
 	portable := []string{"network", "bridge", "direct", "user", "mcast", "null"}
-	if t.nova { // Package verdict sees to it that such a tap has a network to go to.
+	if t.nova { // Package portability sees to it that such a tap has a network to go to.
 		portable = append(portable, "ethernet")
 	}
 	if kind := e.Attr("type"); !slices.Contains(portable, kind) {

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
-	"github.com/novaplan/novaplan/reconcile/usage"
+	"github.com/novaplan/novaplan/reconcile/observe/usage"
 	"github.com/novaplan/novaplan/spec"
 )
 

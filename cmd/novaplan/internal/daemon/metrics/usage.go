@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/usage"
+	"github.com/novaplan/novaplan/reconcile/observe/usage"
 )
 
 // The metrics of what guests really use. An instance's have no host label, so that a migration doesn't end its series.

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -66,7 +66,7 @@ func Look(
 	})
 	fleet := &Fleet{}
 	var surveyors []hypervisor.StorageSurveyor // parallel to fleet.Hosts; nil for a host that is none
-	var destinations []*verdict.Destination
+	var destinations []*portability.Destination
 	for i, h := range hosts {
 		if conns[i] != nil {
 			defer conns[i].Close()
@@ -78,7 +78,7 @@ func Look(
 		defer hypervisor.ShowWait(conns[i], hypervisor.Measuring)()
 		surveyor, _ := conns[i].(hypervisor.StorageSurveyor)
 		fleet.Hosts, surveyors = append(fleet.Hosts, h), append(surveyors, surveyor)
-		destinations = append(destinations, &verdict.Destination{Host: conns[i]})
+		destinations = append(destinations, &portability.Destination{Host: conns[i]})
 	}
 	fleet.surveyFolders(hypervisor.ForMeasuring(ctx), surveyors, declared)
 	for _, h := range fleet.Hosts {

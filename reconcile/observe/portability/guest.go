@@ -1,9 +1,9 @@
-// Package verdict decides whether a guest can move, and where to. `init`, `adopt`, the planner and the operations all
+// Package portability decides whether a guest can move, and where to. `init`, `adopt`, the planner and the operations all
 // ask it, so that none promises what another refuses.
 //
 // [Guest.Obstacles] holds wherever the guest goes, and [Guest.ObstaclesAt] adds what one host lacks. [Plan] asks both
 // for every move of a plan. Nothing here changes a host.
-package verdict
+package portability
 
 import (
 	"context"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe/usage"
 	"github.com/novaplan/novaplan/reconcile/operation"
-	"github.com/novaplan/novaplan/reconcile/usage"
 	"github.com/novaplan/novaplan/spec"
 )
 

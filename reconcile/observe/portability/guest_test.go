@@ -1,4 +1,4 @@
-package verdict_test
+package portability_test
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 )
 
 // refused lists the operations that a verdict refuses.
@@ -53,7 +53,7 @@ func TestWhatACopyWouldLose(t *testing.T) {
 		"a hidden chain":      {disk: disk{ChainDiffers: true}, want: "live cold mirror pool shelve backup"},
 	} {
 		c.disk.Path = "/disk"
-		g := verdict.Guest{Adopted: c.adopted, IsShared: func(string) bool { return c.shared }}
+		g := portability.Guest{Adopted: c.adopted, IsShared: func(string) bool { return c.shared }}
 		g.Found.Disks = []disk{c.disk}
 		if c.volume {
 			g.Volumes = []string{c.disk.Path}

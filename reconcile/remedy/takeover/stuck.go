@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/reconcile/newest"
+	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )

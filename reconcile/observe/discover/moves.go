@@ -5,22 +5,22 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // judgeMoves completes the obstacles of all guests. to is parallel to Hosts.
-func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination, declared []spec.Pool) {
+func (f *Fleet) judgeMoves(ctx context.Context, to []*portability.Destination, declared []spec.Pool) {
 	forEach(len(f.Hosts), func(i int) {
 		for _, g := range f.Hosts[i].Guests {
 			if g.IsStamped() || g.Err != nil {
 				continue
 			}
-			judged := &verdict.Guest{Domain: g.Domain, Found: g.Found, Adopted: true, Plugged: g.Domain.MACs}
+			judged := &portability.Guest{Domain: g.Domain, Found: g.Found, Adopted: true, Plugged: g.Domain.MACs}
 			judged.Source = to[i].Host
 			shared := map[string]bool{}
 			for _, d := range g.Found.Disks {
-				if pool := verdict.PoolOfDevice(declared, d); pool != nil {
+				if pool := portability.PoolOfDevice(declared, d); pool != nil {
 					judged.Pooled, shared[d.Path] = append(judged.Pooled, d.Path), pool.Shared
 				}
 			}
@@ -35,7 +35,7 @@ func (f *Fleet) judgeMoves(ctx context.Context, to []*verdict.Destination, decla
 
 // findRefusal returns the obstacles of one other host if all of them refuse a guest of the host at index own.
 func (f *Fleet) findRefusal(
-	ctx context.Context, g *verdict.Guest, own int, to []*verdict.Destination,
+	ctx context.Context, g *portability.Guest, own int, to []*portability.Destination,
 ) (first []hypervisor.Obstacle) {
 	for i, h := range f.Hosts {
 		if i == own {

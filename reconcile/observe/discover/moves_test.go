@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/verdict"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +28,7 @@ func TestDeclaredPoolsAreNoObstacle(t *testing.T) {
 			g.Found.Disks[0].Ceph = &hypervisor.CephLogin{Monitors: []string{c.monitor}}
 		}
 		f := &Fleet{Hosts: []*Host{{Guests: []*Guest{g}}}}
-		f.judgeMoves(t.Context(), []*verdict.Destination{{}}, declared)
+		f.judgeMoves(t.Context(), []*portability.Destination{{}}, declared)
 		if said := fmt.Sprint(g.Found.Obstacles); strings.Contains(said, "declare its") != c.outside {
 			t.Errorf("%s at %q: %s", c.path, c.monitor, said)
 		}

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner/compat"
-	"github.com/novaplan/novaplan/reconcile/baseline"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/observe/baseline"
 	"github.com/novaplan/novaplan/spec"
 )
 
