@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // atLevel returns a scenario whose record is at a level.
@@ -127,15 +128,15 @@ func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
 }
 
 // revoke marks the trial's operation to be undone, and returns its files that exist.
-func (tr *trial) revoke() []operation.File {
+func (tr *trial) revoke() []journal.File {
 	op, _ := tr.rec.State().Operations.Get(tr.op.ID)
 	_, err := tr.rec.Propose(tr.t.Context(), state.Command{
 		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"},
 	})
 	tr.must(err)
-	j, err := operation.NewJournal(tr.rec.State(), *op)
+	j, err := journal.Open(tr.rec.State(), *op)
 	tr.must(err)
-	return slices.DeleteFunc(j.Files(), func(f operation.File) bool {
+	return slices.DeleteFunc(j.Files(), func(f journal.File) bool {
 		_, err := f.Ref.Get(tr.t.Context(), tr.world.OpenDirect(f.Ref.Host.Short()))
 		return err != nil
 	})

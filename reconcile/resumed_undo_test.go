@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -38,9 +39,9 @@ func TestGuestDoesNotMoveOntoACopyInTheTrash(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		in, want := l.interruptColdMigration(spec.Stopped, "define")
 		op := l.lastOperation(state.Migrate)
-		j, err := operation.NewJournal(l.rec.State(), *op)
+		j, err := journal.Open(l.rec.State(), *op)
 		l.must(err)
-		f := j.Files()[slices.IndexFunc(j.Files(), func(f operation.File) bool { return f.Latest && f.HoldsData() })]
+		f := j.Files()[slices.IndexFunc(j.Files(), func(f journal.File) bool { return f.Latest && f.HoldsData() })]
 		l.must(commit.One(t.Context(), l.rec, state.Command{TrashFile: &state.TrashFile{
 			Operation: op.ID, Epoch: op.Epoch, Host: op.To, Pool: f.Ref.RecordedPool(), Disk: f.Disk,
 		}}))

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,10 +29,10 @@ var copyingOperations = []struct {
 	{state.TakeSnapshot, "verify", ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})},
 }
 
-func (l *lab) filesOf(action state.Action) []operation.File {
-	j, err := operation.NewJournal(l.rec.State(), *l.lastOperation(action))
+func (l *lab) filesOf(action state.Action) []journal.File {
+	j, err := journal.Open(l.rec.State(), *l.lastOperation(action))
 	l.must(err)
-	return slices.DeleteFunc(j.Files(), func(f operation.File) bool { return !f.Latest })
+	return slices.DeleteFunc(j.Files(), func(f journal.File) bool { return !f.Latest })
 }
 
 func (l *lab) checkNoDiskInTrash(host spec.Address) {
@@ -107,7 +108,7 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 				inLab(t, func(t *testing.T, l *lab) {
 					in, want := l.stoppedGuest()
 					l.kill()
-					var files []operation.File
+					var files []journal.File
 					l.startWithHook(c.step, operation.Before, func() {
 						files = l.filesOf(c.action)
 						if loss == "missing" {
@@ -126,7 +127,7 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 					if loss == "missing" {
 						l.passDays(8) // The only copy outlasts the trash's retention.
 					}
-					f := files[slices.IndexFunc(files, operation.File.HoldsData)]
+					f := files[slices.IndexFunc(files, journal.File.HoldsData)]
 					if got, err := l.world.ReadFile(f.Ref.Host.Short(), f.Ref.Path()); got != want {
 						t.Fatalf("the copy has %v (%v), want %v", got, err, want)
 					}

@@ -3,6 +3,7 @@ package disk
 import (
 	"context"
 	"io"
+	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -34,3 +35,8 @@ func backendOf(pool hypervisor.Pool) Backend { return backends[pool.Type()] }
 
 // TraitsOf returns the traits of a pool's backend.
 func TraitsOf(pool hypervisor.Pool) spec.PoolTraits { return backendOf(pool).Traits() }
+
+// AreFiles reports whether all of these pools hold files. A disk goes from one to another without being converted.
+func AreFiles(pools ...hypervisor.Pool) bool {
+	return !slices.ContainsFunc(pools, func(p hypervisor.Pool) bool { return !TraitsOf(p).Files })
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -47,8 +48,8 @@ func (r *Runner) putStampBack(ctx context.Context) {
 	// A definition that the source has after the move isn't ours, and may have newer disks than the copies.
 	if r.op.Action == state.Migrate && (r.isCommitted(state.StepMoved) || errors.Is(err, hypervisor.ErrNotFound)) {
 		h, d, err = r.readUnchecked(ctx, r.op.To)
-		wasBrought := r.isCommitted("define") || r.isCommitted(stepLanded) || r.isCommitted(state.StepMoved)
-		if !wasBrought || slices.ContainsFunc(r.destDisks(), func(want state.Disk) bool {
+		wasBrought := r.isCommitted("define") || r.isCommitted(journal.StepLanded) || r.isCommitted(state.StepMoved)
+		if !wasBrought || slices.ContainsFunc(r.journal().DestDisks(), func(want state.Disk) bool {
 			return !want.Borrowed && !slices.Contains(d.Disks, want.Path)
 		}) {
 			return
@@ -108,7 +109,7 @@ func checkAsFound(ctx context.Context, r *Runner) error {
 // checkFoundDisks fails if an operation is about to copy, grow or trash the disks of an adopted guest, and these aren't
 // the recorded ones. After an external snapshot, the recorded file would be yesterday's.
 func (r *Runner) checkFoundDisks(ctx context.Context) error {
-	if r.inst == nil || r.inst.Found == nil || r.hasSteps() || r.op.Kind.FromDead() ||
+	if r.inst == nil || r.inst.Found == nil || r.journal().HasSteps() || r.op.Kind.FromDead() ||
 		r.op.Action.IgnoresDisks() {
 		return nil
 	}

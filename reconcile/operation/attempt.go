@@ -6,12 +6,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // An attempt is one try at creating an operation's files, such as the destination's disks in a migration between local
@@ -19,57 +19,16 @@ import (
 // created, so a later run knows which files may exist. A late call that was meant for an earlier attempt or operation
 // can't hit a file of the current one.
 
-// An attempt commits these steps, each followed by its token.
-const (
-	stepAttemptPrefix = "files "  // files with this token may exist
-	stepCopiedPrefix  = "copied " // the files with this token are complete
-)
-
-// attempts returns the tokens of the attempts at this destination, oldest first. A migration that an older novaplan
-// began has none: its files have the source's names.
-func (j *Journal) attempts() []string { return j.stepsWith(stepAttemptPrefix) }
-
 // beginAttempt commits the token of a new attempt. The token is random, because no counter survives a lost record.
 func (r *Runner) beginAttempt(ctx context.Context) error {
-	return r.commitStep(ctx, stepAttemptPrefix+newToken())
+	return r.commitStep(ctx, journal.StepAttempt+newToken())
 }
 
 func newToken() string { return strings.ToLower(rand.Text()[:10]) }
 
-// lastAttempt returns the token of the latest attempt, which must exist.
-func (j *Journal) lastAttempt() string {
-	tokens := j.attempts()
-	return tokens[len(tokens)-1]
-}
-
-// isCopied reports whether a migration gives a disk a new file at the destination, and takes the old one away.
-func (j *Journal) isCopied(d state.Disk) bool {
-	if j.isReverted(d) {
-		return false
-	}
-	if j.op.Kind == state.Evacuate {
-		return j.inst.IsLooseDrive(d) || j.op.Reverts && d.Role == string(hypervisor.DiskConfig) && j.inst.Travels(d)
-	}
-	return j.inst.Travels(d) && !d.Borrowed || j.isRestoredElsewhere(d)
-}
-
 // needsDestFiles reports whether the destination of a migration may lack any file of the guest.
 func (r *Runner) needsDestFiles() bool {
 	return r.inst.NeedsCopy() || slices.ContainsFunc(r.inst.Disks, r.inst.Travels)
-}
-
-// newName returns a name that no file has had, for a copy of disk i.
-func (j *Journal) newName(i int, token string) string {
-	d, owner := j.inst.Disks[i], j.inst.UUID
-	switch {
-	case j.inst.Found != nil && !d.IsVolume() && j.op.Kind == state.RestoreElsewhere: // Its format may have changed.
-		d.Role += strconv.Itoa(i)
-	case d.Found:
-		return disk.FoundName(disk.NameOf(d.Path), i, token)
-	case d.IsVolume():
-		owner = d.Volume.UUID
-	}
-	return disk.MovedName(owner, hypervisor.DiskRole(d.Role), j.inst.Generation+1, token, d.Format)
 }
 
 // createDestFiles deletes the files of earlier attempts, begins a new attempt, and calls each to create the
@@ -84,11 +43,11 @@ func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.
 	if err := r.reserveDestNames(ctx, r.lastAttempt()); err != nil {
 		return err
 	}
-	for i, to := range r.destDisks() {
+	for i, to := range r.journal().DestDisks() {
 		var err error
-		if r.isCopied(to) {
+		if r.journal().IsCopied(to) {
 			err = each(i, to)
-		} else if r.inst.Travels(to) && !r.isReverted(to) {
+		} else if r.inst.Travels(to) && !r.journal().IsReverted(to) {
 			err = r.provideBorrowed(ctx, i)
 		}
 		if err != nil {
@@ -100,7 +59,7 @@ func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.
 
 // destRenames returns the source's and the destination's paths of the disks that the hosts don't share.
 func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
-	for i, d := range r.destDisks() {
+	for i, d := range r.journal().DestDisks() {
 		if r.inst.Travels(d) {
 			files = append(files, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: d.Path})
 		}
@@ -108,46 +67,10 @@ func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
 	return files
 }
 
-// destDisks returns the instance's disks, in order, with their paths in the latest attempt.
-func (j *Journal) destDisks() []state.Disk {
-	tokens := j.attempts()
-	if len(tokens) == 0 {
-		return j.withKeptDisks()
-	}
-	return j.attemptDisks(tokens[len(tokens)-1])
-}
-
-// attemptDisks returns the instance's disks with their paths in the given attempt.
-func (j *Journal) attemptDisks(token string) []state.Disk {
-	disks := j.withKeptDisks()
-	for i, d := range disks {
-		if j.isRehomed(d) {
-			disks[i] = j.rehomed(i, token)
-		} else if j.isCopied(d) && !j.isCommitted(fileStep(stepFreePrefix, i, token)) {
-			disks[i].Path = j.refOf(j.op.To, d).Sibling(j.newName(i, token)).Path()
-		}
-	}
-	return disks
-}
-
-// isRehomed reports whether the migration takes a disk out of the folder that OpenStack Nova made for the guest.
-func (j *Journal) isRehomed(d state.Disk) bool { return j.inst.Rehomes(d, j.op.Kind, j.op.Pool) }
-
-// rehomed returns such a disk in the operation's pool. A borrowed file, which is never deleted, has the same name in
-// all attempts.
-func (j *Journal) rehomed(i int, token string) state.Disk {
-	d, name := j.inst.Disks[i], j.newName(i, token)
-	if d.Borrowed {
-		name = j.inst.UUID + "-" + disk.NameOf(d.Path)
-	}
-	d.Pool, d.Path = j.op.Pool, disk.Named(j.op.To, disk.HostPool(j.op.Pool), name).Path()
-	return d
-}
-
 // usesDestDisks reports whether a domain uses the disks of the latest attempt.
 func (r *Runner) usesDestDisks(d *hypervisor.Domain) bool {
-	return len(r.attempts()) == 0 || !slices.ContainsFunc(r.destDisks(), func(want state.Disk) bool {
-		return (r.isCopied(want) || r.isReverted(want)) && !slices.Contains(d.Disks, want.Path)
+	return len(r.journal().Attempts()) == 0 || !slices.ContainsFunc(r.journal().DestDisks(), func(want state.Disk) bool {
+		return (r.journal().IsCopied(want) || r.journal().IsReverted(want)) && !slices.Contains(d.Disks, want.Path)
 	})
 }
 
@@ -165,8 +88,8 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 			return r.freezeError(r.observeMigration(ctx))
 		}
 	}
-	tokens := r.attempts()
-	return r.retire(ctx, r.filesWhere(func(f File) bool {
+	tokens := r.journal().Attempts()
+	return r.retire(ctx, r.journal().FilesWhere(func(f journal.File) bool {
 		isOnLostSource := f.Ref.Host == r.op.From && (r.isFenced(r.op.From) || r.isGivenUp(r.op.From))
 		return slices.Contains(tokens[:max(0, len(tokens)-keep)], f.Attempt) && !isOnLostSource
 	}))
@@ -175,8 +98,8 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 // repairConfigDrive restores a missing or incomplete config drive at the destination. An undo deletes the config drive
 // first, so a guest that arrived at that moment has none. An earlier repair may also have been interrupted.
 func (r *Runner) repairConfigDrive(ctx context.Context) error {
-	for i, to := range r.destDisks() {
-		if to.Role != string(hypervisor.DiskConfig) || !r.isCopied(to) {
+	for i, to := range r.journal().DestDisks() {
+		if to.Role != string(hypervisor.DiskConfig) || !r.journal().IsCopied(to) {
 			continue
 		}
 		if err := r.repairCopy(ctx, i, r.refOf(r.op.To, to)); err != nil {
@@ -194,7 +117,7 @@ func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 		case !errors.Is(err, hypervisor.ErrNotFound):
 			return err
 		case r.isGivenUp(r.op.From):
-			return r.writeDestConfigDrive(ctx, r.destDisks()[i])
+			return r.writeDestConfigDrive(ctx, r.journal().DestDisks()[i])
 		}
 		r.begun[repairingDrive] = true
 		return r.copyDisk(ctx, i, to)

@@ -31,12 +31,12 @@ func backupSteps() []Step {
 
 // backupID returns the ID of the backup that an attempt makes.
 func (r *Runner) backupID(token string) string {
-	return state.BackupID(r.subject().Name, r.op.Started, token)
+	return state.BackupID(r.journal().Subject().Name, r.op.Started, token)
 }
 
 // madeBackup returns the operation's backup once it is recorded, and otherwise nil.
 func (r *Runner) madeBackup() *state.Backup {
-	if tokens := r.attempts(); len(tokens) > 0 {
+	if tokens := r.journal().Attempts(); len(tokens) > 0 {
 		b, _ := r.env.Record.State().Backups.Get(r.backupID(tokens[len(tokens)-1]))
 		return b
 	}
@@ -52,19 +52,6 @@ func (r *Runner) backupStore() state.BackupStore {
 		where.Host = r.inst.Host
 	}
 	return where
-}
-
-// scratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
-func (j *Journal) scratchPool() hypervisor.Pool {
-	if where := j.op.Backup.Store; where.InPool() {
-		return disk.HostPool(where.Pool)
-	}
-	return disk.HostPool(j.subject().Pool.FilePool())
-}
-
-// scratchRef refers to an attempt's temporary copy of the n-th disk.
-func (j *Journal) scratchRef(token string, n int) disk.Ref {
-	return disk.Named(j.inst.Host, j.scratchPool(), disk.ScratchName(j.inst.UUID, token, n))
 }
 
 func backUp(ctx context.Context, r *Runner) error {
@@ -90,13 +77,13 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	token := r.attempts()[len(r.attempts())-1]
+	token := r.journal().Attempts()[len(r.journal().Attempts())-1]
 	b.ID = r.backupID(token)
 	m := backup.Manifest{Cluster: r.cluster, Fleet: r.fleet, Mode: r.env.Record.State().Mode}
 	if err := r.addFirmware(ctx, &m); err != nil {
 		return err
 	}
-	if r.subject().Found != nil {
+	if r.journal().Subject().Found != nil {
 		m.Document = r.inst.Found.Document
 	}
 	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
@@ -128,7 +115,7 @@ func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *s
 // does. That is the instance's own, or else one of its stack. One that is known to be damaged proves nothing.
 func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 	var newest *state.Backup
-	uuid := r.subject().UUID
+	uuid := r.journal().Subject().UUID
 	for _, b := range r.env.Record.State().Backups.All() {
 		switch own := b.UUID == uuid; {
 		case !b.Store.Same(r.backupStore()) || b.Instance.Tenant() != r.inst.Address.Tenant():
@@ -148,11 +135,11 @@ func (r *Runner) checkStoreIsThere(ctx context.Context) error {
 
 // describeBackup returns the backup's metadata before anything is copied.
 func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
-	b := state.Backup{Instance: r.subject().Address, UUID: r.subject().UUID, Store: r.backupStore()}
+	b := state.Backup{Instance: r.journal().Subject().Address, UUID: r.journal().Subject().UUID, Store: r.backupStore()}
 	if err := r.describeSubject(ctx, &b); err != nil {
 		return b, err
 	}
-	for _, one := range r.subject().BackedUpDisks() {
+	for _, one := range r.journal().Subject().BackedUpDisks() {
 		bytes, err := r.measureDisk(ctx, one.Disk)
 		if err != nil {
 			return b, fmt.Errorf("disk %s: %w", one.Name, err)
@@ -172,7 +159,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 // chain is in this store, undamaged and shorter than the limit. Otherwise next gets the reason.
 func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Backup, error) {
 	st := r.env.Record.State()
-	all, want := st.BackupsOf(r.subject().UUID), r.desired.Index.BackupSubject(next.Instance)
+	all, want := st.BackupsOf(r.journal().Subject().UUID), r.desired.Index.BackupSubject(next.Instance)
 	if len(all) == 0 || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
 		return r.noParent(next, state.FullFirst)
 	}
@@ -205,7 +192,7 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 
 // copyToScratch copies the disks into new temporary files, and notes in b how.
 func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, token string) error {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.scratchPool())
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
 	if err != nil {
 		return err
 	}
@@ -215,11 +202,11 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 	}
 	copies := make([]hypervisor.DiskCopy, len(b.Disks))
 	for n, d := range b.Disks {
-		if err := r.createEmpty(ctx, r.scratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
+		if err := r.createEmpty(ctx, r.journal().ScratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
 		copies[n] = r.diskCopy(b, parent, n)
-		copies[n].To = r.scratchRef(token, n).Path()
+		copies[n].To = r.journal().ScratchRef(token, n).Path()
 	}
 	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
 	return r.whileRoomLasts(ctx, h, rooms, false, func(ctx context.Context) error { // A full pool ends this job.
@@ -234,13 +221,13 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 
 // saveScratch compresses the temporary files into the store.
 func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.Backup, token string) error {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.scratchPool())
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
 	if err != nil {
 		return err
 	}
 	for n := range b.Disks {
 		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
-		at := r.scratchRef(token, n)
+		at := r.journal().ScratchRef(token, n)
 		v, err := at.Get(ctx, h)
 		if err != nil {
 			return err
@@ -265,14 +252,14 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 		return err
 	}
 	var failed []string
-	for _, token := range r.attempts() {
+	for _, token := range r.journal().Attempts() {
 		if _, made := r.env.Record.State().Backups.Get(r.backupID(token)); !made {
 			failed = append(failed, r.backupID(token))
 		}
 	}
 	r.dropMarks(ctx, failed)
 	for _, id := range failed {
-		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.subject().BackedUpDisks())); err != nil {
+		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.journal().Subject().BackedUpDisks())); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 		}
 	}
@@ -284,7 +271,7 @@ func cleanAfterBackup(ctx context.Context, r *Runner) error {
 		return err
 	}
 	made := r.madeBackup()
-	for _, b := range r.env.Record.State().BackupsOf(r.subject().UUID) {
+	for _, b := range r.env.Record.State().BackupsOf(r.journal().Subject().UUID) {
 		if made != nil && b.ID != made.ID {
 			r.dropMarks(ctx, []string{b.ID})
 			break

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // staysOnHost reports whether the instance's host writes the backup by itself, as plain files.
@@ -39,33 +40,13 @@ func (s verifyingStore) Checksum(ctx context.Context, name string) (hypervisor.F
 	return hypervisor.FileSum{}, errors.ErrUnsupported
 }
 
-// These steps are followed by the ID of a backup, before its first plain file is made and after the last is complete.
-const (
-	stepPackingPrefix = "packing "
-	stepPackedPrefix  = "packed "
-)
-
-// unpackedFiles returns the plain files of backups that the host has not finished. Finished ones belong to the store,
-// where only deleteBackup deletes them.
-func (j *Journal) unpackedFiles() (files []File) {
-	for _, id := range j.stepsWith(stepPackingPrefix) {
-		if j.isCommitted(stepPackedPrefix + id) {
-			continue
-		}
-		for n := range j.subject().BackedUpDisks() {
-			files = append(files, scratchFile(disk.Named(j.inst.Host, j.scratchPool(), backup.PlainFile(id, n))))
-		}
-	}
-	return files
-}
-
 // packScratch has the host compress the temporary files into the files of the backup, which lie beside them.
 func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string) error {
-	if err := r.commitStep(ctx, stepPackingPrefix+b.ID); err != nil {
+	if err := r.commitStep(ctx, journal.StepPacking+b.ID); err != nil {
 		return err
 	}
 	for n := range b.Disks {
-		d, from := &b.Disks[n], r.scratchRef(token, n)
+		d, from := &b.Disks[n], r.journal().ScratchRef(token, n)
 		to := from.Sibling(backup.PlainFile(b.ID, n))
 		err := r.createEmpty(ctx, to, disk.CopyFormat, d.Bytes)
 		if err == nil {
@@ -81,7 +62,7 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 			return fmt.Errorf("disk %s: %w", d.Name, err)
 		}
 	}
-	return r.commitStep(ctx, stepPackedPrefix+b.ID)
+	return r.commitStep(ctx, journal.StepPacked+b.ID)
 }
 
 // packFile compresses one file. Nobody knows beforehand how long the result is, and guests may write to the same file
@@ -111,7 +92,7 @@ func (r *Runner) layersOnHost(layers []layer, to disk.Ref) (files []disk.Ref) {
 	for _, l := range layers {
 		where := l.StoreNear(r.op.Backup.Store)
 		at := nearTo(disk.At(where.Host, where.Pool, backup.PlainFile(l.ID, l.n)), to)
-		if !l.Disks[l.n].IsPlain() || !isOpenToHosts(where) || areApart(at, to) && !areFiles(to.Pool) ||
+		if !l.Disks[l.n].IsPlain() || !isOpenToHosts(where) || areApart(at, to) && !disk.AreFiles(to.Pool) ||
 			len(files) > 0 && files[0].Sibling(at.Name) != at {
 			return nil
 		}

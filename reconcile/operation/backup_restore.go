@@ -57,14 +57,6 @@ func (r *Runner) restoredChain() ([]*state.Backup, error) {
 	return chain, nil
 }
 
-// restoredName returns the name of the file that replaces a disk in an attempt.
-func (j *Journal) restoredName(d state.NamedDisk, token, format string) string {
-	if d.IsVolume() {
-		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, j.inst.Generation, token, format)
-	}
-	return disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Name), j.inst.Generation, token, format)
-}
-
 // layerRef refers to the n-th temporary file from which a disk is merged.
 func layerRef(restored disk.Ref, n int) disk.Ref {
 	return restored.FileBeside(restored.Name + "." + strconv.Itoa(n) + ".layer")
@@ -92,10 +84,10 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	token, disks := r.attempts()[len(r.attempts())-1], slices.Clone(before.Disks)
+	token, disks := r.journal().Attempts()[len(r.journal().Attempts())-1], slices.Clone(before.Disks)
 	for _, one := range replaced {
 		format := before.PoolOf(one.To.Disk).Traits().Format
-		name := r.restoredName(one.To, token, format)
+		name := r.journal().RestoredName(one.To, token, format)
 		at := disk.Named(r.inst.Host, disk.HostPool(before.PoolOf(one.To.Disk)), name)
 		if err := r.fetchDisk(ctx, chain, one, at); err != nil {
 			return fmt.Errorf("%s: %w", one.From.Name, err)

@@ -164,21 +164,21 @@ func DisksThatMustFit(
 // roomForScratch checks the room for a backup's temporary copies, and returns the pool's if that is to be watched.
 func (r *Runner) roomForScratch(ctx context.Context, h hypervisor.Host, incremental bool) ([]scratchRoom, error) {
 	var disks []state.Disk
-	for _, d := range r.subject().BackedUpDisks() {
+	for _, d := range r.journal().Subject().BackedUpDisks() {
 		disks = append(disks, d.Disk)
 	}
 	if !r.staysOnHost() {
-		return nil, r.checkRoomForCopies(ctx, r.scratchPool(), disks)
+		return nil, r.checkRoomForCopies(ctx, r.journal().ScratchPool(), disks)
 	}
-	needed, free, err := r.measureRoomBeside(ctx, r.scratchRef("", 0), disks, 0)
+	needed, free, err := r.measureRoomBeside(ctx, r.journal().ScratchRef("", 0), disks, 0)
 	if err == nil && needed > free {
-		err = r.checkRoomForCopies(ctx, r.scratchPool(),
+		err = r.checkRoomForCopies(ctx, r.journal().ScratchPool(),
 			DisksThatMustFit(r.env.Record.State(), r.inst, disks, r.op.Backup.Store.Pool, incremental))
 	}
 	if err != nil {
 		return nil, err
 	}
-	room, err := r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup)
+	room, err := r.measureScratchRoom(ctx, h, r.journal().ScratchPool(), forBackup)
 	if needed <= free { // Other backups may have counted on the same room.
 		room.reserve = min(room.reserve, (free-needed)/2)
 	}

@@ -6,53 +6,18 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-)
-
-// One of these and its token says that an attempt streams the disks, and so which temporary files it has.
-const (
-	stepStreamPrefix          = "streaming disks "
-	stepStreamSnapshotsPrefix = "streaming snapshots "
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // streamsBackup reports whether the disks go straight into the store, without a copy on their host.
 func (r *Runner) streamsBackup() bool {
 	return r.env.Record.State().Level >= state.LevelRealSize && !r.staysOnHost()
-}
-
-// streamRefs returns the file for the blocks that the guest overwrites in the n-th disk while an attempt streams it,
-// and the disk's instant snapshot, if the attempt takes one. The file lies beside a disk that is a file itself.
-func (j *Journal) streamRefs(token string, n int) (scratch, snapshot disk.Ref) {
-	d, name := j.subject().BackedUpDisks()[n].Disk, disk.ScratchName(j.inst.UUID, token, n)
-	switch at := j.refOf(j.inst.Host, d); {
-	case j.isCommitted(stepStreamSnapshotsPrefix + token):
-		return at.FileBeside(name), at.Snapshot(disk.PartName(j.inst.UUID, token, n))
-	case areFiles(at.Pool) && !strings.HasPrefix(d.Path, "/dev/"):
-		return at.Sibling(name), disk.Ref{}
-	}
-	return disk.Named(j.inst.Host, disk.HostPool(j.inst.Pool.FilePool()), name), disk.Ref{}
-}
-
-func (j *Journal) isStreamed(token string) bool {
-	return j.isCommitted(stepStreamPrefix+token) || j.isCommitted(stepStreamSnapshotsPrefix+token)
-}
-
-// streamFiles returns the entries of an attempt that streams.
-func (j *Journal) streamFiles(token string) (files []File) {
-	for n, d := range j.subject().BackedUpDisks() {
-		scratch, snapshot := j.streamRefs(token, n)
-		if files = append(files, scratchFile(scratch)); snapshot.Name != "" {
-			kept := state.Disk{Role: "scratch", Format: d.Format, Bytes: d.Bytes}
-			files = append(files, newFile(snapshot, kept, Intended, jobTarget|labelled))
-		}
-	}
-	return files
 }
 
 // streamBackup compresses the disks into the store as they arrive, and completes b. It reads the files back once the
@@ -82,13 +47,13 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 // streamStep returns the prefix of the step that says how the disks are streamed.
 func (r *Runner) streamStep(b *state.Backup) string {
 	// Snapshots of only some disks would need a pause of the guest to have the instant of the others.
-	if !b.Running || slices.ContainsFunc(r.subject().BackedUpDisks(), func(d state.NamedDisk) bool {
+	if !b.Running || slices.ContainsFunc(r.journal().Subject().BackedUpDisks(), func(d state.NamedDisk) bool {
 		traits := disk.TraitsOf(r.refOf(r.inst.Host, d.Disk).Pool)
 		return !traits.InstantSnapshots || d.Format != traits.Format
 	}) {
-		return stepStreamPrefix
+		return journal.StepStream
 	}
-	return stepStreamSnapshotsPrefix
+	return journal.StepStreamSnapshots
 }
 
 // streamDisks passes the file of each disk to save, and notes in b how they were copied.
@@ -104,13 +69,13 @@ func (r *Runner) streamDisks(
 		return err
 	}
 	streams, rooms := make([]hypervisor.DiskStream, len(b.Disks)), map[hypervisor.Pool]scratchRoom{}
-	holdsGuest := b.Running && r.streamStep(b) == stepStreamPrefix
+	holdsGuest := b.Running && r.streamStep(b) == journal.StepStream
 	var total float64
 	for _, d := range b.Disks {
 		total += float64(d.Bytes)
 	}
 	for n, d := range b.Disks {
-		scratch, snapshot := r.streamRefs(token, n)
+		scratch, snapshot := r.journal().StreamRefs(token, n)
 		if err := r.createEmpty(ctx, scratch, disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
@@ -131,8 +96,8 @@ func (r *Runner) streamDisks(
 			streams[n].Snapshot = snapshot.Path()
 		}
 	}
-	if _, known := rooms[r.scratchPool()]; b.Store.InPool() && !known {
-		rooms[r.scratchPool()], err = r.measureScratchRoom(ctx, h, r.scratchPool(), forBackup)
+	if _, known := rooms[r.journal().ScratchPool()]; b.Store.InPool() && !known {
+		rooms[r.journal().ScratchPool()], err = r.measureScratchRoom(ctx, h, r.journal().ScratchPool(), forBackup)
 		if err != nil {
 			return err
 		}

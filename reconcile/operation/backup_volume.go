@@ -9,17 +9,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// subject returns what a backup is of: the instance, or one volume. The domain of j.inst, if any, has its disks open.
-func (j *Journal) subject() *state.Instance {
-	if j.op.Volume != nil {
-		return j.op.Volume.AsInstance()
-	}
-	return j.inst
-}
-
 // withLoneDisk returns the context in which a host backs up a volume that no guest has.
-func (j *Journal) withLoneDisk(ctx context.Context) context.Context {
-	if v := j.op.Volume; v != nil && j.op.Instance == "" {
+func (r *Runner) withLoneDisk(ctx context.Context) context.Context {
+	if v := r.op.Volume; v != nil && r.op.Instance == "" {
 		return hypervisor.WithLoneDisk(ctx, v.UUID, hypervisor.Content{Path: v.Path, Format: v.Format})
 	}
 	return ctx

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,12 +17,12 @@ func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
 	switch {
 	case !r.needsDestFiles() || r.isCommitted("moved"):
 		return true, nil
-	case len(r.attempts()) == 0:
+	case len(r.journal().Attempts()) == 0:
 		return r.isCommitted("copy"), nil
-	case !r.isCommitted(stepCopiedPrefix + r.lastAttempt()):
+	case !r.isCommitted(journal.StepCopied + r.lastAttempt()):
 		return false, nil
 	}
-	if exist, err := r.disksExist(ctx, r.op.To, r.destDisks()); err != nil || !exist {
+	if exist, err := r.disksExist(ctx, r.op.To, r.journal().DestDisks()); err != nil || !exist {
 		return false, err
 	}
 	s := r.observeMigration(ctx)
@@ -29,13 +30,13 @@ func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func (r *Runner) hasCompleteCopy() bool {
-	return len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt())
+	return len(r.journal().Attempts()) > 0 && r.isCommitted(journal.StepCopied+r.lastAttempt())
 }
 
 // copiedRefs returns where a host has those of the disks that are copied and that the guest writes to.
 func (r *Runner) copiedRefs(host spec.Address, disks []state.Disk) (all []disk.Ref) {
 	for _, d := range disks {
-		if r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
+		if r.journal().IsCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			all = append(all, r.refOf(host, d))
 		}
 	}
@@ -46,7 +47,7 @@ func copyDisks(ctx context.Context, r *Runner) error {
 	if err := r.stopRevoking(ctx); err != nil { // The source's definition has gone, and the copies are out of date.
 		return err
 	}
-	if len(r.attempts()) > 0 { // Nobody may start the guest on the files of an earlier attempt while they go.
+	if len(r.journal().Attempts()) > 0 { // Nobody may start the guest on the files of an earlier attempt while they go.
 		if err := r.undefineStoppedDest(ctx); err != nil {
 			return err
 		}
@@ -69,7 +70,7 @@ func copyDisks(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+	return r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
 // undefineStoppedDest removes the destination's definition. An adopted guest that has no other keeps it.

@@ -38,7 +38,7 @@ func (r *Runner) fillCopy(ctx context.Context, i int, from, to disk.Ref, v hyper
 
 // sendFile is streamFile on the route of live migrations.
 func (r *Runner) sendFile(ctx context.Context, from, to disk.Ref, v hypervisor.Volume) error {
-	if earlier := len(r.attempts()) - 1; earlier >= maxSendingAttempts {
+	if earlier := len(r.journal().Attempts()) - 1; earlier >= maxSendingAttempts {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, earlier)
 	}
 	req, err := r.sendRequest(ctx, r.hostPair())
@@ -83,7 +83,7 @@ func (r *Runner) sendRequest(ctx context.Context, pair hostPair) (hypervisor.Sen
 // endSending ends the copiers of an attempt that broke off. They end with their controller's connections, but a host
 // can take long to notice a controller that has lost its network, and meanwhile they lock the files.
 func (r *Runner) endSending(ctx context.Context) error {
-	if len(r.attempts()) == 0 || !r.isCommitted(stepSendingPrefix+r.lastAttempt()) || r.hasCompleteCopy() {
+	if len(r.journal().Attempts()) == 0 || !r.isCommitted(stepSendingPrefix+r.lastAttempt()) || r.hasCompleteCopy() {
 		return nil
 	}
 	for _, host := range []spec.Address{r.op.From, r.op.To} {

@@ -118,7 +118,7 @@ func rewriteConfigDrive(ctx context.Context, r *Runner) error {
 }
 
 func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) error {
-	drives, want := r.disks(hypervisor.DiskConfig), r.desired.Index.Instances[r.inst.Address]
+	drives, want := r.journal().Disks(hypervisor.DiskConfig), r.desired.Index.Instances[r.inst.Address]
 	if len(drives) == 0 || want == nil {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) er
 // drive that the spec can't describe any more doesn't keep the guest off.
 func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
 	getsNewFile := r.op.Action == state.Migrate && host == r.op.To &&
-		slices.ContainsFunc(r.disks(hypervisor.DiskConfig), r.isCopied)
+		slices.ContainsFunc(r.journal().Disks(hypervisor.DiskConfig), r.journal().IsCopied)
 	if !r.inst.StaleDrive || getsNewFile {
 		return nil
 	}

@@ -18,11 +18,6 @@ type content struct {
 	format string
 }
 
-// areFiles reports whether all of these pools hold files. A disk goes from one to another without being converted.
-func areFiles(pools ...hypervisor.Pool) bool {
-	return !slices.ContainsFunc(pools, func(p hypervisor.Pool) bool { return !disk.TraitsOf(p).Files })
-}
-
 // renameTo returns the change that gives a domain the disk to in place of a volume.
 func renameTo(from string, to state.Disk) hypervisor.DiskRename {
 	rename := hypervisor.DiskRename{From: from, To: to.Path}
@@ -96,7 +91,7 @@ func (r *Runner) fillContent(ctx context.Context, from, to content) error {
 			return err
 		}
 	}
-	if from.format == to.format && areFiles(from.Pool, to.Pool) && r.op.SourceSnapshot() != nil &&
+	if from.format == to.format && disk.AreFiles(from.Pool, to.Pool) && r.op.SourceSnapshot() != nil &&
 		r.env.Record.State().Level >= state.LevelRealSize {
 		return r.sendStored(ctx, from.Ref, to.Ref)
 	}
@@ -156,7 +151,7 @@ func (r *Runner) createStage(ctx context.Context, near disk.Ref, bytes int64) (c
 
 // conversions returns what commitConversion has committed for hosts that aren't fenced, newest first.
 func (r *Runner) conversions() (all []disk.Ref) {
-	for _, text := range slices.Backward(r.stepsWith(stepConvertingPrefix)) {
+	for _, text := range slices.Backward(r.journal().StepsWith(stepConvertingPrefix)) {
 		var c conversion
 		if json.Unmarshal([]byte(text), &c) == nil && !r.isFenced(c.Host) {
 			all = append(all, disk.At(c.Host, c.Pool, c.Name))

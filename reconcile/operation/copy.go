@@ -16,11 +16,11 @@ import (
 
 // prepareBacking makes the root disk's backing image available in the destination's pool.
 func (r *Runner) prepareBacking(ctx context.Context) error {
-	roots := r.disks(hypervisor.DiskRoot)
-	if len(roots) == 0 || r.inst.Found != nil || !r.isCopied(roots[0]) { // A found disk is copied flat.
+	roots := r.journal().Disks(hypervisor.DiskRoot)
+	if len(roots) == 0 || r.inst.Found != nil || !r.journal().IsCopied(roots[0]) { // A found disk is copied flat.
 		return nil
 	}
-	at := r.homeRef(r.op.From, roots[0])
+	at := r.journal().HomeRef(r.op.From, roots[0])
 	if !disk.TraitsOf(at.Pool).Overlays {
 		return nil
 	}

@@ -133,7 +133,7 @@ func ensureImage(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: %s needs a root disk of %d MiB, flavor %s has %d", ErrImage, r.inst.Image.Short(),
 			(got.Bytes+mib-1)/mib, r.inst.Flavor.Short(), r.inst.Size.DiskMiB)
 	}
-	r.inst.Disks = append(r.newDisks(root), r.inst.AttachedVolumes()...)
+	r.inst.Disks = append(r.journal().NewDisks(root), r.inst.AttachedVolumes()...)
 	r.backing = got
 	_, err := r.loadDrives(ctx, r.inst)
 	return err
@@ -144,7 +144,7 @@ func ensureImage(ctx context.Context, r *Runner) error {
 func (r *Runner) UploadedImage() *state.CachedImage { return r.uploaded }
 
 func createDisks(ctx context.Context, r *Runner) error {
-	for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
+	for _, d := range r.journal().Disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
 		var image Image
 		if d.Role == string(hypervisor.DiskRoot) {
 			image = r.backing
@@ -164,7 +164,7 @@ func createConfigDrive(ctx context.Context, r *Runner) error {
 	if content == nil {
 		return nil
 	}
-	drive := r.newDisk(hypervisor.DiskConfig, content.Size())
+	drive := r.journal().NewDisk(hypervisor.DiskConfig, content.Size())
 	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,23 +23,23 @@ func (r *Runner) deleteDisk(ctx context.Context, d state.Disk) error {
 
 // deleteDisks retires the files of disks on a host.
 func (r *Runner) deleteDisks(ctx context.Context, host spec.Address, disks []state.Disk) error {
-	files := make([]File, len(disks))
+	files := make([]journal.File, len(disks))
 	for i, d := range disks {
-		files[i], _ = r.entryOf(r.refOf(host, d))
+		files[i], _ = r.journal().EntryOf(r.refOf(host, d))
 		files[i].Disk = d
 	}
 	return r.retire(ctx, files)
 }
 
 func (r *Runner) deleteFile(ctx context.Context, at disk.Ref) error {
-	f, _ := r.entryOf(at)
+	f, _ := r.journal().EntryOf(at)
 	return r.deleteEntry(ctx, f)
 }
 
 // deleteEntry gets rid of a file that the operation no longer needs. The file goes to the trash if the guest may have
 // written data to it that is nowhere else, or if the gate keeps it. It fails while the instance's domain is active on
 // the file.
-func (r *Runner) deleteEntry(ctx context.Context, f File) error {
+func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 	at, reading := f.Ref, ctx
 	if disk.RoleOf(at.Name) == hypervisor.DiskConfig { // Its format never changes.
 		reading = hypervisor.WithMaxAge(ctx, time.Hour)
@@ -58,7 +59,7 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 	if written {
 		return r.trashFile(ctx, at, v, "the guest may have written to it")
 	}
-	if st := r.env.Record.State(); f.HoldsData() && f.Stage >= Offered && st.MayHaveOnlyCopies(r.operationIn(st)) {
+	if st := r.env.Record.State(); f.HoldsData() && f.Stage >= journal.Offered && st.MayHaveOnlyCopies(r.operationIn(st)) {
 		return r.trashFile(ctx, at, v, "its original is on a fenced host")
 	}
 	if r.lacksOriginal(ctx, f) {
@@ -79,13 +80,13 @@ func (r *Runner) deleteEntry(ctx context.Context, f File) error {
 
 // lacksOriginal reports whether a shelve or a move between pools has made a complete copy of a disk that is now missing
 // or can't be read.
-func (r *Runner) lacksOriginal(ctx context.Context, f File) bool {
+func (r *Runner) lacksOriginal(ctx context.Context, f journal.File) bool {
 	if r.op.Action == state.Shelve {
 		f.Of = slices.IndexFunc(r.inst.Disks, func(d state.Disk) bool { return d.Role == f.Disk.Role })
 	} else if r.op.Action != state.MoveDisks {
 		return false
 	}
-	if !f.Latest || f.Stage != Filled || !f.HoldsData() || f.Of < 0 {
+	if !f.Latest || f.Stage != journal.Filled || !f.HoldsData() || f.Of < 0 {
 		return false
 	}
 	exists, err := r.fileExists(ctx, r.refOf(r.inst.Host, r.inst.Disks[f.Of]))
@@ -109,7 +110,7 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 		shared, _ := r.env.listings.LoadOrStore(at.Host, &sharedListing{turn: make(chan struct{}, 1)})
 		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
 	}
-	if !areFiles(at.Pool) {
+	if !disk.AreFiles(at.Pool) {
 		if err := r.endCopiesInto(ctx, h, at); err != nil {
 			return err
 		}
@@ -129,11 +130,11 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 }
 
 // mayHoldWrites reports whether a file may have data of the guest that no other file has.
-func (r *Runner) mayHoldWrites(ctx context.Context, f File, v hypervisor.Volume) (bool, error) {
+func (r *Runner) mayHoldWrites(ctx context.Context, f journal.File, v hypervisor.Volume) (bool, error) {
 	// Only a file can be seen to be blank. Of any other volume, a first run knows whether a domain has had it.
-	isBlank := disk.IsBlank(v) || !areFiles(f.Ref.Pool) && !r.resumed && !r.begun["define"]
-	if !f.HoldsData() || f.Stage < Offered || f.is(startsBlank) && isBlank ||
-		mutant.UndoDeletesUsedDisk && f.is(startsBlank|layered) {
+	isBlank := disk.IsBlank(v) || !disk.AreFiles(f.Ref.Pool) && !r.resumed && !r.begun["define"]
+	if !f.HoldsData() || f.Stage < journal.Offered || f.Is(journal.StartsBlank) && isBlank ||
+		mutant.UndoDeletesUsedDisk && f.Is(journal.StartsBlank|journal.Layered) {
 		return false, nil
 	}
 	if len(f.Fingerprints) == 0 {
@@ -158,7 +159,7 @@ func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volu
 		return nil
 	}
 	role := disk.RoleOf(at.Name)
-	if f, made := r.entryOf(at); made && !f.Disk.Found {
+	if f, made := r.journal().EntryOf(at); made && !f.Disk.Found {
 		role = hypervisor.DiskRole(f.Disk.Role)
 	}
 	d := state.Disk{

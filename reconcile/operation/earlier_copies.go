@@ -61,7 +61,7 @@ func (r *Runner) isUsedBy(ctx context.Context, h hypervisor.Host, at spec.Addres
 			if d.Role != string(hypervisor.DiskRoot) || !disk.HasHeader(d.Format) {
 				continue
 			}
-			if v, err := r.homeRef(at, d).Get(ctx, h); err == nil && v.BackingPath == file.Path {
+			if v, err := r.journal().HomeRef(at, d).Get(ctx, h); err == nil && v.BackingPath == file.Path {
 				return true
 			}
 		}

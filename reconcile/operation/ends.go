@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,30 +82,22 @@ func endStateOf(d hypervisor.Domain) EndState {
 	return Off
 }
 
-// stepLanded is committed once the guest of a live migration was seen running at the destination. The disk there is
-// then known to be the newest, even if that host fails before the source can be read.
-const stepLanded = "landed"
-
-// stepOffAtDest is committed if the guest of a live migration was seen off at the destination without having landed. It
-// may have run there unseen, so the files there go to the trash instead of being deleted.
-const stepOffAtDest = "off at destination"
-
 // noteDestDefinition commits stepOffAtDest if the destination's state calls for that.
 func (r *Runner) noteDestDefinition(ctx context.Context, dest EndState, generation uint64) error {
-	if r.op.Kind != state.Live || dest != Off || generation != r.inst.Generation+1 || len(r.attempts()) == 0 ||
-		r.isCommitted(stepLanded) || r.isCommitted(state.StepMoved) {
+	if r.op.Kind != state.Live || dest != Off || generation != r.inst.Generation+1 || len(r.journal().Attempts()) == 0 ||
+		r.isCommitted(journal.StepLanded) || r.isCommitted(state.StepMoved) {
 		return nil
 	}
-	return r.commitFact(ctx, stepOffAtDest)
+	return r.commitFact(ctx, journal.StepOffAtDest)
 }
 
 // commitLanded commits that the guest runs at the destination if it does, and reports whether it ever has.
 func (r *Runner) commitLanded(ctx context.Context, source, dest EndState, generation uint64) (bool, error) {
 	ran := dest == On && generation == r.inst.Generation+1 && source != On && source != Leaving
-	if r.isCommitted(stepLanded) || r.op.Kind != state.Live || !ran || !r.canCommit() {
-		return r.isCommitted(stepLanded), nil
+	if r.isCommitted(journal.StepLanded) || r.op.Kind != state.Live || !ran || !r.canCommit() {
+		return r.isCommitted(journal.StepLanded), nil
 	}
-	err := r.commitStep(ctx, stepLanded)
+	err := r.commitStep(ctx, journal.StepLanded)
 	return err == nil, err
 }
 

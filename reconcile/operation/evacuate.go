@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -75,12 +76,12 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 }
 
 func areDisksVisibleAtDest(ctx context.Context, r *Runner) (bool, error) {
-	return r.disksExist(ctx, r.op.To, slices.DeleteFunc(r.withKeptDisks(), r.isCopied))
+	return r.disksExist(ctx, r.op.To, slices.DeleteFunc(r.journal().WithKeptDisks(), r.journal().IsCopied))
 }
 
 // hasDriveAtDest reports whether an evacuated guest needs no new config drive, or has it.
 func (r *Runner) hasDriveAtDest(ctx context.Context) (bool, error) {
-	if !slices.ContainsFunc(r.inst.Disks, r.isCopied) {
+	if !slices.ContainsFunc(r.inst.Disks, r.journal().IsCopied) {
 		return true, nil
 	}
 	return areDisksFetched(ctx, r)
@@ -117,7 +118,7 @@ func (r *Runner) replaceLooseDrive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+	return r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
 func undefineEvacuee(ctx context.Context, r *Runner) error {

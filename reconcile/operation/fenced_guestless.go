@@ -40,7 +40,7 @@ func (r *Runner) endGuestlessIfFenced(ctx context.Context, seq Sequence) (Outcom
 		}
 		return Outcome{End: Complete}, true
 	}
-	for _, f := range r.Files() {
+	for _, f := range r.journal().Files() {
 		if err := r.abandonFile(ctx, f, cause, cause.Error()); err != nil {
 			return Outcome{End: Lost, Err: err}, true
 		}

@@ -11,14 +11,12 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // A copy of a stopped guest's disk counts only while the source hasn't been written to. Somebody may start the guest by
 // hand while no controller runs. So an attempt commits the fingerprints of its files, which any write changes.
-
-// stepFingerprintsPrefix is followed by the attempt's token and the fingerprints, separated by spaces.
-const stepFingerprintsPrefix = "fingerprints "
 
 // fingerprint returns a short digest of a file's path, length and time of its last write, or "" if it is missing.
 func (r *Runner) fingerprint(ctx context.Context, at disk.Ref) (string, error) {
@@ -82,14 +80,7 @@ func (r *Runner) commitFingerprintsOf(ctx context.Context, token string) error {
 	}
 	clear(r.fingerprints)
 	slices.Sort(all)
-	return r.commitStep(ctx, stepFingerprintsPrefix+token+" "+strings.Join(all, " "))
-}
-
-func (j *Journal) committedFingerprints(token string) (committed []string) {
-	for _, list := range j.stepsWith(stepFingerprintsPrefix + token + " ") {
-		committed = strings.Fields(list)
-	}
-	return committed
+	return r.commitStep(ctx, journal.StepFingerprints+token+" "+strings.Join(all, " "))
 }
 
 // areUnwritten reports whether files exist and are as an attempt has committed them.
@@ -97,7 +88,7 @@ func (r *Runner) areUnwritten(ctx context.Context, token string, files ...disk.R
 	if mutant.TrustOldCopy {
 		return true, nil
 	}
-	committed := r.committedFingerprints(token)
+	committed := r.journal().CommittedFingerprints(token)
 	for _, at := range files {
 		if now, err := r.fingerprint(ctx, at); err != nil || !slices.Contains(committed, now) {
 			return false, err

@@ -7,30 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// The disks of an adopted guest keep their paths in a migration, so a name doesn't prove whose a file is. An attempt
-// commits these steps for such a file at the destination, each followed by the disk's position and the token.
-const (
-	stepFreePrefix     = "free "     // no file had the name, and the attempt is about to create one
-	stepMadePrefix     = "made "     // it has created the file
-	stepWholePrefix    = "whole "    // the copy of a borrowed file is complete, and any guest may use it
-	stepDroppingPrefix = "dropping " // a deletion may have been sent
-	stepReleasedPrefix = "released " // its file is gone or was never made: one of that name is somebody else's
-	stepLeftPrefix     = "left "     // a volume has the name, and it can't be known whether the attempt created it
-)
-
-func fileStep(prefix string, i int, token string) string {
-	return prefix + strconv.Itoa(i) + " " + token
-}
 
 // emptyFileBytes is more than a new, empty volume takes.
 const emptyFileBytes = 1 << 20
@@ -49,7 +34,7 @@ func (w *Env) DoubtName(host spec.Address, file string) { w.doubted.Store(fileKe
 // with that path is on its way there. Any other file of that name is somebody else's, and an error.
 func (r *Runner) checkDestName(ctx context.Context, i int) (free bool, err error) {
 	d := r.inst.Disks[i]
-	pool, isLeft := r.inst.PoolOf(d), len(r.stepsWith(fileStep(stepLeftPrefix, i, ""))) > 0
+	pool, isLeft := r.inst.PoolOf(d), len(r.journal().StepsWith(journal.FileStep(journal.StepLeft, i, ""))) > 0
 	if isLeft || r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 {
 		return false, nil
 	}
@@ -95,9 +80,9 @@ func (r *Runner) rivalsFor(d state.Disk) map[*state.Operation]int {
 // isOthersFile reports whether the record says that the destination's file with the path of d is another guest's.
 func (r *Runner) isOthersFile(d state.Disk) bool {
 	for op, i := range r.rivalsFor(d) {
-		rival := stepsOf(*op)
-		if slices.ContainsFunc(rival.stepsWith(fileStep(stepMadePrefix, i, "")), func(token string) bool {
-			return !rival.isCommitted(fileStep(stepReleasedPrefix, i, token))
+		rival := journal.StepsOf(*op)
+		if slices.ContainsFunc(rival.StepsWith(journal.FileStep(journal.StepMade, i, "")), func(token string) bool {
+			return !rival.IsCommitted(journal.FileStep(journal.StepReleased, i, token))
 		}) {
 			return true
 		}
@@ -112,7 +97,7 @@ func (r *Runner) isOthersFile(d state.Disk) bool {
 
 // releaseName notes that an attempt has no file under the path of disk i.
 func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
-	step := fileStep(stepReleasedPrefix, i, token)
+	step := journal.FileStep(journal.StepReleased, i, token)
 	if !r.canCommit() {
 		r.env.released.Store(step, true)
 		return nil
@@ -123,12 +108,12 @@ func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
 // reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
 func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 	for i, d := range r.inst.Disks {
-		if !d.Found || !r.isCopied(d) || r.isRehomed(d) {
+		if !d.Found || !r.journal().IsCopied(d) || r.journal().IsRehomed(d) {
 			continue
 		}
 		free, err := r.checkDestName(ctx, i)
 		if free && err == nil {
-			err = r.commitStep(ctx, fileStep(stepFreePrefix, i, token))
+			err = r.commitStep(ctx, journal.FileStep(journal.StepFree, i, token))
 		}
 		if err != nil {
 			return err
@@ -141,39 +126,32 @@ func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 func (r *Runner) createCopy(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
 	token, err := r.lastAttempt(), r.createLike(ctx, to, like)
 	switch {
-	case !r.isCommitted(fileStep(stepFreePrefix, i, token)):
+	case !r.isCommitted(journal.FileStep(journal.StepFree, i, token)):
 	case err == nil:
 		r.env.deleting.Delete(operationFile{r.op.ID, to}) // That deletion has had its effect.
-		return r.commitStep(ctx, fileStep(stepMadePrefix, i, token))
+		return r.commitStep(ctx, journal.FileStep(journal.StepMade, i, token))
 	case errors.Is(err, hypervisor.ErrExists):
 		return errors.Join(err, r.releaseName(ctx, i, token))
 	}
 	return err
 }
 
-// holdsName reports whether the file under the path of disk i may still be that of an attempt which has reserved it.
-func (j *Journal) holdsName(i int, token string) bool {
-	reserved := j.stepsWith(fileStep(stepFreePrefix, i, ""))
-	return reserved[len(reserved)-1] == token && !j.isCommitted(fileStep(stepWholePrefix, i, token)) &&
-		!j.isCommitted(fileStep(stepReleasedPrefix, i, token))
-}
-
 // isOthersNamesake reports whether an entry's path has passed to somebody else, although the journal doesn't say so.
-func (r *Runner) isOthersNamesake(f File) bool {
-	_, released := r.env.released.Load(fileStep(stepReleasedPrefix, f.Of, f.Attempt))
+func (r *Runner) isOthersNamesake(f journal.File) bool {
+	_, released := r.env.released.Load(journal.FileStep(journal.StepReleased, f.Of, f.Attempt))
 	return released || r.isOthersFile(f.Disk)
 }
 
 // deleteNamesake deletes the file that an attempt created under an adopted disk's path. It leaves a file that isn't
 // provably that one: if the creation wasn't committed, only an empty file of the right size is.
-func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
+func (r *Runner) deleteNamesake(ctx context.Context, f journal.File) error {
 	if r.isOthersNamesake(f) {
 		return nil
 	}
 	d, at, i, token := f.Disk, f.Ref, f.Of, f.Attempt
 	v, err := r.readFile(ctx, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		if r.isCommitted(fileStep(stepMadePrefix, i, token)) {
+		if r.isCommitted(journal.FileStep(journal.StepMade, i, token)) {
 			return r.releaseName(ctx, i, token)
 		}
 		return nil
@@ -181,15 +159,15 @@ func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
 	if err != nil {
 		return err
 	}
-	if !r.isCommitted(fileStep(stepMadePrefix, i, token)) {
-		if !areFiles(at.Pool) && v.Bytes >= d.Bytes { // Its size is rounded up to whole extents.
+	if !r.isCommitted(journal.FileStep(journal.StepMade, i, token)) {
+		if !disk.AreFiles(at.Pool) && v.Bytes >= d.Bytes { // Its size is rounded up to whole extents.
 			return r.leaveNamesake(ctx, f)
 		}
 		if v.Allocated > emptyFileBytes || v.Bytes>>10 != d.Bytes>>10 || v.BackingPath != "" {
 			return nil
 		}
 	}
-	switch dropping := fileStep(stepDroppingPrefix, i, token); {
+	switch dropping := journal.FileStep(journal.StepDropping, i, token); {
 	case r.canCommit() && !r.isCommitted(dropping):
 		err = r.commitStep(ctx, dropping)
 	case r.canCommit(), d.Borrowed, r.env.Record.State().Level < state.LevelIdentity:
@@ -211,8 +189,8 @@ func (r *Runner) deleteNamesake(ctx context.Context, f File) error {
 
 // leaveNamesake warns of a logical volume that an attempt has probably created. Unlike a file, it can't be seen to be
 // empty, so it could be somebody else's.
-func (r *Runner) leaveNamesake(ctx context.Context, f File) error {
-	step := fileStep(stepLeftPrefix, f.Of, f.Attempt)
+func (r *Runner) leaveNamesake(ctx context.Context, f journal.File) error {
+	step := journal.FileStep(journal.StepLeft, f.Of, f.Attempt)
 	if r.isCommitted(step) {
 		return nil
 	}
@@ -226,7 +204,7 @@ func (r *Runner) leaveNamesake(ctx context.Context, f File) error {
 // hypervisor doesn't copy those, and other guests may use them on both hosts.
 func (r *Runner) provideBorrowed(ctx context.Context, i int) error {
 	d := r.inst.Disks[i]
-	from, to := r.refOf(r.op.From, d), r.refOf(r.op.To, r.destDisks()[i])
+	from, to := r.refOf(r.op.From, d), r.refOf(r.op.To, r.journal().DestDisks()[i])
 	lock, _ := r.env.borrowed.LoadOrStore(fileKey{r.op.To, to.Path()}, &borrowedFile{busy: make(chan struct{}, 1)})
 	file := lock.(*borrowedFile)
 	select { // Another migration may be copying it.
@@ -271,11 +249,11 @@ func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) e
 		return fmt.Errorf("the read-only disk %s has the backing file %s: copy both to %s first", d.Path, v.BackingPath,
 			r.hostName(r.op.To))
 	}
-	to := r.refOf(r.op.To, r.destDisks()[i])
+	to := r.refOf(r.op.To, r.journal().DestDisks()[i])
 	if r.isDoubted(to.Path()) {
 		r.log.Warn("an unanswered deletion may still hit the new copy", "path", to.Path(), "host", r.hostName(r.op.To))
 	}
-	if err := r.commitStep(ctx, fileStep(stepFreePrefix, i, token)); err != nil {
+	if err := r.commitStep(ctx, journal.FileStep(journal.StepFree, i, token)); err != nil {
 		return err
 	}
 	if err := r.createCopy(ctx, i, to, v); err != nil {
@@ -284,7 +262,7 @@ func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) e
 	if err := r.streamFile(ctx, r.refOf(r.op.From, d), to, v); err != nil {
 		return err
 	}
-	return r.commitStep(ctx, fileStep(stepWholePrefix, i, token))
+	return r.commitStep(ctx, journal.FileStep(journal.StepWhole, i, token))
 }
 
 func (r *Runner) checkSameContent(ctx context.Context, from, to disk.Ref) error {
@@ -300,25 +278,12 @@ func (r *Runner) checkSameContent(ctx context.Context, from, to disk.Ref) error 
 		"out of the guest", r.hostName(to.Host), to.Path(), r.hostName(from.Host))
 }
 
-const roleFlat hypervisor.DiskRole = "flat"
-
-// flatCopy returns the temporary file at the source into which an attempt merges the backing chain of disk i.
-func (j *Journal) flatCopy(i int, token string) disk.Ref {
-	at := j.refOf(j.op.From, j.inst.Disks[i])
-	role := roleFlat + hypervisor.DiskRole(strconv.Itoa(i))
-	at.Name = disk.MovedName(j.inst.UUID, role, j.inst.Generation+1, token, disk.CopyFormat)
-	return at
-}
-
-// stepFlatPrefix is committed like stepFreePrefix, before a flatCopy is created.
-const stepFlatPrefix = "flat "
-
 // copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks and
 // which other guests may share.
 func (r *Runner) copyFlattened(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
 	token := r.lastAttempt()
-	flat := r.flatCopy(i, token)
-	if err := r.commitStep(ctx, fileStep(stepFlatPrefix, i, token)); err != nil {
+	flat := r.journal().FlatCopy(i, token)
+	if err := r.commitStep(ctx, journal.FileStep(journal.StepFlat, i, token)); err != nil {
 		return err
 	}
 	if err := r.flatten(ctx, r.inst.Disks[i], flat, like); err != nil {

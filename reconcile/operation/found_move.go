@@ -37,11 +37,11 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 	}
 	copied := map[hypervisor.Pool][]state.Disk{}
 	for i, d := range r.inst.Disks {
-		if !d.Found || !r.isCopied(d) {
+		if !d.Found || !r.journal().IsCopied(d) {
 			continue
 		}
 		to := r.refOf(r.op.To, d)
-		if r.isRehomed(d) {
+		if r.journal().IsRehomed(d) {
 			to.Pool = disk.HostPool(r.op.Pool)
 		} else if _, err := r.checkDestName(ctx, i); err != nil {
 			return err

@@ -21,7 +21,7 @@ func labelSnapshot(ctx context.Context, r *Runner) error {
 
 // labelShelved writes the label of a shelved instance's images.
 func labelShelved(ctx context.Context, r *Runner) error {
-	if r.inst.IsVolumeBacked() && len(r.dataDisks()) == 0 {
+	if r.inst.IsVolumeBacked() && len(r.journal().DataDisks()) == 0 {
 		return nil
 	}
 	st := r.env.Record.State()
@@ -29,7 +29,7 @@ func labelShelved(ctx context.Context, r *Runner) error {
 	if !ok || len(r.images) == 0 {
 		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, r.inst.Address)
 	}
-	return r.writeLabel(ctx, r.imagePool(), ShelvedLabel(st, st.ShelvedBy(&r.op, in, r.images, time.Now())))
+	return r.writeLabel(ctx, r.journal().ImagePool(), ShelvedLabel(st, st.ShelvedBy(&r.op, in, r.images, time.Now())))
 }
 
 func (r *Runner) writeLabel(ctx context.Context, pool hypervisor.Pool, l Label) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -84,13 +85,13 @@ func isDestPrepared(ctx context.Context, r *Runner) (bool, error) {
 		return err == nil, err
 	}
 	s, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	mayHaveArrived := r.isCommitted(stepLanded) || d != nil && d.Stamp.Generation == r.inst.Generation+1
+	mayHaveArrived := r.isCommitted(journal.StepLanded) || d != nil && d.Stamp.Generation == r.inst.Generation+1
 	return err == nil && (s == nil || s.Migrating || mayHaveArrived && !s.Power.Active()), err
 }
 
 // lookForDestDefinition calls noteDestDefinition before the files of an earlier attempt may be retired.
 func lookForDestDefinition(ctx context.Context, r *Runner) error {
-	if len(r.attempts()) == 0 || r.isCommitted(state.StepMoved) {
+	if len(r.journal().Attempts()) == 0 || r.isCommitted(state.StepMoved) {
 		return nil
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
@@ -120,7 +121,7 @@ func prepareDest(ctx context.Context, r *Runner) error {
 // deleteDestFiles deletes the files created at the destination, unless the domain is there. Files that an older
 // novaplan created are kept: they have the source's names, and might be the source's files.
 func deleteDestFiles(ctx context.Context, r *Runner) error {
-	if len(r.attempts()) == 0 {
+	if len(r.journal().Attempts()) == 0 {
 		return nil
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
@@ -309,7 +310,7 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 	}
 	for _, d := range r.inst.Disks {
 		req.SharedStorage = req.SharedStorage || r.inst.PoolOf(d).Shared
-		if r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
+		if r.journal().IsCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			req.CopyDisks = append(req.CopyDisks, d.Path)
 		}
 	}
@@ -335,7 +336,7 @@ func (r *Runner) migratedInstance() state.Instance {
 	moved.Host, moved.Kept = r.op.To, r.inst.KeptAfter(&r.op, r.op.Started)
 	moved.SetAssignments(r.op.Assignment, r.op.KeptAssignment)
 	moved.Generation++
-	moved.Disks = r.destDisks()
+	moved.Disks = r.journal().DestDisks()
 	r.env.Record.State().TakeOverAutostart(&r.op, &moved)
 	moved.LeaveNova(&r.op)
 	return moved
@@ -427,7 +428,7 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	if err := r.repairConfigDrive(ctx); err != nil {
 		return err
 	}
-	there, err := r.disksExist(ctx, r.op.To, r.destDisks())
+	there, err := r.disksExist(ctx, r.op.To, r.journal().DestDisks())
 	if err != nil {
 		return err
 	}
@@ -441,9 +442,9 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	if err := r.deleteAttempts(ctx, 1); err != nil {
 		return err
 	}
-	for i, to := range r.destDisks() {
+	for i, to := range r.journal().DestDisks() {
 		from := r.inst.Disks[i]
-		if from.IsVolume() && r.isCopied(from) {
+		if from.IsVolume() && r.journal().IsCopied(from) {
 			if err := r.moveLabel(ctx, r.refOf(r.op.From, from), r.op.To, to); err != nil {
 				return err
 			}
@@ -455,9 +456,9 @@ func cleanSource(ctx context.Context, r *Runner) error {
 // checkNoLateDeletion freezes a guest that has arrived on a file which an undo has asked its host to delete. After a
 // restart of the controller that is forgotten, and only the trash protects the source's file.
 func (r *Runner) checkNoLateDeletion() error {
-	for _, d := range r.destDisks() {
+	for _, d := range r.journal().DestDisks() {
 		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.refOf(r.op.To, d)})
-		if sent && r.isCopied(d) && d.Role != string(hypervisor.DiskConfig) {
+		if sent && r.journal().IsCopied(d) && d.Role != string(hypervisor.DiskConfig) {
 			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
 				"are kept, and only a restart of libvirt on %[3]s is sure to end that call",
 				ErrFrozen, r.inst.Address, r.hostName(r.op.To), d.Path, r.hostName(r.op.From))

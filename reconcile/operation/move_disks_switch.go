@@ -11,10 +11,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 func switchToCopies(ctx context.Context, r *Runner) error {
-	for _, i := range r.movingDisks() {
+	for _, i := range r.journal().MovingDisks() {
 		for done := false; !done; {
 			d, err := r.movedDomain(ctx)
 			if err == nil {
@@ -31,8 +32,8 @@ func switchToCopies(ctx context.Context, r *Runner) error {
 // advanceSwitch takes the next step towards making the latest copy disk i, and reports whether it is. The file that a
 // running guest uses is the current one. For a stopped guest the committed steps decide.
 func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain) (done bool, err error) {
-	c := r.latestCopy(i)
-	told, switched := r.isCommitted(stepSwitchingPrefix+c.token), r.isCommitted(stepSwitchedPrefix+c.token)
+	c := r.journal().LatestCopy(i)
+	told, switched := r.isCommitted(journal.StepSwitching+c.Token), r.isCommitted(journal.StepSwitched+c.Token)
 	if r.op.Instance != "" {
 		if s := r.observePoolMove(ctx, sideOf(r.inst.Host, d, nil), i); s.err() != nil || s.isUndecided() {
 			return false, r.freezeError(s)
@@ -40,43 +41,40 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 	}
 	switch {
 	case slices.Contains(d.Disks, c.Path), r.op.Instance == "" && told:
-		if err := r.commitOnce(ctx, stepSwitchedPrefix+c.token); err != nil {
+		if err := r.commitOnce(ctx, journal.StepSwitched+c.Token); err != nil {
 			return false, err
 		}
 		return true, r.repoint(ctx, i)
 	case !d.Power.Active():
 		return false, r.switchStopped(ctx, d)
-	case told && c.mirrored && !switched && !r.begun[mirrorEnded+c.token]:
+	case told && c.Mirrored && !switched && !r.begun[mirrorEnded+c.Token]:
 		// Unlike MirrorDisk, a pivot can't begin to overwrite a file that the guest has written to meanwhile.
 		if err = r.pivot(ctx, i, c); errors.Is(err, hypervisor.ErrNotFound) {
-			r.begun[mirrorEnded+c.token], err = true, nil
+			r.begun[mirrorEnded+c.Token], err = true, nil
 		}
 		return false, err
 	}
 	if err := r.bringCopyInStep(ctx, i, true); err != nil {
 		return false, err
 	}
-	c = r.latestCopy(i)
+	c = r.journal().LatestCopy(i)
 	if err := r.commitSwitching(ctx, c); err != nil {
 		return false, err
 	}
 	return false, r.pivot(ctx, i, c)
 }
 
-// takesWrites reports whether a copy is a mirror that may get ahead of its disk. No guest writes to a config drive.
-func (c poolCopy) takesWrites() bool { return c.mirrored && c.Role != string(hypervisor.DiskConfig) }
-
 // mirrorEnded, followed by a token, is in Runner.begun once the host has said that it has no such mirror.
 const mirrorEnded = "ended "
 
-func (r *Runner) commitSwitching(ctx context.Context, c poolCopy) error {
+func (r *Runner) commitSwitching(ctx context.Context, c journal.PoolCopy) error {
 	if err := r.checkLeader(); err != nil {
 		return err
 	}
-	return r.commitOnce(ctx, stepSwitchingPrefix+c.token)
+	return r.commitOnce(ctx, journal.StepSwitching+c.Token)
 }
 
-func (r *Runner) pivot(ctx context.Context, i int, c poolCopy) error {
+func (r *Runner) pivot(ctx context.Context, i int, c journal.PoolCopy) error {
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
 		err = h.PivotDisk(ctx, r.inst.UUID, r.mirrorOf(i, c))
@@ -84,20 +82,20 @@ func (r *Runner) pivot(ctx context.Context, i int, c poolCopy) error {
 	if err != nil {
 		return err
 	}
-	return r.commitOnce(ctx, stepSwitchedPrefix+c.token)
+	return r.commitOnce(ctx, journal.StepSwitched+c.Token)
 }
 
 // switchStopped gives a stopped guest the copies of all disks that it still has in the old pool. It uses one
 // definition for all, because an earlier one that arrived late would bring old files back.
 func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error {
 	var ready []int
-	for _, i := range r.movingDisks() {
-		switch c := r.latestCopy(i); {
+	for _, i := range r.journal().MovingDisks() {
+		switch c := r.journal().LatestCopy(i); {
 		case r.op.Instance != "" && !slices.Contains(d.Disks, r.inst.Disks[i].Path):
 			continue
 		case r.op.Instance != "" && r.observePoolMove(ctx, sideOf(r.inst.Host, d, nil), i).isUndecided():
 			continue // advanceSwitch freezes when it comes to this disk.
-		case r.isCommitted(stepSwitchedPrefix + c.token):
+		case r.isCommitted(journal.StepSwitched + c.Token):
 		default:
 			if err := r.bringCopyInStep(ctx, i, false); err != nil {
 				return err
@@ -106,7 +104,7 @@ func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error 
 		ready = append(ready, i)
 	}
 	for _, i := range ready {
-		if err := r.commitSwitching(ctx, r.latestCopy(i)); err != nil {
+		if err := r.commitSwitching(ctx, r.journal().LatestCopy(i)); err != nil {
 			return err
 		}
 	}
@@ -114,8 +112,8 @@ func (r *Runner) switchStopped(ctx context.Context, d *hypervisor.Domain) error 
 }
 
 // mayHaveUsed reports whether the guest may have written to a copy. Such a file is never written again or deleted.
-func (r *Runner) mayHaveUsed(c poolCopy) bool {
-	return r.isCommitted(stepSwitchingPrefix+c.token) || r.isCommitted(stepSwitchedPrefix+c.token)
+func (r *Runner) mayHaveUsed(c journal.PoolCopy) bool {
+	return r.isCommitted(journal.StepSwitching+c.Token) || r.isCommitted(journal.StepSwitched+c.Token)
 }
 
 func (r *Runner) commitOnce(ctx context.Context, step string) error {
@@ -132,10 +130,10 @@ func (r *Runner) repoint(ctx context.Context, disks ...int) error {
 	}
 	var files []hypervisor.DiskRename
 	for _, i := range disks {
-		c := r.latestCopy(i)
+		c := r.journal().LatestCopy(i)
 		files = append(files, renameTo(r.inst.Disks[i].Path, c.Disk))
-		for _, earlier := range r.poolCopies(i) {
-			if earlier.token != c.token {
+		for _, earlier := range r.journal().PoolCopies(i) {
+			if earlier.Token != c.Token {
 				files = append(files, renameTo(earlier.Path, c.Disk))
 			}
 		}
@@ -152,8 +150,8 @@ func (r *Runner) repoint(ctx context.Context, disks ...int) error {
 func (r *Runner) withMovedDisks() *state.Instance {
 	in := *r.inst
 	in.Disks = slices.Clone(in.Disks)
-	for _, i := range r.movingDisks() {
-		if c := r.latestCopy(i); r.isCommitted(stepSwitchedPrefix + c.token) {
+	for _, i := range r.journal().MovingDisks() {
+		if c := r.journal().LatestCopy(i); r.isCommitted(journal.StepSwitched + c.Token) {
 			in.Disks[i] = c.Disk
 		}
 	}
@@ -223,9 +221,9 @@ func isCopyOf(in *state.Instance, i int, name string) bool {
 
 // isSwitchInDoubt reports whether the host was told to use a copy, and hasn't been seen to.
 func (r *Runner) isSwitchInDoubt() bool {
-	return r.op.Action == state.MoveDisks && slices.ContainsFunc(r.movingDisks(), func(i int) bool {
-		c := r.latestCopy(i)
-		return r.isCommitted(stepSwitchingPrefix+c.token) && !r.isCommitted(stepSwitchedPrefix+c.token)
+	return r.op.Action == state.MoveDisks && slices.ContainsFunc(r.journal().MovingDisks(), func(i int) bool {
+		c := r.journal().LatestCopy(i)
+		return r.isCommitted(journal.StepSwitching+c.Token) && !r.isCommitted(journal.StepSwitched+c.Token)
 	})
 }
 
@@ -243,10 +241,10 @@ func stampMovedDisks(ctx context.Context, r *Runner) error {
 }
 
 func cleanOldPool(ctx context.Context, r *Runner) error {
-	if err := r.retire(ctx, r.filesWhere(func(f File) bool { return !f.Latest })); err != nil {
+	if err := r.retire(ctx, r.journal().FilesWhere(func(f journal.File) bool { return !f.Latest })); err != nil {
 		return err
 	}
-	for _, f := range r.filesWhere(func(f File) bool { return f.Latest && f.Disk.IsVolume() }) {
+	for _, f := range r.journal().FilesWhere(func(f journal.File) bool { return f.Latest && f.Disk.IsVolume() }) {
 		if err := r.moveLabel(ctx, r.refOf(r.inst.Host, r.inst.Disks[f.Of]), f.Ref.Host, f.Disk); err != nil {
 			return err
 		}

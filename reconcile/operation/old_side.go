@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -56,7 +57,7 @@ func (r *Runner) hasLeftSource() bool {
 // on outdated disks. The final step has seen the source without a domain, but a late definition can bring one back.
 func (r *Runner) canDoWithoutSource(ctx context.Context) bool {
 	if r.op.Action == state.MoveDisks {
-		return r.isLoneCopyComplete(ctx, r.latestCopy(0))
+		return r.isLoneCopyComplete(ctx, r.journal().LatestCopy(0))
 	}
 	s := r.observeMigration(ctx)
 	if s.Old.Found != nil || isAnyOf(s.Old.Err, ErrForeign, ErrAhead) || s.New.Err != nil || r.begun[repairingDrive] {
@@ -92,10 +93,6 @@ func isAnyOf(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// stepRanAtSource is committed when the guest may have run at a migration's source after the final step, on a definition
-// that arrived late. That definition may go again, or the host may fall silent.
-const stepRanAtSource = "ran at source"
-
 // settleOnDest observes a migration that is past its final step, and calls settle.
 func settleOnDest(ctx context.Context, r *Runner) error {
 	if !r.hasLeftSource() {
@@ -109,7 +106,7 @@ func settleOnDest(ctx context.Context, r *Runner) error {
 func (r *Runner) settle(ctx context.Context, s Sides) error {
 	if s.Old.IsInUse() || s.Old.Written == newest.Yes || s.Old.Found != nil && s.Old.Written == newest.Maybe ||
 		isAnyOf(s.Old.Err, ErrForeign, ErrAhead) {
-		if err := r.commitFact(ctx, stepRanAtSource); err != nil {
+		if err := r.commitFact(ctx, journal.StepRanAtSource); err != nil {
 			return err
 		}
 	}
@@ -138,7 +135,7 @@ func deleteOldFiles(ctx context.Context, r *Runner) error {
 	}
 	old = slices.DeleteFunc(old, func(d state.Disk) bool {
 		if r.op.Action == state.Migrate {
-			return !r.isCopied(d) || d.IsVolume() || st.TrashesAtSource(&r.op, r.inst, d)
+			return !r.journal().IsCopied(d) || d.IsVolume() || st.TrashesAtSource(&r.op, r.inst, d)
 		}
 		return d.Role != string(hypervisor.DiskConfig) || after == nil || r.op.Recovery.Relocates(d) ||
 			slices.ContainsFunc(after.Disks, func(now state.Disk) bool { return now.Path == d.Path })

@@ -27,7 +27,7 @@ func putBackSteps() []Step {
 }
 
 func putBlankFilesBack(ctx context.Context, r *Runner) error {
-	for _, d := range r.disks(hypervisor.DiskConfig, hypervisor.DiskSwap) {
+	for _, d := range r.journal().Disks(hypervisor.DiskConfig, hypervisor.DiskSwap) {
 		if !r.inst.PoolOf(d).Traits().Files {
 			continue
 		}
@@ -50,7 +50,7 @@ func (r *Runner) putImagesBackForStart(ctx context.Context, host spec.Address) e
 	switch {
 	case r.op.Action == state.Create && r.op.Kind != state.Undelete, r.env.Record.State().Level < state.LevelDrift:
 		return nil
-	case r.undoCause() != nil || r.op.Phase == state.Revoking: // The guest ran on it, and an undo waits for no pool.
+	case r.journal().UndoCause() != nil || r.op.Phase == state.Revoking: // The guest ran on it, and an undo waits for no pool.
 		return nil
 	case host != inst.Host:
 		inst = new(r.migratedInstance())

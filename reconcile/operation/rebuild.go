@@ -66,7 +66,7 @@ func (r *Runner) createOverlay(ctx context.Context, role hypervisor.DiskRole, si
 	if err := r.beginAttempt(ctx); err != nil {
 		return state.Disk{}, err
 	}
-	d := r.attemptDisk(role, r.lastAttempt(), size*mib)
+	d := r.journal().AttemptDisk(role, r.lastAttempt(), size*mib)
 	if err := r.ensureVolume(ctx, d, r.backing); err != nil {
 		return state.Disk{}, fmt.Errorf("disk %s: %w", disk.NameOf(d.Path), err)
 	}
@@ -84,7 +84,7 @@ func createReplacements(ctx context.Context, r *Runner) error {
 	}
 	fresh := []state.Disk{root}
 	if content != nil {
-		drive := r.attemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
+		drive := r.journal().AttemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
 		if err := r.writeVolume(ctx, drive, content); err != nil {
 			return fmt.Errorf("config drive: %w", err)
 		}
@@ -128,13 +128,13 @@ func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
 				return slices.Contains(d.Disks, old.Path)
 			})
 		}
-		if size := r.inst.Nominal(); r.inst.IsVolumeBacked() && len(r.dataDisks()) == 0 { // No disk was copied.
+		if size := r.inst.Nominal(); r.inst.IsVolumeBacked() && len(r.journal().DataDisks()) == 0 { // No disk was copied.
 			return d.VCPUs == size.VCPUs && d.MemoryMiB == size.MemoryMiB && len(d.Disks) == len(r.inst.Disks)
 		}
 		return slices.Contains(d.Disks, r.inst.Disks[0].Path)
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {
-		return slices.ContainsFunc(r.attempts(), func(token string) bool {
+		return slices.ContainsFunc(r.journal().Attempts(), func(token string) bool {
 			return strings.Contains(disk.NameOf(file), "-"+token+".")
 		})
 	})

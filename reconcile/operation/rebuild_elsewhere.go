@@ -54,7 +54,7 @@ func ensureDestImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	for _, d := range r.disks(hypervisor.DiskRoot) {
+	for _, d := range r.journal().Disks(hypervisor.DiskRoot) {
 		if d.Bytes < got.Bytes {
 			return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d",
 				ErrImage, image.Name, (got.Bytes+mib-1)/mib, r.inst.Address, d.Bytes/mib)
@@ -67,14 +67,14 @@ func ensureDestImage(ctx context.Context, r *Runner) error {
 }
 
 func hasFreshDisks(ctx context.Context, r *Runner) (bool, error) {
-	if !r.isCommitted("disks") || len(r.attempts()) == 0 {
+	if !r.isCommitted("disks") || len(r.journal().Attempts()) == 0 {
 		return false, nil
 	}
-	return r.disksExist(ctx, r.op.To, r.destDisks())
+	return r.disksExist(ctx, r.op.To, r.journal().DestDisks())
 }
 
 func createFreshDisks(ctx context.Context, r *Runner) error {
-	for _, d := range r.disks(hypervisor.DiskConfig) {
+	for _, d := range r.journal().Disks(hypervisor.DiskConfig) {
 		r.setConfigDrive(r.withDriveType(d))
 		r.noteFirstBoot()
 	}

@@ -47,7 +47,7 @@ func revertRebuildSteps() []Step {
 // oldDisks returns the disks that the instance gets back.
 func (r *Runner) oldDisks() (disks []state.Disk) {
 	if len(r.op.Swaps) == 0 {
-		return r.disks(hypervisor.DiskRoot)
+		return r.journal().Disks(hypervisor.DiskRoot)
 	}
 	for _, s := range r.op.Swaps {
 		disks = append(disks, r.inst.Disks[s.Disk])
@@ -113,7 +113,7 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 		if at < 0 {
 			continue
 		}
-		to := r.refOf(r.inst.Host, d.Disk).Sibling(r.restoredName(d, r.lastAttempt(), d.Format))
+		to := r.refOf(r.inst.Host, d.Disk).Sibling(r.journal().RestoredName(d, r.lastAttempt(), d.Format))
 		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, content{to, d.Format}, d.Bytes); err != nil {
 			return fmt.Errorf("%s: %w", d.Name, err)
 		}
@@ -136,7 +136,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes
 	}
 	v, err := r.readOldDisk(ctx, from, old)
 	switch {
-	case err == nil && !areFiles(from.Pool, to.Pool):
+	case err == nil && !disk.AreFiles(from.Pool, to.Pool):
 		return r.copyContent(ctx, content{from, old.Format}, to, bytes)
 	case err != nil, v.BackingPath == "":
 	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.

@@ -13,22 +13,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// refOf returns where a host has, or would have, a disk of the instance.
-func (j *Journal) refOf(host spec.Address, d state.Disk) disk.Ref {
-	return disk.At(host, j.inst.PoolOf(d), d.Path)
-}
-
-// homeRef is refOf in the pool where disks of its role are created, whichever pool the record has for d.
-func (j *Journal) homeRef(host spec.Address, d state.Disk) disk.Ref {
-	pool, _ := j.poolFor(hypervisor.DiskRole(d.Role))
-	return disk.At(host, pool, d.Path)
-}
-
-// inPool refers to a volume in the instance's pool on a host.
-func (j *Journal) inPool(host spec.Address, name string) disk.Ref {
-	return disk.Named(host, j.pool(), name)
-}
-
 func (r *Runner) readFile(ctx context.Context, at disk.Ref) (hypervisor.Volume, error) {
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
@@ -46,8 +30,8 @@ func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (h
 // hostToCreate returns the host through which to create a file. It fails for one that the journal doesn't know, which
 // no undo would retire. Layers are retired with the file that they are for.
 func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {
-	if !r.isDisk(at) && !isLayer(at.Name) {
-		if _, made := r.entryOf(at); !made {
+	if !r.journal().IsDisk(at) && !isLayer(at.Name) {
+		if _, made := r.journal().EntryOf(at); !made {
 			return nil, fmt.Errorf("%w: the journal of %s has no entry for %s", ErrInvalid, r.op.ID, at.Path())
 		}
 	}

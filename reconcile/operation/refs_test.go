@@ -30,8 +30,9 @@ func TestOperationsLeaveStorageToBackends(t *testing.T) {
 	if err != nil || len(names) == 0 {
 		t.Fatalf("found no source files: %v", err)
 	}
+	inJournal, _ := filepath.Glob("journal/*.go")
 	files := token.NewFileSet()
-	for _, name := range names {
+	for _, name := range append(names, inJournal...) {
 		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "timed") {
 			continue
 		}
@@ -68,9 +69,9 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
 		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
 	} {
-		r := &Journal{inst: &state.Instance{UUID: "u", Pool: pool}}
-		d := r.newDisk(hypervisor.DiskConfig, 1)
-		if at := r.refOf("host.a", d); d.Path != want || at.Path() != want || at != r.homeRef("host.a", d) {
+		r := &Runner{inst: &state.Instance{UUID: "u", Pool: pool}}
+		d := r.journal().NewDisk(hypervisor.DiskConfig, 1)
+		if at := r.refOf("host.a", d); d.Path != want || at.Path() != want || at != r.journal().HomeRef("host.a", d) {
 			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)
 		}
 	}
@@ -80,11 +81,9 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 func TestDiskOutsideItsInstancesPool(t *testing.T) {
 	swap := state.Disk{Role: "swap", Path: "/new/swap", Format: "qcow2", Bytes: mib, Pool: state.Pool{Path: "/new"}}
 	r := &Runner{
-		env: &Env{},
-		Journal: Journal{
-			op:   state.Operation{Pool: state.Pool{Path: "/old"}},
-			inst: &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
-		},
+		env:          &Env{},
+		op:           state.Operation{Pool: state.Pool{Path: "/old"}},
+		inst:         &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
 		hosts:        map[spec.Address]hypervisor.Host{"host.a": sim.New(sim.Options{}).OpenDirect("a")},
 		claimChecked: map[spec.Address]bool{"host.a": true},
 	}
@@ -94,7 +93,7 @@ func TestDiskOutsideItsInstancesPool(t *testing.T) {
 	if err := r.growDisk(t.Context(), swap); err != nil {
 		t.Errorf("a resize doesn't find it: %v", err)
 	}
-	image := r.diskImages("token")[0]
+	image := r.journal().DiskImages("token")[0]
 	if at := r.refOf("host.a", image).Path(); at != image.Path {
 		t.Errorf("its image %s is looked for at %s", image.Path, at)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +19,7 @@ type Prospect struct {
 	Result *state.Instance
 	// Filled is set if the committed steps prove that the disks of Result were complete.
 	Filled bool
-	Files  []File
+	Files  []journal.File
 	// Doomed are the files whose deletion went unanswered, and may still take effect.
 	Doomed []disk.Ref
 	// GivenUp are the files that the operation had come to delete, whether or not it has sent the call.
@@ -48,14 +49,14 @@ func (p *Prospect) addDeletions(r *Runner) {
 		}
 	}
 	for _, f := range p.Files {
-		add(f.Ref, f.Stage != Current && (r.undoCause() != nil || r.op.Phase == state.Revoking))
+		add(f.Ref, f.Stage != journal.Current && (r.journal().UndoCause() != nil || r.op.Phase == state.Revoking))
 	}
 	if r.op.Action != state.Migrate || r.op.Kind.FromDead() {
 		return
 	}
 	for _, d := range r.inst.Disks {
 		add(r.refOf(r.op.From, d),
-			r.isCommitted(state.StepMoved) && r.isCopied(d) && !r.env.Record.State().TrashesAtSource(&r.op, r.inst, d))
+			r.isCommitted(state.StepMoved) && r.journal().IsCopied(d) && !r.env.Record.State().TrashesAtSource(&r.op, r.inst, d))
 	}
 }
 
@@ -65,19 +66,19 @@ func ProspectOf(env *Env, op state.Operation) (p Prospect, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.Files, p.Filled = r.Files(), true
+	p.Files, p.Filled = r.journal().Files(), true
 	p.addDeletions(r)
 	switch {
-	case op.Action == state.Migrate && (len(r.attempts()) > 0 || !r.inst.NeedsCopy() || r.isCommitted("define")):
+	case op.Action == state.Migrate && (len(r.journal().Attempts()) > 0 || !r.inst.NeedsCopy() || r.isCommitted("define")):
 		p.Result = new(r.migratedInstance())
 		p.Filled = r.inst.NeedsCopy() && r.hasCompleteCopy() ||
-			slices.ContainsFunc([]string{"define", stepLanded, state.StepMoved}, r.isCommitted)
+			slices.ContainsFunc([]string{"define", journal.StepLanded, state.StepMoved}, r.isCommitted)
 	case op.Action == state.MoveDisks:
 		p.Result = r.withMovedDisks()
 	case op.Action == state.Resize && r.isCommitted("define"):
 		p.Result = r.resizedInstance()
 	case op.Action == state.Create: // An undo may have sent deletions.
-		p.Result, p.Filled = r.inst, r.isCommitted("define") && r.undoCause() == nil && op.Phase != state.Revoking
+		p.Result, p.Filled = r.inst, r.isCommitted("define") && r.journal().UndoCause() == nil && op.Phase != state.Revoking
 	case op.Action.ExchangesDisks() && r.isCommitted("cut"), op.Action == state.Adopt, op.Action == state.Attach:
 		p.Result = r.inst
 	}
@@ -190,7 +191,7 @@ func (x Repair) DeleteConfigDrive(ctx context.Context, f state.HostedDisk) error
 func (x Repair) NameCopy(i int) state.Disk {
 	d := x.r.inst.Disks[i]
 	d.Format = x.r.inst.PoolOf(d).Traits().Format
-	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(disk.WithFormat(x.r.newName(i, newToken()), d.Format)).Path()
+	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(disk.WithFormat(x.r.journal().NewName(i, newToken()), d.Format)).Path()
 	return d
 }
 

@@ -19,17 +19,6 @@ func replicateSteps() []Step {
 	}
 }
 
-// replicatedInstance returns the working copy of a Replicate. Its host is the one that gets files.
-func replicatedInstance(st state.State, op state.Operation) (*state.Instance, error) {
-	s, ok := st.Shelved.Get(string(op.Instance))
-	if !ok {
-		return nil, fmt.Errorf("%w: %s isn't shelved", ErrInvalid, op.Instance)
-	}
-	in := s.Instance
-	in.Host = op.To
-	return &in, nil
-}
-
 // withShelved passes a step the record's entry of the shelved instance.
 func withShelved(do func(context.Context, *Runner, *state.Shelved) error) func(context.Context, *Runner) error {
 	return func(ctx context.Context, r *Runner) error {
@@ -51,7 +40,7 @@ func copyReplica(ctx context.Context, r *Runner, s *state.Shelved) (err error) {
 func verifyReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
 	files := s.Sets()[0].Disks()
 	if r.op.To != r.op.From {
-		files = r.imageCopies(s, r.lastAttempt())
+		files = r.journal().ImageCopies(s, r.lastAttempt())
 	}
 	r.images = nil
 	for i, d := range files {

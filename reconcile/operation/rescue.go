@@ -75,19 +75,6 @@ func createRescueDisk(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// rescuedInstance returns the recorded instance with a rescue disk or, for an unrescue, without it.
-func rescuedInstance(op state.Operation, recorded *state.Instance) *state.Instance {
-	if op.Action == state.Unrescue {
-		return recorded.OnItsOwn()
-	}
-	c := *recorded
-	c.Rescue = op.Build.Rescue
-	if stepsOf(op).isCommitted("disks") {
-		c.Disks, c.Size.RescueMiB = op.Build.Disks, op.Build.Size.RescueMiB
-	}
-	return &c
-}
-
 // usesRescueDisk reports whether a domain uses the instance's recorded rescue disk.
 func (r *Runner) usesRescueDisk(d *hypervisor.Domain) bool {
 	before, err := r.recordedInstance()

@@ -75,7 +75,7 @@ func (r *Runner) stopForUndo(ctx context.Context) error {
 }
 
 func growDisks(ctx context.Context, r *Runner) error {
-	if r.needsNewDisks() && len(r.attempts()) == 0 {
+	if r.journal().NeedsNewDisks() && len(r.journal().Attempts()) == 0 {
 		if err := r.beginAttempt(ctx); err != nil {
 			return err
 		}
@@ -151,45 +151,18 @@ func (r *Runner) resizedInstance() *state.Instance {
 	inst.Size, inst.Spare, inst.Flavor, inst.Kept, inst.Reverted = r.op.Size, r.op.Spare, r.op.Flavor,
 		r.revertPoint(), nil
 	inst.Disks, inst.Assignment = slices.Clone(inst.Disks), r.op.Assignment
-	for _, want := range r.wantedDiskSizes() {
-		at := slices.IndexFunc(inst.Disks, func(d state.Disk) bool { return d.Role == string(want.role) })
+	for _, want := range r.journal().WantedDiskSizes() {
+		at := slices.IndexFunc(inst.Disks, func(d state.Disk) bool { return d.Role == string(want.Role) })
 		switch {
-		case at >= 0 && want.mib*mib-inst.Disks[at].Bytes >= mib:
-			inst.Disks[at].Bytes = want.mib * mib
-		case at < 0 && want.mib > 0 && len(r.attempts()) > 0:
-			added := r.attemptDisk(want.role, r.lastAttempt(), want.mib*mib)
+		case at >= 0 && want.MiB*mib-inst.Disks[at].Bytes >= mib:
+			inst.Disks[at].Bytes = want.MiB * mib
+		case at < 0 && want.MiB > 0 && len(r.journal().Attempts()) > 0:
+			added := r.journal().AttemptDisk(want.Role, r.lastAttempt(), want.MiB*mib)
 			inst.Disks = slices.Insert(inst.Disks, configDriveIndex(inst.Disks), added)
 		}
 	}
 	return &inst
 }
-
-type diskSize struct {
-	role hypervisor.DiskRole
-	mib  int64
-}
-
-func (j *Journal) wantedDiskSizes() []diskSize {
-	s := j.op.Size
-	if j.inst.Found != nil && s.DiskMiB <= j.op.Was.DiskMiB { // Its owner may have given it another root disk.
-		return nil
-	}
-	return []diskSize{
-		{hypervisor.DiskRoot, s.DiskMiB}, {hypervisor.DiskEphemeral, s.EphemeralMiB}, {hypervisor.DiskSwap, s.SwapMiB},
-	}
-}
-
-// addedDisks returns the disks that the new size has and the old size lacks, with the names of an attempt.
-func (j *Journal) addedDisks(token string) (added []state.Disk) {
-	for _, want := range j.wantedDiskSizes() {
-		if want.mib > 0 && len(j.disks(want.role)) == 0 {
-			added = append(added, j.attemptDisk(want.role, token, want.mib*mib))
-		}
-	}
-	return added
-}
-
-func (j *Journal) needsNewDisks() bool { return len(j.addedDisks("")) > 0 }
 
 // configDriveIndex returns the index of the config drive, or len(disks). Adding a disk there preserves the positions of
 // the disks before it.
@@ -243,7 +216,7 @@ func restoreOldSize(ctx context.Context, r *Runner) error {
 // changesHardware reports whether the resize may do more than grow existing disks.
 func (r *Runner) changesHardware() bool {
 	was, now := r.inst.Nominal(), r.resizedInstance().Nominal()
-	return was.VCPUs != now.VCPUs || was.MemoryMiB != now.MemoryMiB || r.needsNewDisks() ||
+	return was.VCPUs != now.VCPUs || was.MemoryMiB != now.MemoryMiB || r.journal().NeedsNewDisks() ||
 		r.inst.Assignment != nil || r.op.Assignment != nil
 }
 

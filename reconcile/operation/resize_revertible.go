@@ -47,12 +47,12 @@ func hasRevertCopies(ctx context.Context, r *Runner) (bool, error) {
 // revertPoint returns the size and disk copies to which the resize can be reverted, or nil. The record replaces the
 // time with that of the operation's end; the time set here is for the stamp.
 func (r *Runner) revertPoint() *state.Kept {
-	tokens := r.attempts()
+	tokens := r.journal().Attempts()
 	if r.op.Kind != state.Revertible || !r.isCommitted("kept") {
 		return nil
 	}
 	return &state.Kept{
-		Flavor: r.inst.Flavor, Size: r.inst.Size, Spare: r.inst.Spare, Disks: r.diskImages(tokens[len(tokens)-1]),
+		Flavor: r.inst.Flavor, Size: r.inst.Size, Spare: r.inst.Spare, Disks: r.journal().DiskImages(tokens[len(tokens)-1]),
 		At: time.Now().UTC(), Assignment: r.inst.Assignment,
 	}
 }

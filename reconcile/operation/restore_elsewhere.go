@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // restoreElsewhereSteps bring an instance of a fenced host back on another, with the disks of a backup. It keeps its
@@ -57,41 +55,12 @@ func atDest(do func(context.Context, *Runner) error) func(context.Context, *Runn
 	}
 }
 
-// withRestoredFormats returns the working copy for a restore on another host. Its disks have their old paths, and the
-// pools and formats of their new files.
-func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
-	c := *op.Recovery.Relocate(recorded).OnItsOwn().Confirmed()
-	for _, i := range op.Backup.Into {
-		c.Disks[i].Format = c.PoolOf(c.Disks[i]).Traits().Format
-	}
-	return &c
-}
-
-// isRestoredElsewhere reports whether a restore on another host replaces a disk, which may be on shared storage.
-func (j *Journal) isRestoredElsewhere(d state.Disk) bool {
-	if j.op.Kind != state.RestoreElsewhere {
-		return false
-	}
-	restored := slices.Collect(maps.Values(j.op.Backup.Into))
-	for i, old := range j.inst.Disks {
-		if !slices.Contains(restored, i) && !j.op.Recovery.Relocates(old) {
-			continue
-		}
-		if old.Path == d.Path || slices.ContainsFunc(j.attempts(), func(token string) bool {
-			return disk.NameOf(d.Path) == j.newName(i, token)
-		}) {
-			return true
-		}
-	}
-	return false
-}
-
 // areDisksFetched reports whether the files of the latest attempt are complete and still exist.
 func areDisksFetched(ctx context.Context, r *Runner) (bool, error) {
-	if len(r.attempts()) == 0 || !r.isCommitted(stepCopiedPrefix+r.lastAttempt()) {
+	if len(r.journal().Attempts()) == 0 || !r.isCommitted(journal.StepCopied+r.lastAttempt()) {
 		return false, nil
 	}
-	return r.disksExist(ctx, r.op.To, r.destDisks())
+	return r.disksExist(ctx, r.op.To, r.journal().DestDisks())
 }
 
 func fetchDisksToDest(ctx context.Context, r *Runner) error {
@@ -112,8 +81,8 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	for i, to := range r.destDisks() {
-		if !r.isCopied(to) {
+	for i, to := range r.journal().DestDisks() {
+		if !r.journal().IsCopied(to) {
 			continue
 		}
 		if err := r.makeDestDisk(ctx, chain, i, to); err != nil {
@@ -126,13 +95,13 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	if err := r.commitFingerprints(ctx); err != nil {
 		return err
 	}
-	return r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
+	return r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
 // checkKeptFilesAtDest fails if the destination lacks a file that the restore doesn't make, such as an ISO file.
 func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
 	for _, d := range r.inst.Disks {
-		if r.isCopied(d) || d.Path == "" {
+		if r.journal().IsCopied(d) || d.Path == "" {
 			continue
 		}
 		has, err := r.fileExists(ctx, r.refOf(r.op.To, d))

@@ -15,7 +15,7 @@ func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []la
 	if err := checkRoomForLayers(ctx, h, at, layers); err != nil {
 		return err
 	}
-	if len(layers) == 1 && areFiles(at.Pool) {
+	if len(layers) == 1 && disk.AreFiles(at.Pool) {
 		return r.uploadLayer(ctx, h, layers[0], at)
 	}
 	var files []string

@@ -11,11 +11,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // retireFiles retires all files that the operation has made. It is the Undo of each step that makes files.
-func retireFiles(ctx context.Context, r *Runner) error { return r.retire(ctx, r.Files()) }
+func retireFiles(ctx context.Context, r *Runner) error { return r.retire(ctx, r.journal().Files()) }
 
 // deletionError is the error of a file that retire can't delete.
 type deletionError struct {
@@ -38,9 +39,9 @@ func (e deletionError) Unwrap() error {
 // if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
 // however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
 // config drive among the files there is no fence; see checkNoLateDeletion.
-func (r *Runner) retire(ctx context.Context, files []File) error {
+func (r *Runner) retire(ctx context.Context, files []journal.File) error {
 	if r.inst == nil {
-		r.inst = loneVolume(r.op)
+		r.inst = journal.LoneVolume(r.op)
 		defer func() { r.inst = nil }()
 	}
 	if slices.ContainsFunc(files, r.isReusable) {
@@ -52,7 +53,7 @@ func (r *Runner) retire(ctx context.Context, files []File) error {
 	if jobErr != nil && !errors.Is(jobErr, hypervisor.ErrCopyEnding) {
 		return jobErr
 	}
-	slices.SortStableFunc(files, func(a, b File) int { return deletionRank(a) - deletionRank(b) })
+	slices.SortStableFunc(files, func(a, b journal.File) int { return deletionRank(a) - deletionRank(b) })
 	// The last try doesn't wait again for a pool that hangs.
 	lastErr, hanging := cmp.Or(r.undoErr, r.oldSideErr), map[disk.Ref]error{}
 	if lastErr != nil && isUnanswered(r.undeleted.error) {
@@ -88,11 +89,11 @@ func (r *Runner) retire(ctx context.Context, files []File) error {
 }
 
 // isReusable reports whether a later run could go forward with a file: a complete copy, or the target of a mirror.
-func (r *Runner) isReusable(f File) bool {
-	return f.Latest && (f.Stage >= Filled || r.op.Action == state.MoveDisks)
+func (r *Runner) isReusable(f journal.File) bool {
+	return f.Latest && (f.Stage >= journal.Filled || r.op.Action == state.MoveDisks)
 }
 
-func deletionRank(f File) int {
+func deletionRank(f journal.File) int {
 	if disk.RoleOf(f.Ref.Name) == hypervisor.DiskConfig {
 		return 0
 	}
@@ -100,8 +101,8 @@ func deletionRank(f File) int {
 }
 
 // endJobs ends the block jobs that may be copying into files. They are all on one host.
-func (r *Runner) endJobs(ctx context.Context, files []File) error {
-	i := slices.IndexFunc(files, func(f File) bool { return f.is(jobTarget) })
+func (r *Runner) endJobs(ctx context.Context, files []journal.File) error {
+	i := slices.IndexFunc(files, func(f journal.File) bool { return f.Is(journal.JobTarget) })
 	if i < 0 {
 		return nil
 	}
@@ -109,24 +110,24 @@ func (r *Runner) endJobs(ctx context.Context, files []File) error {
 }
 
 // deleteWithCompanions is deleteEntry, and first deletes the label and the temporary files that go with the file.
-func (r *Runner) deleteWithCompanions(ctx context.Context, f File) error {
-	if !f.is(labelled | staged | layered | namesake) {
+func (r *Runner) deleteWithCompanions(ctx context.Context, f journal.File) error {
+	if !f.Is(journal.Labelled | journal.Staged | journal.Layered | journal.Namesake) {
 		return r.deleteEntry(ctx, f)
 	}
 	h, err := r.storageHostFor(ctx, f.Ref.Host, f.Ref.Pool)
-	if err == nil && f.is(labelled) && f.Stage >= Filled {
+	if err == nil && f.Is(journal.Labelled) && f.Stage >= journal.Filled {
 		err = disk.DropLabels(ctx, h, f.Ref.Pool, f.Ref.Name)
 	}
-	if err == nil && f.is(staged) {
+	if err == nil && f.Is(journal.Staged) {
 		err = f.Ref.DropStage(ctx, h)
 	}
-	if err == nil && f.is(layered) {
+	if err == nil && f.Is(journal.Layered) {
 		err = r.deleteLayers(ctx, f.Ref)
 	}
 	switch {
 	case err != nil:
 		return err
-	case f.is(namesake):
+	case f.Is(journal.Namesake):
 		return r.deleteNamesake(ctx, f)
 	case disk.IsInstant(f.Ref.Path()):
 		return disk.Delete(ctx, h, f.Ref.Pool, f.Ref.Name)
@@ -152,7 +153,7 @@ func (r *Runner) deleteLayers(ctx context.Context, at disk.Ref) error {
 
 // trashUndeleted moves a file to the trash that can't be deleted, provided that its host says that the guest isn't
 // using it.
-func (r *Runner) trashUndeleted(ctx context.Context, f File, cause error) error {
+func (r *Runner) trashUndeleted(ctx context.Context, f journal.File, cause error) error {
 	if r.isFence(f.Ref) && r.undoErr != nil && (isUnanswered(cause) || errors.Is(cause, disk.ErrUnread)) {
 		if exists, _ := r.fileExists(ctx, f.Ref); exists { // Its pool works, so a late migration could begin.
 			return cause
@@ -166,7 +167,7 @@ func (r *Runner) trashUndeleted(ctx context.Context, f File, cause error) error 
 
 // abandonFile moves a file to the trash without a look at it. If the operation is being undone, it first commits the
 // cause of that, because a later run must not go forward with the file.
-func (r *Runner) abandonFile(ctx context.Context, f File, undoCause error, why string) error {
+func (r *Runner) abandonFile(ctx context.Context, f journal.File, undoCause error, why string) error {
 	if err := r.commitUndoCause(ctx, undoCause); err != nil {
 		return err
 	}
@@ -178,8 +179,8 @@ func (r *Runner) abandonFile(ctx context.Context, f File, undoCause error, why s
 }
 
 // isProvenOurs reports whether a file may go to the trash without a look at it.
-func (r *Runner) isProvenOurs(f File) bool {
-	return !f.is(namesake) || r.isCommitted(fileStep(stepMadePrefix, f.Of, f.Attempt)) && !f.Disk.Borrowed &&
+func (r *Runner) isProvenOurs(f journal.File) bool {
+	return !f.Is(journal.Namesake) || r.isCommitted(journal.FileStep(journal.StepMade, f.Of, f.Attempt)) && !f.Disk.Borrowed &&
 		!r.isOthersNamesake(f)
 }
 
@@ -189,14 +190,14 @@ func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
 	if r.op.Action == state.Create {
 		// A new instance's disks are empty overlays until they are recorded. It is better tried on another host.
 		recorded, err := r.recordedInstance()
-		if err != nil || len(recorded.OwnDisks()) > 0 || r.op.Kind == "" && areFiles(r.pool()) {
+		if err != nil || len(recorded.OwnDisks()) > 0 || r.op.Kind == "" && disk.AreFiles(r.pool()) {
 			return nil
 		}
 	}
-	if r.hasRecordedReplacements() || r.env.Record.State().Level < state.LevelLifecycle {
+	if r.journal().HasRecordedReplacements() || r.env.Record.State().Level < state.LevelLifecycle {
 		return nil
 	}
-	for _, f := range r.filesWhere(func(f File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }) {
+	for _, f := range r.journal().FilesWhere(func(f journal.File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }) {
 		d := f.Disk
 		d.Pool, d.Volume = state.Pool{}, state.Attached{}
 		if f.Ref.Pool != r.pool() {
@@ -211,9 +212,9 @@ func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
 // LevelRealSize it only warns of one that may be all that is left of a disk, because the trash would let it expire.
 func (r *Runner) unusedCopies() (left []state.Disk) {
 	st := r.env.Record.State()
-	for _, f := range r.movedFiles() {
+	for _, f := range r.journal().MovedFiles() {
 		switch {
-		case !f.HoldsData(), f.Latest && f.Stage == Current, !f.Latest && f.Stage < Offered:
+		case !f.HoldsData(), f.Latest && f.Stage == journal.Current, !f.Latest && f.Stage < journal.Offered:
 		case f.Latest && st.Level < state.LevelRealSize && st.MayHaveOnlyCopies(r.operationIn(st)):
 			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
 				"the move; delete it by hand once you can read the original", f.Disk.Path, r.inst.Disks[f.Of].Path,

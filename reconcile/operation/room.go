@@ -51,7 +51,7 @@ func measureChain(ctx context.Context, open OpenPool, at disk.Ref, v hypervisor.
 	h, err := open(at.Pool)
 	for seen := map[string]bool{}; err == nil; {
 		bytes := v.Allocated
-		if disk.HasHeader(v.Format) || !areFiles(at.Pool) {
+		if disk.HasHeader(v.Format) || !disk.AreFiles(at.Pool) {
 			if bytes, err = h.MeasureCopy(ctx, at.Pool, v.Name); err != nil {
 				return 0, err
 			}
@@ -91,7 +91,7 @@ func (r *Runner) checkRoomToMove(ctx context.Context, at disk.Ref, disks []state
 		if err != nil {
 			return err
 		}
-		if power.Active() || v.BackingPath != "" || !areFiles(at.Pool, r.refOf(r.inst.Host, d).Pool) {
+		if power.Active() || v.BackingPath != "" || !disk.AreFiles(at.Pool, r.refOf(r.inst.Host, d).Pool) {
 			merged = append(merged, d)
 		} else {
 			verbatim += v.Allocated

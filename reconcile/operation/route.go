@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -184,7 +185,7 @@ func travelledRoutes(st state.State) map[hostPair]hypervisor.Route {
 		}
 		pair := hostPair{op.From, op.To}
 		routes[pair] = hypervisor.Route{}
-		doubted[pair] = doubted[pair] || op.Phase != state.Done || stepsOf(*op).isCommitted(stepAddressed)
+		doubted[pair] = doubted[pair] || op.Phase != state.Done || journal.StepsOf(*op).IsCommitted(stepAddressed)
 	}
 	maps.DeleteFunc(routes, func(pair hostPair, _ hypervisor.Route) bool { return doubted[pair] })
 	return routes

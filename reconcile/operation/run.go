@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // End is how a run of an operation ended.
@@ -58,10 +59,10 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
-	if r.undoCause() != nil || r.isPastFinalStep(seq.Steps) {
+	if r.journal().UndoCause() != nil || r.isPastFinalStep(seq.Steps) {
 		r.putStampBack(ctx)
 	}
-	if cause := r.undoCause(); cause != nil {
+	if cause := r.journal().UndoCause(); cause != nil {
 		r.resumed = true
 		o := r.undo(ctx, seq, seq.Steps, cause)
 		o.TryOtherHost = false // Only the text of the original error was kept.
@@ -133,15 +134,15 @@ func (r *Runner) result() *state.Instance {
 	case state.MoveDisks:
 		return r.withMovedDisks()
 	case state.Migrate:
-		if len(r.attempts()) == 0 && !r.op.Reverts {
+		if len(r.journal().Attempts()) == 0 && !r.op.Reverts {
 			return nil
 		}
 		inst := *r.env.Record.State().Restored(r.inst, r.op.Backup) // The record sets the host and the generation.
-		inst.Disks = r.destDisks()
+		inst.Disks = r.journal().DestDisks()
 		return &inst
 	case state.Terminate:
 		inst := *r.inst
-		inst.Disks = slices.DeleteFunc(r.disks(), func(d state.Disk) bool {
+		inst.Disks = slices.DeleteFunc(r.journal().Disks(), func(d state.Disk) bool {
 			return d.Role == string(hypervisor.DiskConfig) || d.IsVolume()
 		})
 		return &inst
@@ -254,7 +255,7 @@ func (r *Runner) commitStep(ctx context.Context, step string) error {
 	if err := r.commit(ctx, state.Command{Step: cmd}); err != nil {
 		return err
 	}
-	r.addStep(step)
+	r.journal().AddStep(step)
 	return nil
 }
 
@@ -287,7 +288,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Undone, Err: cause, Frozen: true} // An open operation would keep a takeover out.
 	case errors.Is(cause, ErrFrozen), errors.Is(cause, ErrAhead):
 		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
-	case r.isPastFinalStep(reached) && r.undoCause() == nil:
+	case r.isPastFinalStep(reached) && r.journal().UndoCause() == nil:
 		return Outcome{End: Parked, Err: cause}
 	case isSilent(cause) && r.isOnFencedHost():
 		return r.abandonOnFencedHost(ctx, cause)
@@ -308,16 +309,12 @@ func (r *Runner) keepsInstanceOnFailure() bool {
 	return recorded && !r.op.Brings()
 }
 
-// UndoingStep is the prefix of the step that is committed before an undo does what rules out going forward.
-// The cause follows the prefix.
-const UndoingStep = "undoing: "
-
 // commitUndoing commits that a create, a resize, a rewire or an exchange of disks is being undone. A later run must not
 // go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
 // NICs may be back. The same goes for a snapshot with parts and for a replica, some of which may be gone.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 	creates := r.op.Action == state.Create ||
-		slices.ContainsFunc(r.filledFiles(), func(f File) bool { return f.is(startsBlank) }) // an empty volume
+		slices.ContainsFunc(r.journal().FilledFiles(), func(f journal.File) bool { return f.Is(journal.StartsBlank) }) // an empty volume
 	if !creates && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
 		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate {
 		return nil
@@ -327,18 +324,10 @@ func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 
 // commitUndoCause keeps later runs from going forward. It does nothing if cause is nil.
 func (r *Runner) commitUndoCause(ctx context.Context, cause error) error {
-	if cause == nil || r.op.Phase == state.Revoking || r.undoCause() != nil {
+	if cause == nil || r.op.Phase == state.Revoking || r.journal().UndoCause() != nil {
 		return nil
 	}
-	return r.commitStep(ctx, UndoingStep+cause.Error())
-}
-
-// undoCause returns the cause that commitUndoCause committed, or nil if the operation is not being undone.
-func (j *Journal) undoCause() error {
-	if causes := j.stepsWith(UndoingStep); len(causes) > 0 {
-		return errors.New(causes[0])
-	}
-	return nil
+	return r.commitStep(ctx, journal.StepUndoing+cause.Error())
 }
 
 // undo reverses the steps that were reached, last first.

@@ -11,12 +11,15 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Runner performs one run of one operation in one epoch. It is not safe for concurrent use.
 type Runner struct {
-	Journal
+	op      state.Operation
+	inst    *state.Instance // see journal.Journal.Instance
+	shelved *state.Shelved
 
 	env     *Env
 	times   Times
@@ -76,13 +79,13 @@ const (
 // nil, aborts the run.
 func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct{}) (*Runner, error) {
 	st := env.Record.State()
-	journal, err := NewJournal(st, op)
+	j, err := journal.Open(st, op)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	r := &Runner{
-		env: env, times: env.Times.WithDefaults(), aborted: aborted,
-		Journal: *journal, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
+		env: env, times: env.Times.WithDefaults(), aborted: aborted, op: *j.Op, inst: j.Instance, shelved: j.Shelved,
+		desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
 		wantedImage: st.WantedImage, modeAtStart: st.HostMode, claimChecked: map[spec.Address]bool{},
 		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{}, fingerprints: map[disk.Ref]string{},
 	}
@@ -92,91 +95,20 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	return r, nil
 }
 
-// workingCopy returns a copy of the instance that op works on, with the changes that op is to make. A Redefine
-// takes only the traffic filter and the NIC models from op.Build.
-func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
-	recorded, found := st.Instances.Get(string(op.Instance))
-	switch {
-	case op.Action == state.Replicate:
-		return replicatedInstance(st, op)
-	case op.Action == state.Create && found && recorded.UUID == buildUUID(op):
-		return createdInstance(op, recorded), nil
-	case op.Action == state.Create && op.Build != nil:
-		return createdInstance(op, op.Build), nil
-	case found && op.Action == state.Redefine && op.Build != nil:
-		return recorded.Secured(op.Build), nil
-	case found && op.Action == state.Rewire && op.Build != nil:
-		return recorded.Rewired(op.Build), nil
-	case found && op.Action == state.RestoreDomain && op.Build != nil:
-		wanted := *op.Build
-		wanted.Generation, wanted.Assignment = recorded.Generation, recorded.Assignment
-		return &wanted, nil
-	case found && op.Kind == state.FromBackup && op.Build != nil && st.Level >= state.LevelRealSize:
-		restored := st.Restored(recorded, op.Backup)
-		op.Build = op.Build.From(restored.BuiltFrom())
-		return rebuiltInstance(op, restored), nil
-	case found && op.Action == state.Rebuild && op.Build != nil:
-		return rebuiltInstance(op, recorded), nil
-	case found && (op.Action == state.Rescue || op.Action == state.Unrescue) && op.Build != nil:
-		return rescuedInstance(op, recorded), nil
-	case found && op.Action == state.Revert && op.Build != nil:
-		before := *op.Build
-		before.Address, before.Generation, before.Setup = recorded.Address, recorded.Generation, recorded.Setup
-		before.Assignment = recorded.Assignment
-		if op.Kind != state.Rebuilt && recorded.Kept != nil {
-			before.Assignment = recorded.Kept.Assignment // It may have moved since op.Build was planned.
-		}
-		if f := st.Desired.Index.Flavors[before.Flavor]; f != nil && before.Flavor != recorded.Flavor &&
-			before.Found == nil {
-			setup := before.Setup.OrNone()
-			setup.IO, setup.Tuning = f.IOLimits(), f.Tuning()
-			setup.Security.SecureBoot = f.RequiresSecureBoot()
-			return before.WithSetup(&setup), nil
-		}
-		return &before, nil
-	case found && op.Kind == state.RebuildElsewhere: // Its rescue disk and resize copies are lost too.
-		return recorded.OnItsOwn().Confirmed(), nil
-	case found && op.Kind == state.RestoreElsewhere:
-		return withRestoredFormats(op, recorded), nil
-	case found && (op.Action == state.Attach || op.Action == state.Detach):
-		return withAttachmentChanged(st, op, recorded)
-	case found:
-		c := *recorded
-		return &c, nil
-	}
-	return nil, fmt.Errorf("%w: %s is not in the record", ErrInvalid, op.Instance)
+// journal returns the view of the steps that are committed so far.
+func (r *Runner) journal() journal.Journal {
+	return journal.Journal{Op: &r.op, Instance: r.inst, Shelved: r.shelved}
 }
 
-// rebuiltInstance returns the recorded instance with the fields that a rebuild replaces.
-func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instance {
-	c, b := *op.Recovery.Relocate(recorded), op.Build
-	c.Name, c.UserData = b.Name, b.UserData
-	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
-		b.ImageChecksum, b.ImageWritten
-	if op.Kind != state.FromBackup {
-		c.KeepsProperties, c.ImageProperties, c.RootOrigin = b.KeepsProperties, b.ImageProperties, ""
-	}
-	if stepsOf(op).isCommitted("disks") {
-		c.Disks, c.FirstBoot = b.Disks, b.FirstBoot
-	}
-	return &c
-}
+// These are short for the questions that most steps ask the journal.
 
-func buildUUID(op state.Operation) string {
-	if op.Build == nil {
-		return ""
-	}
-	return op.Build.UUID
-}
+func (r *Runner) isCommitted(step string) bool { return r.journal().IsCommitted(step) }
 
-// createdInstance returns the instance that a create builds. The generation rises with each host that is tried, so a
-// domain that a late call defines on an earlier host is recognisably stale.
-func createdInstance(op state.Operation, known *state.Instance) *state.Instance {
-	c := *known
-	c.Host, c.Assignment = op.To, op.Assignment
-	c.Generation = op.Build.Generation + uint64(len(op.Tried))
-	return &c
-}
+func (r *Runner) lastAttempt() string { return r.journal().LastAttempt() }
+
+func (r *Runner) pool() hypervisor.Pool { return r.journal().Pool() }
+
+func (r *Runner) refOf(host spec.Address, d state.Disk) disk.Ref { return r.journal().RefOf(host, d) }
 
 // host returns the host for reading, with a deadline on each call.
 func (r *Runner) host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
@@ -365,11 +297,6 @@ func (r *Runner) hostName(address spec.Address) string {
 		}
 	}
 	return address.Short()
-}
-
-// pool returns the pool of the instance's disks.
-func (j *Journal) pool() hypervisor.Pool {
-	return disk.HostPool(j.inst.Pool)
 }
 
 // cachePool returns the pool of the instance's images and media.

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,27 +24,13 @@ func sameStorageStep() Step {
 	}
 }
 
-// stepProbePrefix is followed by the token of the probes that may exist in the instance's shared pools.
-const stepProbePrefix = "probe "
-
 // probePatience is how long network storage may take to show a new file on another host.
 const probePatience = 5 * time.Second
-
-// sharedPools returns the shared pools of the disks that the guest writes to, by the disks' paths.
-func (j *Journal) sharedPools() map[string]hypervisor.Pool {
-	pools := map[string]hypervisor.Pool{}
-	for _, d := range j.inst.Disks {
-		if pool := j.inst.PoolOf(d); pool.Shared && !d.Borrowed && d.Role != string(hypervisor.DiskConfig) {
-			pools[d.Path] = disk.HostPool(pool)
-		}
-	}
-	return pools
-}
 
 // checkSameStorage compares the times of each file at both ends. Where they differ, as they may through the caches of a
 // network file system, a new file decides.
 func checkSameStorage(ctx context.Context, r *Runner) error {
-	pools := r.sharedPools()
+	pools := r.journal().SharedPools()
 	// A revoking migration gets here only to be finished, because its guest has arrived.
 	if len(pools) == 0 || r.isCommitted("moved") || r.op.Phase == state.Revoking {
 		return nil
@@ -114,10 +101,10 @@ func (r *Runner) statFiles(
 // probeSharedPool reports whether the destination sees a file that the source creates in a pool.
 func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (bool, error) {
 	token := newToken()
-	if err := r.commitStep(ctx, stepProbePrefix+token); err != nil {
+	if err := r.commitStep(ctx, journal.StepProbe+token); err != nil {
 		return false, err
 	}
-	probe := disk.Named(r.op.From, pool, r.probeName(token))
+	probe := disk.Named(r.op.From, pool, r.journal().ProbeName(token))
 	err := r.createEmpty(ctx, probe, disk.FileFormat, 512)
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
@@ -132,4 +119,6 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 	return seen, r.deleteFile(ctx, probe)
 }
 
-func deleteSharedProbes(ctx context.Context, r *Runner) error { return r.retire(ctx, r.sharedProbes()) }
+func deleteSharedProbes(ctx context.Context, r *Runner) error {
+	return r.retire(ctx, r.journal().SharedProbes())
+}

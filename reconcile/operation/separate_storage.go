@@ -9,9 +9,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// roleProbe is the role in the name of the probe file, which tests whether two pools are the same storage.
-const roleProbe hypervisor.DiskRole = "probe"
-
 // separateStorageStep proves that the source and destination pools are different storage. A pool that is mounted on
 // several hosts but not declared shared looks local. Recreating the destination's disks, or deleting the source's after
 // the migration, would then delete the guest's only disks.
@@ -34,7 +31,7 @@ func isStorageSeparate(ctx context.Context, r *Runner) (bool, error) {
 		return false, err
 	}
 	for _, d := range r.inst.OwnDisks() {
-		_, err := r.homeRef(r.op.To, d).Get(ctx, h)
+		_, err := r.journal().HomeRef(r.op.To, d).Get(ctx, h)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
 			return false, err
 		}
@@ -61,11 +58,11 @@ func probeSeparateStorage(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	probe := r.inPool(r.op.To, r.probeName(r.lastAttempt()))
+	probe := r.journal().InPool(r.op.To, r.journal().ProbeName(r.lastAttempt()))
 	if err := r.createEmpty(ctx, probe, disk.FileFormat, 512); err != nil {
 		return err
 	}
-	_, err = r.inPool(r.op.From, probe.Name).Get(ctx, source)
+	_, err = r.journal().InPool(r.op.From, probe.Name).Get(ctx, source)
 	if err == nil {
 		return errors.Join(r.sameStorageError(), r.deleteFile(ctx, probe))
 	}
@@ -78,14 +75,14 @@ func probeSeparateStorage(ctx context.Context, r *Runner) error {
 // checkFilesDiffer fails if a file at the destination is indistinguishable from the source's.
 func (r *Runner) checkFilesDiffer(ctx context.Context, source, dest hypervisor.Host) error {
 	for _, d := range r.inst.OwnDisks() {
-		there, err := r.homeRef(r.op.To, d).Get(ctx, dest)
+		there, err := r.journal().HomeRef(r.op.To, d).Get(ctx, dest)
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		here, err := r.homeRef(r.op.From, d).Get(ctx, source)
+		here, err := r.journal().HomeRef(r.op.From, d).Get(ctx, source)
 		if err != nil {
 			return err
 		}
@@ -100,8 +97,4 @@ func (r *Runner) sameStorageError() error {
 	return fmt.Errorf("%w: %s and %s see the same files in %s: if that is one storage, "+
 		"set shared = true on its pool; if not, remove the copies on %s",
 		ErrInvalid, r.hostName(r.op.From), r.hostName(r.op.To), r.inst.Pool.Path, r.hostName(r.op.To))
-}
-
-func (j *Journal) probeName(token string) string {
-	return disk.MovedName(j.inst.UUID, roleProbe, j.inst.Generation+1, token, disk.FileFormat)
 }

@@ -44,7 +44,7 @@ func (r *Runner) markSerialLog(ctx context.Context, host spec.Address) error {
 func (s *serialWatch) restart(ctx context.Context, r *Runner) error {
 	const maxMarks = 50 // A guest in a boot loop must not fill the record.
 	s.found = ""
-	if len(r.stepsWith(state.StepSerialMark)) > maxMarks {
+	if len(r.journal().StepsWith(state.StepSerialMark)) > maxMarks {
 		return nil
 	}
 	return r.markSerialLog(ctx, r.inst.Host)

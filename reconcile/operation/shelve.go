@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // shelveSteps copy an instance's disks into images and remove its domain. The disks are unchanged until finishing the
@@ -56,48 +56,27 @@ func checkImagesCurrent(ctx context.Context, r *Runner) error {
 	return err
 }
 
-// imagePool returns the pool that receives the disk images.
-func (j *Journal) imagePool() hypervisor.Pool { return disk.HostPool(j.op.Pool) }
-
-// dataDisks returns the disks whose content must be kept: the instance's own, except the config drive, which can be
-// regenerated.
-func (j *Journal) dataDisks() []state.Disk {
-	return j.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap)
-}
-
-// diskImages returns the images of the given attempt, in the order of the disks.
-func (j *Journal) diskImages(token string) []state.Disk {
-	images := j.dataDisks()
-	for i := range images {
-		d := &images[i]
-		d.Format = state.FormatAfterMove(*d, j.inst.PoolOf(*d), j.op.Pool)
-		d.Path = j.imageCopyRef(j.imagePool(), d.Role, token).Path()
-		d.Pool = state.Pool{} // The image is not beside its disk.
-	}
-	return images
-}
-
 // hasDiskImages reports whether the images of the latest attempt are complete, still exist, and are no older than
 // the disks.
 func hasDiskImages(ctx context.Context, r *Runner) (bool, error) {
-	tokens := r.attempts()
-	if len(tokens) == 0 || !r.isCommitted(stepCopiedPrefix+tokens[len(tokens)-1]) {
+	tokens := r.journal().Attempts()
+	if len(tokens) == 0 || !r.isCommitted(journal.StepCopied+tokens[len(tokens)-1]) {
 		return false, nil
 	}
-	for _, image := range r.diskImages(tokens[len(tokens)-1]) {
+	for _, image := range r.journal().DiskImages(tokens[len(tokens)-1]) {
 		if has, err := r.fileExists(ctx, disk.At(r.inst.Host, r.op.Pool, image.Path)); err != nil || !has {
 			return false, err
 		}
 	}
 	var disks []disk.Ref
-	for _, d := range r.dataDisks() {
+	for _, d := range r.journal().DataDisks() {
 		disks = append(disks, r.refOf(r.inst.Host, d))
 	}
 	return r.areUnwritten(ctx, r.lastAttempt(), disks...)
 }
 
 func checkRoomForImages(ctx context.Context, r *Runner) error {
-	return r.checkRoomForCopies(ctx, r.imagePool(), r.dataDisks())
+	return r.checkRoomForCopies(ctx, r.journal().ImagePool(), r.journal().DataDisks())
 }
 
 func createDiskImages(ctx context.Context, r *Runner) error {
@@ -107,15 +86,15 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.imagePool())
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ImagePool())
 	if err != nil {
 		return err
 	}
-	tokens := r.attempts()
-	token, disks := tokens[len(tokens)-1], r.dataDisks()
-	for i, image := range r.diskImages(token) {
+	tokens := r.journal().Attempts()
+	token, disks := tokens[len(tokens)-1], r.journal().DataDisks()
+	for i, image := range r.journal().DiskImages(token) {
 		from, to := r.refOf(r.inst.Host, disks[i]), disk.At(r.inst.Host, r.op.Pool, image.Path)
-		if !areFiles(from.Pool, to.Pool) {
+		if !disk.AreFiles(from.Pool, to.Pool) {
 			if err := r.copyStoppedDisk(ctx, disks[i], to, hypervisor.Volume{}); err != nil {
 				return err
 			}
@@ -137,7 +116,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 	if err := r.commitFingerprints(ctx); err != nil {
 		return err
 	}
-	return r.commitStep(ctx, stepCopiedPrefix+token)
+	return r.commitStep(ctx, journal.StepCopied+token)
 }
 
 // verifyDiskImages reads the images back. It fails if the guest was started meanwhile, because the images would lack
@@ -150,13 +129,13 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 	if !off {
 		return r.startedMeanwhileError()
 	}
-	tokens := r.attempts()
+	tokens := r.journal().Attempts()
 	if len(tokens) == 0 {
 		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, r.inst.Address)
 	}
 	r.images = nil
-	for _, image := range r.diskImages(tokens[len(tokens)-1]) {
-		read, err := r.verifyCopy(ctx, r.imagePool(), image)
+	for _, image := range r.journal().DiskImages(tokens[len(tokens)-1]) {
+		read, err := r.verifyCopy(ctx, r.journal().ImagePool(), image)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -73,8 +74,8 @@ func (r *Runner) observeSides(ctx context.Context, off ...spec.Address) (all []S
 		return []Sides{r.observeExchange(ctx, here, before)}
 	}
 	if r.op.Action == state.MoveDisks {
-		for _, i := range r.movingDisks() {
-			if r.latestCopy(i).Path != "" {
+		for _, i := range r.journal().MovingDisks() {
+			if r.journal().LatestCopy(i).Path != "" {
 				all = append(all, r.observePoolMove(ctx, here, i))
 			}
 		}
@@ -141,14 +142,14 @@ func (r *Runner) observeFiles(ctx context.Context, s *Side, token string, files 
 		if s.isReadable() && !same {
 			exists, s.Err = r.fileExists(ctx, at)
 		}
-		switch _, made := r.entryOf(at); {
+		switch _, made := r.journal().EntryOf(at); {
 		case same && !made: // An undo may have moved an unchanged copy to the trash.
 		case !s.isReadable():
 			s.doubt()
 		case !same && !exists, r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()):
 			s.Missing = true
 		case same:
-		case disk.TraitsOf(at.Pool).WriteTimes && len(r.committedFingerprints(token)) > 0:
+		case disk.TraitsOf(at.Pool).WriteTimes && len(r.journal().CommittedFingerprints(token)) > 0:
 			s.Written = newest.Yes
 		default:
 			s.doubt()
@@ -162,12 +163,12 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 		Old: r.observeDomain(ctx, r.op.From, r.inst.Generation, off),
 		New: r.observeDomain(ctx, r.op.To, r.inst.Generation+1, off),
 	}
-	for i, to := range r.destDisks() {
-		if d := r.inst.Disks[i]; (r.isCopied(d) || r.isReverted(d)) && d.Role != string(hypervisor.DiskConfig) {
+	for i, to := range r.journal().DestDisks() {
+		if d := r.inst.Disks[i]; (r.journal().IsCopied(d) || r.journal().IsReverted(d)) && d.Role != string(hypervisor.DiskConfig) {
 			s.Old.Disks, s.New.Disks = append(s.Old.Disks, d), append(s.New.Disks, to)
 		}
 	}
-	s.Old.Revived = r.isCommitted(stepRanAtSource)
+	s.Old.Revived = r.isCommitted(journal.StepRanAtSource)
 	r.observeChains(ctx, &s.Old)
 	hasCopies := r.observeChains(ctx, &s.New)
 	if r.op.Kind == state.Cold {
@@ -188,10 +189,10 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 // fingerprints.
 func (r *Runner) observeCold(ctx context.Context, s *Sides) {
 	token := ""
-	if len(r.attempts()) > 0 {
+	if len(r.journal().Attempts()) > 0 {
 		token = r.lastAttempt()
 	}
-	isProven := r.hasCompleteCopy() && len(r.committedFingerprints(token)) > 0
+	isProven := r.hasCompleteCopy() && len(r.journal().CommittedFingerprints(token)) > 0
 	from, to := r.copiedRefs(r.op.From, s.Old.Disks), r.copiedRefs(r.op.To, s.New.Disks)
 	switch {
 	case r.isCommitted(state.StepMoved):
@@ -221,7 +222,7 @@ func (r *Runner) observeCold(ctx context.Context, s *Sides) {
 	if !isCopied || !s.Old.isReadable() && (hasTPM || r.inst.NeedsCopy()) {
 		s.Old.doubt()
 	}
-	if s.haveNoDomain() && r.hasCompleteCopy() && (r.op.Reverts || hasTPM && len(r.sharedPools()) > 0) {
+	if s.haveNoDomain() && r.hasCompleteCopy() && (r.op.Reverts || hasTPM && len(r.journal().SharedPools()) > 0) {
 		s.New.doubt()
 	}
 }
@@ -244,7 +245,7 @@ func (r *Runner) inferLive(s *Sides, hasCopies bool) {
 		}
 	}
 	switch {
-	case r.isCommitted(stepLanded) || r.isCommitted(state.StepMoved):
+	case r.isCommitted(journal.StepLanded) || r.isCommitted(state.StepMoved):
 		s.Stage = newest.Current
 		if r.inst.NeedsCopy() {
 			s.New.doubt()
@@ -254,7 +255,7 @@ func (r *Runner) inferLive(s *Sides, hasCopies bool) {
 		}
 	case !r.inst.NeedsCopy():
 		s.Stage = newest.Offered
-	case len(r.attempts()) > 0:
+	case len(r.journal().Attempts()) > 0:
 		s.Stage = newest.Switching
 		if s.Old.Domain != newest.Absent || !hasCopies { // libvirt undefines the source once the guest has arrived.
 			s.Old.doubt()
@@ -284,12 +285,12 @@ func (s *Sides) assignDomain(hasOld, hasNew bool) {
 // observePoolMove compares disk i with its latest copy. Backing chains tell nothing here, because a host lists the
 // target of a mirror among them.
 func (r *Runner) observePoolMove(ctx context.Context, here Side, i int) Sides {
-	s, c := Sides{Old: here, New: here}, r.latestCopy(i)
+	s, c := Sides{Old: here, New: here}, r.journal().LatestCopy(i)
 	s.Old.Disks, s.New.Disks = []state.Disk{r.inst.Disks[i]}, []state.Disk{c.Disk}
 	hasOld, hasNew := here.Found != nil && s.Old.isNamedBy(here.Found), here.Found != nil && s.New.isNamedBy(here.Found)
 	s.assignDomain(hasOld, hasNew)
 	switch {
-	case r.isCommitted(stepSwitchedPrefix + c.token):
+	case r.isCommitted(journal.StepSwitched + c.Token):
 		s.Stage = newest.Current
 	case hasNew || r.mayHaveUsed(c):
 		s.Stage = newest.Switching
@@ -297,12 +298,12 @@ func (r *Runner) observePoolMove(ctx context.Context, here Side, i int) Sides {
 	if s.Stage == newest.Copying || c.Role == string(hypervisor.DiskConfig) {
 		return s
 	}
-	if c.mirrored || !hasOld || s.Stage == newest.Current {
+	if c.Mirrored || !hasOld || s.Stage == newest.Current {
 		s.New.doubt()
 	}
-	if r.hasFingerprint(c) && !here.IsInUse() && (s.Stage == newest.Switching || hasOld) {
-		r.observeFiles(ctx, &s.Old, c.token, r.refOf(here.Host, r.inst.Disks[i]))
-	} else if c.mirrored && !hasNew && s.Stage == newest.Switching {
+	if r.journal().HasFingerprint(c) && !here.IsInUse() && (s.Stage == newest.Switching || hasOld) {
+		r.observeFiles(ctx, &s.Old, c.Token, r.refOf(here.Host, r.inst.Disks[i]))
+	} else if c.Mirrored && !hasNew && s.Stage == newest.Switching {
 		s.Old.doubt()
 	}
 	return s

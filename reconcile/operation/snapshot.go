@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,7 +30,7 @@ func snapshotSteps() []Step {
 func thawStep() Step {
 	return Step{
 		Name: "thaw", Does: "After an interruption, thaw the guest's file systems and end the copy that was under way.",
-		Is: func(_ context.Context, r *Runner) (bool, error) { return len(r.attempts()) == 0, nil },
+		Is: func(_ context.Context, r *Runner) (bool, error) { return len(r.journal().Attempts()) == 0, nil },
 		Do: func(ctx context.Context, r *Runner) error {
 			h, err := r.claimedHost(ctx, r.inst.Host)
 			if err != nil {
@@ -64,31 +65,25 @@ const (
 
 // latestSnapshotFile returns the file of the latest attempt. It reports false if there was no attempt.
 func (r *Runner) latestSnapshotFile() (state.Disk, bool) {
-	tokens, roots := r.attempts(), r.disks(hypervisor.DiskRoot)
+	tokens, roots := r.journal().Attempts(), r.journal().Disks(hypervisor.DiskRoot)
 	if len(tokens) == 0 || len(roots) == 0 {
 		return state.Disk{}, false
 	}
-	return r.snapshotFile(roots[0], tokens[len(tokens)-1]), true
-}
-
-func (j *Journal) snapshotFile(root state.Disk, token string) state.Disk {
-	format := j.inst.Pool.Traits().Format
-	at := j.inPool(j.inst.Host, disk.WithFormat(disk.SnapshotName(j.inst.UUID, token), format))
-	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
+	return r.journal().SnapshotFile(roots[0], tokens[len(tokens)-1]), true
 }
 
 // isRootCopied reports whether the file of the latest attempt is complete and still exists.
 func isRootCopied(ctx context.Context, r *Runner) (bool, error) {
 	image, ok := r.latestSnapshotFile()
-	tokens := r.attempts()
-	if !ok || !r.isCommitted(stepCopiedPrefix+tokens[len(tokens)-1]) {
+	tokens := r.journal().Attempts()
+	if !ok || !r.isCommitted(journal.StepCopied+tokens[len(tokens)-1]) {
 		return false, nil
 	}
 	return r.disksExist(ctx, r.inst.Host, []state.Disk{image})
 }
 
 func checkRoomForSnapshot(ctx context.Context, r *Runner) error {
-	roots := r.disks(hypervisor.DiskRoot)
+	roots := r.journal().Disks(hypervisor.DiskRoot)
 	if len(roots) == 0 {
 		return fmt.Errorf("%w: %s has no root disk", ErrInvalid, r.inst.Address)
 	}
@@ -103,11 +98,11 @@ func copyRoot(ctx context.Context, r *Runner) error {
 		return err
 	}
 	token := newToken()
-	if err := r.commitStep(ctx, stepAttemptPrefix+token); err != nil {
+	if err := r.commitStep(ctx, journal.StepAttempt+token); err != nil {
 		return err
 	}
-	root := r.disks(hypervisor.DiskRoot)[0]
-	image := r.snapshotFile(root, token)
+	root := r.journal().Disks(hypervisor.DiskRoot)[0]
+	image := r.journal().SnapshotFile(root, token)
 	h, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
@@ -138,7 +133,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	return r.commitStep(ctx, stepCopiedPrefix+token)
+	return r.commitStep(ctx, journal.StepCopied+token)
 }
 
 func verifySnapshot(ctx context.Context, r *Runner) error {
@@ -221,7 +216,7 @@ func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image sta
 	if err != nil {
 		return state.DiskImage{}, err
 	}
-	if !areFiles(pool) {
+	if !disk.AreFiles(pool) {
 		if v.Bytes < image.Bytes {
 			err = fmt.Errorf("the copy of the %s disk has %d bytes, not %d", image.Role, v.Bytes, image.Bytes)
 		}

@@ -14,7 +14,7 @@ import (
 
 // verifyOnHost is verifyCopy with a checksum that the host computes, if the record can hold that.
 func (r *Runner) verifyOnHost(ctx context.Context, pool hypervisor.Pool, image state.Disk) (state.DiskImage, error) {
-	if !areFiles(pool) || r.env.Record.State().Level < state.LevelRealSize {
+	if !disk.AreFiles(pool) || r.env.Record.State().Level < state.LevelRealSize {
 		return r.verifyCopy(ctx, pool, image)
 	}
 	d := state.BackupDisk{Bytes: image.Bytes}
@@ -57,7 +57,7 @@ func (r *Runner) fillFromPart(ctx context.Context, s *state.DiskSnapshot, p stat
 		return err
 	case backup.CheckPlain(from.Name, p.Of, read) != nil:
 		return fmt.Errorf("%w: %s has changed since %s was taken", ErrInvalid, p.Disk.Path, s.Address)
-	case areApart(from, to.Ref) && areFiles(to.Pool):
+	case areApart(from, to.Ref) && disk.AreFiles(to.Pool):
 		return r.sendStored(ctx, from, to.Ref)
 	}
 	return r.fillFromLayers(ctx, []disk.Ref{from}, p.Disk.Bytes, to)

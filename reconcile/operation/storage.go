@@ -50,7 +50,7 @@ func (r *Runner) storageHostFor(
 // open a file, but a login or an active volume group for those.
 func (r *Runner) openRawPools(ctx context.Context, host spec.Address, inst *state.Instance) error {
 	for _, d := range inst.Disks {
-		if pool := disk.HostPool(inst.PoolOf(d)); !d.Borrowed && !areFiles(pool) {
+		if pool := disk.HostPool(inst.PoolOf(d)); !d.Borrowed && !disk.AreFiles(pool) {
 			if r.op.Kind == state.Live && disk.TraitsOf(pool).Networked { // Nothing else brings a new key there.
 				r.env.pools.Delete(poolKey{host, pool.Path})
 			}
@@ -147,22 +147,6 @@ func (r *Runner) fileExists(ctx context.Context, at disk.Ref) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// disks returns the recorded disks of these roles, all when none is given.
-func (j *Journal) disks(roles ...hypervisor.DiskRole) []state.Disk {
-	var disks []state.Disk
-	for _, d := range j.inst.Disks {
-		for _, role := range roles {
-			if d.Role == string(role) {
-				disks = append(disks, d)
-			}
-		}
-		if len(roles) == 0 {
-			disks = append(disks, d)
-		}
-	}
-	return disks
 }
 
 // withMeasuredDisks wraps a step's check so that it first reads the real sizes of the disks, which a failed resize may

@@ -33,7 +33,7 @@ func (r *Runner) commitCopier(ctx context.Context, hosts ...spec.Address) (strin
 
 // endCopiers ends the copiers of commitCopier, and with them their temporary files. It waits for no host.
 func (r *Runner) endCopiers(ctx context.Context) {
-	for _, text := range r.stepsWith(stepCopierPrefix) {
+	for _, text := range r.journal().StepsWith(stepCopierPrefix) {
 		uuid, host, _ := strings.Cut(text, " ")
 		if r.isFenced(spec.Address(host)) {
 			continue
@@ -172,7 +172,7 @@ func (r *Runner) sendStored(ctx context.Context, from, to disk.Ref) error {
 }
 
 func (r *Runner) passStored(ctx context.Context, from, to disk.Ref) error {
-	failed := len(r.stepsWith(stepPassingPrefix)) - len(r.stepsWith(stepPassedPrefix))
+	failed := len(r.journal().StepsWith(stepPassingPrefix)) - len(r.journal().StepsWith(stepPassedPrefix))
 	if failed >= maxSendingAttempts {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, failed)
 	}

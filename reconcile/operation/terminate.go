@@ -31,7 +31,7 @@ func isGone(ctx context.Context, r *Runner) (bool, error) {
 }
 
 func deleteRecordedConfigDrive(ctx context.Context, r *Runner) error {
-	return r.deleteDisks(ctx, r.inst.Host, r.disks(hypervisor.DiskConfig))
+	return r.deleteDisks(ctx, r.inst.Host, r.journal().Disks(hypervisor.DiskConfig))
 }
 
 // listingLifetime is how long one list of a host's domains covers the deletion of config drives.

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -64,7 +65,7 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 	}
 	files := r.copiedRefs(host, r.inst.Disks)
 	if host == r.op.To {
-		files = r.copiedRefs(host, r.destDisks())
+		files = r.copiedRefs(host, r.journal().DestDisks())
 	}
 	unwritten := false
 	if r.hasCompleteCopy() {
@@ -86,8 +87,8 @@ func (r *Runner) tryStart(ctx context.Context, host spec.Address) error {
 
 // renewFingerprints adds the present fingerprints of files to those of the latest attempt, unless the guest is active.
 func (r *Runner) renewFingerprints(ctx context.Context, host spec.Address, files []disk.Ref) error {
-	prefix, last := stepFingerprintsPrefix+r.lastAttempt()+" ", ""
-	for _, list := range r.stepsWith(prefix) {
+	prefix, last := journal.StepFingerprints+r.lastAttempt()+" ", ""
+	for _, list := range r.journal().StepsWith(prefix) {
 		last = prefix + list
 	}
 	next := last

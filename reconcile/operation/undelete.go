@@ -104,7 +104,7 @@ func removeReturnedDomain(ctx context.Context, r *Runner) error {
 
 func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
 	return r.disksExist(ctx, r.inst.Host,
-		r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskData))
+		r.journal().Disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskData))
 }
 
 func failTrashMissing(_ context.Context, r *Runner) error {
@@ -133,12 +133,12 @@ func recreateConfigDrive(ctx context.Context, r *Runner) error {
 	if content == nil {
 		return nil
 	}
-	if len(r.attempts()) == 0 {
+	if len(r.journal().Attempts()) == 0 {
 		if err := r.beginAttempt(ctx); err != nil {
 			return err
 		}
 	}
-	drive := r.attemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
+	drive := r.journal().AttemptDisk(hypervisor.DiskConfig, r.lastAttempt(), content.Size())
 	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}

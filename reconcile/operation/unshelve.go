@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // unshelveSteps restore a shelved instance from its images. Copies are verified against the recorded digests, and the
@@ -84,8 +85,8 @@ func (r *Runner) useImagesAsDisks(ctx context.Context, s *state.Shelved) ([]stat
 // earlier run, which may have defined the domain on them. Otherwise it first deletes the files of earlier attempts,
 // including the config drive, whose name has the same token.
 func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
-	if len(r.attempts()) > 0 && r.isCommitted(stepCopiedPrefix+r.lastAttempt()) {
-		disks := r.imageCopies(s, r.lastAttempt())
+	if len(r.journal().Attempts()) > 0 && r.isCommitted(journal.StepCopied+r.lastAttempt()) {
+		disks := r.journal().ImageCopies(s, r.lastAttempt())
 		if there, err := r.disksExist(ctx, r.inst.Host, disks); err != nil || there {
 			return disks, err
 		}
@@ -96,9 +97,9 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	if err := r.beginAttempt(ctx); err != nil {
 		return nil, err
 	}
-	disks := r.imageCopies(s, r.lastAttempt())
+	disks := r.journal().ImageCopies(s, r.lastAttempt())
 	for i, image := range s.Images {
-		at := r.homeRef(r.inst.Host, disks[i])
+		at := r.journal().HomeRef(r.inst.Host, disks[i])
 		if err := r.copyImage(ctx, s, image, at); err != nil {
 			return nil, err
 		}
@@ -109,29 +110,7 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	if err := r.commitFingerprints(ctx); err != nil {
 		return nil, err
 	}
-	return disks, r.commitStep(ctx, stepCopiedPrefix+r.lastAttempt())
-}
-
-// imageCopies returns the disks of an attempt, in the order of the images.
-func (j *Journal) imageCopies(s *state.Shelved, token string) (disks []state.Disk) {
-	for _, image := range s.Images {
-		d := image.Disk
-		d.Format = state.FormatAfterMove(d, s.Pool, j.inst.Pool)
-		d.Path = j.imageCopyRef(j.pool(), d.Role, token).Path()
-		disks = append(disks, d)
-	}
-	return disks
-}
-
-// convertsImages reports whether an unshelve makes disks that can't be compared with its images byte for byte.
-func (j *Journal) convertsImages() bool {
-	return j.shelved != nil && !j.shelved.InReach(j.inst.Host) && !areFiles(disk.HostPool(j.shelved.Pool), j.pool())
-}
-
-// imageCopyRef refers to an attempt's image of a disk, or its copy of such an image.
-func (j *Journal) imageCopyRef(pool hypervisor.Pool, role, token string) disk.Ref {
-	name := disk.MovedName(j.inst.UUID, hypervisor.DiskRole(role), j.inst.Generation, token, disk.TraitsOf(pool).Format)
-	return disk.Named(j.inst.Host, pool, name)
+	return disks, r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
 // imageHost returns a host that can reach the images.
@@ -154,7 +133,7 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 		return err
 	}
 	from := disk.At(s.Host, s.Pool, image.Disk.Path)
-	if r.convertsImages() {
+	if r.journal().ConvertsImages() {
 		if image.Digest != "" {
 			sum, _, err := r.hashVolume(ctx, source, from, "verifying "+from.Name)
 			if err := cmp.Or(err, r.checkImageSum(image, sum)); err != nil {

@@ -18,9 +18,9 @@ const stepWritten = "written since"
 // provided that no data is lost.
 func startUnshelved(ctx context.Context, r *Runner) error {
 	matches := r.disksMatchImages
-	if r.convertsImages() { // A refused start may change fingerprints too. The undo then trashes the disks.
+	if r.journal().ConvertsImages() { // A refused start may change fingerprints too. The undo then trashes the disks.
 		var disks []disk.Ref
-		for _, d := range r.dataDisks() {
+		for _, d := range r.journal().DataDisks() {
 			disks = append(disks, r.refOf(r.inst.Host, d))
 		}
 		unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), disks...)
@@ -92,8 +92,8 @@ func (r *Runner) disksMatchImages(ctx context.Context) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		for _, d := range r.disks(hypervisor.DiskRole(image.Disk.Role)) {
-			at := r.homeRef(r.inst.Host, d)
+		for _, d := range r.journal().Disks(hypervisor.DiskRole(image.Disk.Role)) {
+			at := r.journal().HomeRef(r.inst.Host, d)
 			sum, _, err := r.hashVolume(ctx, h, at, "looking for changes of "+at.Name)
 			if err != nil || fmt.Sprintf("sha256:%x", sum) != was {
 				return false, err

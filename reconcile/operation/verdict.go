@@ -14,7 +14,7 @@ import (
 // checkVerdict refuses a move or a copy that would lose a part of the guest, or after which it couldn't start. The plan
 // has asked the same, but the hosts may have changed since.
 func (r *Runner) checkVerdict(ctx context.Context) error {
-	if r.op.Instance == "" || r.hasSteps() || state.AbilitiesFor(r.op.Action, r.op.Kind, false) == nil ||
+	if r.op.Instance == "" || r.journal().HasSteps() || state.AbilitiesFor(r.op.Action, r.op.Kind, false) == nil ||
 		r.resumed && r.mayHaveLeft(ctx) {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (r *Runner) inspectGuest(ctx context.Context) (*portability.Guest, error) {
 func (r *Runner) checkObstacles(ctx context.Context, g *portability.Guest) error {
 	v, running := g.Verdict(), false
 	if r.op.Volume != nil {
-		v.Obstacles = v.Volumes[r.inst.Disks[max(0, r.movingDisks()[0])].Path]
+		v.Obstacles = v.Volumes[r.inst.Disks[max(0, r.journal().MovingDisks()[0])].Path]
 	}
 	if r.op.Action == state.MoveDisks && v.Obstacles.To(state.CanMirror) != nil {
 		power, err := r.power(ctx, r.inst.Host)

@@ -80,34 +80,6 @@ func notSuspendedStep() Step {
 		}}
 }
 
-// withAttachmentChanged returns the instance as it will be once the volume is attached or detached.
-func withAttachmentChanged(st state.State, op state.Operation, recorded *state.Instance) (*state.Instance, error) {
-	c := *recorded
-	v, ok := st.Volumes.Get(string(op.Volume.Address))
-	if !ok {
-		return nil, fmt.Errorf("%w: %s is not in the record", ErrInvalid, op.Volume.Address)
-	}
-	if op.Action == state.Attach {
-		c.Disks = c.WithVolume(c.Disks, op.AttachedDisk(v, c.Disks))
-	} else {
-		c.Disks = slices.DeleteFunc(slices.Clone(c.Disks), func(d state.Disk) bool { return d.Volume.UUID == v.UUID })
-	}
-	return &c, nil
-}
-
-// withCurrentFile returns an operation's volume with the file that it has now. An earlier operation of the same plan
-// may have moved it.
-func withCurrentFile(st state.State, planned *state.Volume) *state.Volume {
-	if planned == nil {
-		return nil
-	}
-	v := *planned
-	if now, ok := st.Volumes.Get(string(v.Address)); ok && now.UUID == v.UUID {
-		v.Pool, v.Path, v.Format = now.Pool, now.Path, now.Format
-	}
-	return &v
-}
-
 func createVolume(ctx context.Context, r *Runner) error {
 	v := r.op.Volume
 	exists, err := volumeExists(ctx, r)

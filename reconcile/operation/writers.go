@@ -40,7 +40,7 @@ func (r *Runner) shutOut(ctx context.Context, host spec.Address) error {
 			}
 		}
 	}
-	for _, f := range r.movedFiles() {
+	for _, f := range r.journal().MovedFiles() {
 		in.Disks = append(slices.Clip(in.Disks), f.Disk)
 	}
 	if err := r.env.Writers.ShutOut(ctx, host, &in); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -135,7 +136,7 @@ func (s *survey) addResults() *guestCopy {
 	if s.op.Action == state.MoveDisks { // The host may have switched to more copies than the record knows.
 		var offered []string
 		for _, f := range s.prospect.Files {
-			if f.Latest && f.Stage >= operation.Offered {
+			if f.Latest && f.Stage >= journal.Offered {
 				offered = append(offered, f.Disk.Path)
 			}
 		}

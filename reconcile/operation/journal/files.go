@@ -1,0 +1,117 @@
+package journal
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// Files returns the files that the operation may have made on its present hosts. Those of one disk are in the order of
+// their attempts. Only the host knows which of them exist.
+func (j Journal) Files() []File {
+	files := slices.Concat(j.createdFiles(), j.FilledFiles(), j.MovedFiles(), j.SharedProbes(), j.unpackedFiles())
+	for _, token := range j.Attempts() {
+		for _, f := range j.attemptFiles(token) {
+			f.Attempt, f.Latest = token, token == j.LastAttempt()
+			files = append(files, f)
+		}
+	}
+	for i := range files {
+		f := &files[i]
+		f.Fingerprints = j.CommittedFingerprints(f.Attempt)
+		if !f.Latest {
+			f.Stage = min(f.Stage, Offered)
+		}
+	}
+	return files
+}
+
+func newFile(at disk.Ref, d state.Disk, stage Stage, traits Traits) File {
+	d.Path = at.Path()
+	return File{Disk: d, Ref: at, Of: -1, Latest: true, Stage: stage, traits: traits}
+}
+
+func (j Journal) ownFile(d state.Disk, stage Stage, traits Traits) File {
+	return newFile(j.RefOf(j.Instance.Host, d), d, stage, traits)
+}
+
+func scratchFile(at disk.Ref) File {
+	return newFile(at, state.Disk{Role: "scratch", Format: disk.CopyFormat}, Intended, JobTarget)
+}
+
+func probeFile(at disk.Ref) File {
+	return newFile(at, state.Disk{Role: string(roleProbe), Format: disk.FileFormat}, Intended, 0)
+}
+
+// createdFiles returns the disks of a new instance. A create commits nothing before it defines the domain.
+func (j Journal) createdFiles() (files []File) {
+	if j.Op.Action != state.Create || j.Op.Kind != "" {
+		return nil
+	}
+	for _, d := range append(j.NewDisks(j.Instance.Size.DiskMiB*mib), j.NewDisk(hypervisor.DiskConfig, 0)) {
+		files = append(files, j.ownFile(d, Offered, StartsBlank))
+	}
+	return files
+}
+
+// FilledFiles returns the files of a new or restored volume. No guest gets one before the operation has ended.
+func (j Journal) FilledFiles() (files []File) {
+	v, names := j.Op.Volume, j.Op.FilledFiles()
+	for n, name := range names {
+		d := state.Disk{Role: state.DiskVolume, Format: v.Format, Bytes: v.Bytes}
+		f := newFile(disk.At(j.Op.To, v.Pool, name), d, Intended, Staged)
+		if j.Op.Backup != nil {
+			f.traits |= JobTarget | Layered
+		}
+		f.Latest = n == len(names)-1
+		if j.Op.Action == state.CreateVolume && j.Op.Kind == "" && v.Pool.Traits().Thin {
+			f.Stage, f.traits = Offered, StartsBlank|Labelled // Its name has no token, so only its content proves it new.
+		} else if f.Latest {
+			f.Stage = j.stageAfter("fill", "", "")
+		}
+		files = append(files, f)
+	}
+	return files
+}
+
+// attemptFiles returns the files whose names follow from the token of an attempt.
+func (j Journal) attemptFiles(token string) (files []File) {
+	stage := j.stageAfter(StepCopied+token, "", "")
+	switch {
+	case j.Op.Action == state.Migrate:
+		return j.migratedFiles(token)
+	case j.Op.Action.ExchangesDisks():
+		return j.replacementFiles(token)
+	case j.Op.Action == state.Create, j.Op.Action == state.Replicate:
+		return j.returningFiles(token)
+	case j.isStreamed(token):
+		return j.streamFiles(token)
+	case j.Op.Kind == state.Elsewhere:
+		for n := range j.Subject().BackedUpDisks() {
+			files = append(files, scratchFile(j.ScratchRef(token, n)))
+		}
+	case j.Op.Kind == state.OfDisks:
+		for _, p := range j.Parts(token) {
+			files = append(files, newFile(p.To, p.Snapshot(), stage, JobTarget|Labelled))
+			if p.Scratch.Name != "" {
+				files = append(files, scratchFile(p.Scratch))
+			}
+		}
+	case j.Op.Action == state.TakeSnapshot:
+		for _, root := range j.Disks(hypervisor.DiskRoot) {
+			files = append(files, j.ownFile(j.SnapshotFile(root, token), stage, JobTarget|Labelled))
+		}
+	case j.Op.Action == state.Shelve, j.Op.Kind == state.Revertible:
+		for _, d := range j.DiskImages(token) {
+			files = append(files, newFile(disk.At(j.Instance.Host, j.Op.Pool, d.Path), d, stage, JobTarget|Labelled))
+		}
+	}
+	if j.Op.Action == state.Resize {
+		for _, d := range j.addedDisks(token) {
+			files = append(files, j.ownFile(d, Offered, StartsBlank))
+		}
+	}
+	return files
+}

@@ -1,0 +1,65 @@
+package journal
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+)
+
+func (j Journal) SnapshotFile(root state.Disk, token string) state.Disk {
+	format := j.Instance.Pool.Traits().Format
+	at := j.InPool(j.Instance.Host, disk.WithFormat(disk.SnapshotName(j.Instance.UUID, token), format))
+	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
+}
+
+// Part is a disk, and the snapshot that an attempt takes of it.
+type Part struct {
+	state.NamedDisk
+	From, To disk.Ref
+	// Scratch is the file that a copy passes through, if any: QEMU copies several disks at once only into files.
+	Scratch disk.Ref
+}
+
+// IsInstant reports whether the snapshot lies inside the volume of the disk, and is no copy.
+func (p Part) IsInstant() bool { return disk.IsInstant(p.To.Path()) }
+
+// Snapshot returns the snapshot in the form that the record takes.
+func (p Part) Snapshot() state.Disk {
+	return state.Disk{Role: "snapshot", Path: p.To.Path(), Format: disk.TraitsOf(p.To.Pool).Format, Bytes: p.Bytes}
+}
+
+// Parts returns the disks that the operation takes, with the names and sizes of an attempt.
+func (j Journal) Parts(token string) (all []Part) {
+	disks := slices.DeleteFunc(j.Instance.BackedUpDisks(), func(d state.NamedDisk) bool {
+		return j.Op.Volume != nil && d.Volume.UUID != j.Op.Volume.UUID
+	})
+	var sizes []int64
+	for _, text := range j.StepsWith(StepSizes + token + " ") {
+		_ = json.Unmarshal([]byte(text), &sizes) // beginParts has encoded them.
+	}
+	for n, d := range disks {
+		p := Part{NamedDisk: d, From: j.RefOf(j.Instance.Host, d.Disk)}
+		p.To = p.From.Snapshot(disk.PartName(j.Instance.UUID, token, n))
+		if len(disks) > 1 && !p.IsInstant() && !disk.AreFiles(p.To.Pool) {
+			p.Scratch = p.To.FileBeside(disk.ScratchName(j.Instance.UUID, token, n))
+		}
+		if n < len(sizes) {
+			p.Bytes = sizes[n]
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// Volumes returns the volumes that have to be created for the part.
+func (p Part) Volumes() []disk.Ref {
+	switch {
+	case p.IsInstant():
+		return nil
+	case p.Scratch.Name == "":
+		return []disk.Ref{p.To}
+	}
+	return []disk.Ref{p.To, p.Scratch}
+}
