@@ -27,7 +27,9 @@ func (l *poolLab) wantOnlyAdopted() hypervisor.Definition {
 	_, err = h.CreateVolume(ctx, l.poolOfFile(root),
 		hypervisor.VolumeSpec{Name: path.Base(root), Format: "raw", Bytes: 8 << 20})
 	l.must(err)
-	l.must(h.CopyVolume(ctx, def.UUID, hypervisor.Content{}, hypervisor.Content{Path: root, Format: "raw"}, nil))
+	l.must(h.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+		To: hypervisor.Content{Path: root, Format: "raw"},
+	}, nil))
 	l.wantAdopted(def)
 	return def
 }

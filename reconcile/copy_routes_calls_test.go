@@ -74,28 +74,16 @@ func (h listingHost) add(method string, from []string, to string, err error) *da
 }
 
 func (h listingHost) CopyVolume(
-	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid string, c hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
-	err := h.Host.CopyVolume(ctx, uuid, from, to, progress)
-	if from.Path != "" { // Otherwise the call only zeroes a new volume.
-		h.add("CopyVolume", []string{from.Path}, to.Path, err)
+	err := h.Host.CopyVolume(ctx, uuid, c, progress)
+	name := "CopyVolume"
+	if c.Bytes > 0 {
+		name += " compared"
 	}
-	return err
-}
-
-func (h listingHost) CopyLayers(
-	ctx context.Context, uuid string, c hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
-) error {
-	err := h.Host.CopyLayers(ctx, uuid, c, progress)
-	h.add("CopyLayers", c.Layers, c.To.Path, err)
-	return err
-}
-
-func (h listingHost) MergeCopies(
-	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
-) error {
-	err := h.Host.MergeCopies(ctx, uuid, copies, to, progress)
-	h.add("MergeCopies", copies, to, err)
+	if c.From.Path != "" { // Otherwise the call only zeroes a new volume.
+		h.add(name, append([]string{c.From.Path}, c.Below...), c.To.Path, err)
+	}
 	return err
 }
 

@@ -31,8 +31,8 @@ func TestLostAnswers(t *testing.T) {
 		"back up what has changed, and prune": {"CreateVolume", "BackUpDisks", "DownloadVolume", "StreamDisks", "DropMarks"},
 		"restore a backup":                    {"CreateVolume", "LoadCopies", "DeleteVolume"},
 
-		"back up into a pool, and prune":   {"CopyLayers", "ChecksumFile"},
-		"restore from another host's pool": {"ChecksumFile", "SendVolume", "CopyLayers"},
+		"back up into a pool, and prune":   {"CopyVolume", "ChecksumFile"},
+		"restore from another host's pool": {"ChecksumFile", "SendVolume", "CopyVolume"},
 
 		"stop":    {"ShutdownDomain"},
 		"start":   {"DefineDomain", "StartDomain"},

@@ -43,7 +43,7 @@ func TestRestoreMergesFilesWithoutAccessToQEMU(t *testing.T) {
 		onPools(t, func(l *poolLab) {
 			l.restoreChain(func() {
 				l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnsupported, Method: "LoadCopies"})
-				for _, method := range []string{"UploadVolume", "MergeCopies"} {
+				for _, method := range []string{"UploadVolume", "CopyVolume"} {
 					if l.trouble == "lost" {
 						l.world.Inject(sim.Fault{Kind: sim.Lose, Method: method, Times: 1})
 					}

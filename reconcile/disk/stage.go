@@ -11,8 +11,8 @@ import (
 func (at Ref) CopyFrom(
 	ctx context.Context, h hypervisor.Host, from hypervisor.Content, format string, progress Progress,
 ) error {
-	return h.CopyVolume(ctx, at.Copier(), from, hypervisor.Content{Path: at.Path(), Format: format},
-		func(now hypervisor.JobProgress) { progress.report(now.BytesDone, now.BytesTotal) })
+	c := hypervisor.VolumeCopy{From: from, To: hypervisor.Content{Path: at.Path(), Format: format}}
+	return h.CopyVolume(ctx, at.Copier(), c, func(now hypervisor.SendProgress) { progress.report(now.Done, now.Total) })
 }
 
 // Load fills the volume, which load names, from the files of a backup; see hypervisor.Loads.

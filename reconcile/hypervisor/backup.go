@@ -18,9 +18,6 @@ type Backups interface {
 	MeasureCopy(ctx context.Context, pool Pool, name string) (int64, error)
 	// DropMarks removes marks from the disks of a domain, where they exist.
 	DropMarks(ctx context.Context, uuid string, marks []string) error
-	// MergeCopies fills the empty qcow2 volume at the path to with the disk that qcow2 files of its size make up:
-	// incremental copies, the newest first, and then a full one. uuid is that of the domain that the disk is for.
-	MergeCopies(ctx context.Context, uuid string, copies []string, to string, progress func(JobProgress)) error
 }
 
 // MarkPrefix begins the name of every mark.

@@ -77,12 +77,13 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 		return err
 	}
 	room.reserve = min(room.reserve, room.free/4)
-	c := hypervisor.LayerCopy{
-		Layers: []string{from.Path()}, Bytes: d.Bytes, To: hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
+	c := hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: from.Path(), Format: disk.CopyFormat}, Bytes: d.Bytes,
+		To:       hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
 		Compress: true, Full: !d.Incremental, BytesPerSecond: r.backupBandwidth(),
 	}
 	return r.whileRoomLasts(ctx, h, []scratchRoom{room}, false, func(ctx context.Context) error {
-		return h.CopyLayers(ctx, r.inst.UUID, c, r.copyProgress("compressing", d.Name))
+		return h.CopyVolume(ctx, r.inst.UUID, c, r.copyProgress("compressing", d.Name))
 	})
 }
 

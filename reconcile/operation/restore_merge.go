@@ -29,9 +29,11 @@ func (r *Runner) mergeLayers(ctx context.Context, h hypervisor.Host, layers []la
 		}
 		files = append(files, layerRef(at, n).Path())
 	}
-	err := h.MergeCopies(ctx, r.inst.UUID, files, at.Path(), func(now hypervisor.JobProgress) {
-		r.reportBytes("merging", now)
-	})
+	err := h.CopyVolume(ctx, r.inst.UUID, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: files[0], Format: disk.CopyFormat}, Below: files[1:],
+		To:    hypervisor.Content{Path: at.Path(), Format: disk.TraitsOf(at.Pool).Format},
+		Bytes: layers[0].Disks[layers[0].n].Bytes,
+	}, r.copyProgress("merging", at.Name))
 	for n := 0; n < len(layers) && err == nil; n++ {
 		err = r.deleteFile(ctx, layerRef(at, n))
 	}

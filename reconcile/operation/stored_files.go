@@ -102,7 +102,7 @@ func (r *Runner) copyProgress(verb, name string) func(hypervisor.SendProgress) {
 	}
 }
 
-// fillFromLayers fills a new volume from checked files in one pool, and verifies it; see hypervisor.LayerCopy. If no
+// fillFromLayers fills a new volume from checked files in one pool, and verifies it; see hypervisor.VolumeCopy. If no
 // host reaches both pools, the files are first sent to temporary ones beside the volume.
 func (r *Runner) fillFromLayers(ctx context.Context, layers []disk.Ref, bytes int64, to content) error {
 	isApart := areApart(layers[0], to.Ref)
@@ -111,7 +111,7 @@ func (r *Runner) fillFromLayers(ctx context.Context, layers []disk.Ref, bytes in
 	} else {
 		to.Host = nearTo(to.Ref, layers[0]).Host
 	}
-	c := hypervisor.LayerCopy{Bytes: bytes, To: hypervisor.Content{Path: to.Path(), Format: to.format}}
+	c := hypervisor.VolumeCopy{Bytes: bytes, To: hypervisor.Content{Path: to.Path(), Format: to.format}}
 	for _, from := range layers {
 		if isApart {
 			stage, err := r.createStage(ctx, to.Ref, bytes)
@@ -122,8 +122,9 @@ func (r *Runner) fillFromLayers(ctx context.Context, layers []disk.Ref, bytes in
 				return err
 			}
 		}
-		c.Layers = append(c.Layers, from.Path())
+		c.Below = append(c.Below, from.Path())
 	}
+	c.From, c.Below = hypervisor.Content{Path: c.Below[0], Format: disk.CopyFormat}, c.Below[1:]
 	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
 	if err == nil {
 		err = r.commitConversion(ctx, to.Ref)
@@ -131,7 +132,7 @@ func (r *Runner) fillFromLayers(ctx context.Context, layers []disk.Ref, bytes in
 	if err != nil {
 		return err
 	}
-	return h.CopyLayers(ctx, to.Copier(), c, r.copyProgress("copying", layers[0].Name))
+	return h.CopyVolume(ctx, to.Copier(), c, r.copyProgress("copying", layers[0].Name))
 }
 
 // areApart reports whether no host reaches both volumes.

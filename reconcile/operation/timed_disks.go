@@ -45,10 +45,10 @@ func (t timedHost) StatFiles(ctx context.Context, paths []string) (map[string]hy
 }
 
 func (t timedHost) CopyVolume(
-	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid string, c hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
 	return t.doCopy(ctx, "CopyVolume", func(ctx context.Context) error {
-		return t.host.CopyVolume(ctx, uuid, from, to, progress)
+		return t.host.CopyVolume(ctx, uuid, c, progress)
 	})
 }
 

@@ -61,14 +61,6 @@ func (t timedHost) BackUpDisks(
 	return done, err
 }
 
-func (t timedHost) MergeCopies(
-	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
-) error {
-	return t.doCopy(ctx, "MergeCopies", func(ctx context.Context) error {
-		return t.host.MergeCopies(ctx, uuid, copies, to, progress)
-	})
-}
-
 func (t timedHost) LoadCopies(
 	ctx context.Context, uuid string, load hypervisor.LoadRequest, progress func(hypervisor.JobProgress),
 ) error {

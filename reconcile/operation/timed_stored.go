@@ -16,11 +16,3 @@ func (t timedHost) ChecksumFile(
 	})
 	return sum, err
 }
-
-func (t timedHost) CopyLayers(
-	ctx context.Context, uuid string, c hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
-) error {
-	return t.doCopy(ctx, "CopyLayers", func(ctx context.Context) error {
-		return t.host.CopyLayers(ctx, uuid, c, progress)
-	})
-}

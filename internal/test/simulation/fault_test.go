@@ -20,9 +20,9 @@ var faultMethods = []string{
 // storageMethods lists further such calls, which only chores lead to.
 var storageMethods = []string{
 	"StreamDisks",
-	"CopyDisk", "BackUpDisks", "MergeCopies", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
+	"CopyDisk", "BackUpDisks", "CopyVolume", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
 	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
-	"ChecksumFile", "CopyLayers",
+	"ChecksumFile", "CopyVolume",
 	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot",
 }
 

@@ -198,7 +198,9 @@ func TestGuestsNeedLeases(t *testing.T) {
 		const id = "09fff648-4a55-40bc-9f91-11100d62a307"
 		ctx, a := r.Context(), r.host("a")
 		r.want(r.create(a), nil)
-		r.want(a.CopyVolume(ctx, id, hypervisor.Content{}, hypervisor.Content{Path: "/dev/san/v1", Format: "raw"}, nil), nil)
+		r.want(a.CopyVolume(ctx, id, hypervisor.VolumeCopy{
+			To: hypervisor.Content{Path: "/dev/san/v1", Format: "raw"},
+		}, nil), nil)
 		r.want(a.DefineDomain(ctx, hypervisor.Definition{
 			UUID: id, Name: "g", VirtType: "kvm", VCPUs: 1, MemoryMiB: 64,
 			Disks: []hypervisor.Disk{{Path: "/dev/san/v1", Format: "raw", Role: hypervisor.DiskRoot, Shared: true}},

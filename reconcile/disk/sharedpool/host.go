@@ -84,21 +84,12 @@ func (h host) UploadCompared(
 }
 
 func (h host) CopyVolume(
-	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid string, c hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
-	if err := h.admit(ctx, from.Path, to.Path); err != nil {
+	if err := h.admit(ctx, c.From.Path, c.To.Path); err != nil {
 		return err
 	}
-	return h.Host.CopyVolume(ctx, uuid, from, to, progress)
-}
-
-func (h host) CopyLayers(
-	ctx context.Context, uuid string, c hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
-) error {
-	if err := h.admit(ctx, c.To.Path); err != nil {
-		return err
-	}
-	return h.Host.CopyLayers(ctx, uuid, c, progress)
+	return h.Host.CopyVolume(ctx, uuid, c, progress)
 }
 
 func (h host) CopyDisk(ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress)) (bool, error) {
@@ -156,15 +147,6 @@ func (h host) MirrorDisk(
 		return err
 	}
 	return h.Host.MirrorDisk(ctx, uuid, m, progress)
-}
-
-func (h host) MergeCopies(
-	ctx context.Context, uuid string, copies []string, to string, progress func(hypervisor.JobProgress),
-) error {
-	if err := h.admit(ctx, to); err != nil {
-		return err
-	}
-	return h.Host.MergeCopies(ctx, uuid, copies, to, progress)
 }
 
 func (h host) StartDomain(ctx context.Context, uuid string) error {

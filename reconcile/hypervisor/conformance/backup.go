@@ -52,7 +52,10 @@ func testBackup(t *testing.T, s *suite) {
 	backUp(third, third+"3", true, false)
 
 	merged := empty("")
-	must(t, s.a.MergeCopies(ctx, def.UUID, []string{changes, full}, merged, nil))
+	must(t, s.a.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: changes, Format: "qcow2"}, Below: []string{full},
+		To: hypervisor.Content{Path: merged, Format: "qcow2"},
+	}, nil))
 	if s.Compare != nil {
 		s.Compare(t, root, merged)
 	}

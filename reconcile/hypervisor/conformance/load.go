@@ -17,7 +17,9 @@ import (
 func (p poolSuite) checkLoad(t *testing.T) {
 	ctx, data := t.Context(), withHole(extent)
 	raw, copied := p.createWith(t, p.LocalPool, volumeName("disk"), data), p.create(t, p.LocalPool, "qcow2", extent)
-	must(t, p.a.CopyVolume(ctx, uuid.NewString(), contentOf(raw), contentOf(copied), nil))
+	must(t, p.a.CopyVolume(ctx, uuid.NewString(), hypervisor.VolumeCopy{
+		From: contentOf(raw), To: contentOf(copied),
+	}, nil))
 	var file bytes.Buffer
 	must(t, p.a.DownloadVolume(ctx, p.LocalPool, copied.Name, &file, nil))
 	load := func(to hypervisor.Volume, room int64, damage error) error {

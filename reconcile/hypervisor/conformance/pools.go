@@ -89,7 +89,9 @@ func (p poolSuite) wantContent(t *testing.T, host hypervisor.Host, v hypervisor.
 	t.Helper()
 	if v.Format != "raw" {
 		raw := p.create(t, p.LocalPool, "raw", v.Bytes)
-		must(t, host.CopyVolume(t.Context(), uuid.NewString(), contentOf(v), contentOf(raw), nil))
+		must(t, host.CopyVolume(t.Context(), uuid.NewString(), hypervisor.VolumeCopy{
+			From: contentOf(v), To: contentOf(raw), Bytes: v.Bytes,
+		}, nil))
 		v = raw
 	}
 	pool := p.pool
@@ -157,11 +159,13 @@ func (p poolSuite) checkFill(t *testing.T) {
 		Name: volumeName("overlay"), Format: "qcow2", Bytes: 2 * mib, BackingPath: base.Path, BackingFormat: "raw",
 	})
 	v := p.createWith(t, p.pool, volumeName("disk"), randomBytes(extent))
-	must(t, p.a.CopyVolume(ctx, id, contentOf(overlay), contentOf(v), nil))
+	must(t, p.a.CopyVolume(ctx, id, hypervisor.VolumeCopy{
+		From: contentOf(overlay), To: contentOf(v), Bytes: overlay.Bytes,
+	}, nil))
 	p.wantContent(t, p.a, v, data)
-	wantErr(t, "copy it into a smaller one", p.a.CopyVolume(ctx, id, contentOf(v), contentOf(base), nil),
-		hypervisor.ErrRefused)
-	must(t, p.a.CopyVolume(ctx, id, hypervisor.Content{}, contentOf(v), nil))
+	shrinking := hypervisor.VolumeCopy{From: contentOf(v), To: contentOf(base)}
+	wantErr(t, "copy it into a smaller one", p.a.CopyVolume(ctx, id, shrinking, nil), hypervisor.ErrRefused)
+	must(t, p.a.CopyVolume(ctx, id, hypervisor.VolumeCopy{To: contentOf(v)}, nil))
 	p.wantContent(t, p.a, v, nil)
 }
 
@@ -214,7 +218,9 @@ func (p poolSuite) checkGuest(t *testing.T) {
 		hypervisor.MarkPrefix+"a", nil)
 	if p.hasBackupJobs(t) {
 		must(t, err)
-		must(t, p.a.MergeCopies(ctx, def.UUID, []string{backup.Path}, restored.Path, nil))
+		must(t, p.a.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+			From: contentOf(backup), To: contentOf(restored), Bytes: backup.Bytes,
+		}, nil))
 		p.wantContent(t, p.a, restored, data)
 	} else {
 		wantErr(t, "back up without backup jobs", err, hypervisor.ErrUnsupported)

@@ -35,9 +35,13 @@ func (p poolSuite) checkSnapshots(t *testing.T) {
 	}
 	p.wantPower(t, p.a, def.UUID, hypervisor.PowerRunning)
 	must(t, p.a.DestroyDomain(ctx, def.UUID))
-	must(t, p.a.CopyVolume(ctx, def.UUID, contentOf(copied), contentOf(root), nil))
+	must(t, p.a.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+		From: contentOf(copied), To: contentOf(root), Bytes: copied.Bytes,
+	}, nil))
 	p.wantContent(t, p.a, root, other)
-	must(t, p.a.CopyVolume(ctx, def.UUID, contentOf(kept), contentOf(local), nil))
+	must(t, p.a.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+		From: contentOf(kept), To: contentOf(local), Bytes: kept.Bytes,
+	}, nil))
 	p.wantContent(t, p.a, local, data)
 	if p.InstantSnapshots {
 		wantErr(t, "delete its volume", p.a.DeleteVolume(ctx, p.pool, root.Name), hypervisor.ErrState)

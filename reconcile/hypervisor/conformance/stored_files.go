@@ -17,11 +17,13 @@ func testStoredFiles(t *testing.T, s *suite) {
 		return v, hypervisor.Content{Path: v.Path, Format: "qcow2"}
 	}
 	last, to := empty()
-	must(t, s.a.CopyVolume(ctx, id, hypervisor.Content{Path: original.Path, Format: "raw"}, to, nil))
+	must(t, s.a.CopyVolume(ctx, id, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: original.Path, Format: "raw"}, To: to,
+	}, nil))
 	for _, compress := range []bool{true, false} {
-		c := hypervisor.LayerCopy{Layers: []string{last.Path}, Bytes: size, Compress: compress}
+		c := hypervisor.VolumeCopy{From: contentOf(last), Bytes: size, Compress: compress}
 		last, c.To = empty()
-		must(t, s.a.CopyLayers(ctx, id, c, func(hypervisor.SendProgress) {}))
+		must(t, s.a.CopyVolume(ctx, id, c, nil))
 	}
 	if s.Compare != nil {
 		s.Compare(t, to.Path, last.Path)

@@ -55,7 +55,10 @@ func TestBitmaps(t *testing.T) {
 	write("write -P 8 1100k 4k")
 	must(t, host.DestroyDomain(ctx, def.UUID))
 	third, merged := backUp("b", "c", true), empty()
-	must(t, host.MergeCopies(ctx, def.UUID, []string{third, second, full}, merged, nil))
+	must(t, host.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: third, Format: "qcow2"}, Below: []string{second, full},
+		To: hypervisor.Content{Path: merged, Format: "qcow2"},
+	}, nil))
 	lab.Exec("kvm1", "qemu-img", "compare", disk, merged)
 	lab.Exec("kvm1", "qemu-io", "-c", "read -P 0 1M 64k", "-c", "read -P 7 5M 100k", "-c", "read -P 8 1100k 4k", merged)
 	must(t, host.DropMarks(ctx, def.UUID, []string{hypervisor.MarkPrefix + "a", hypervisor.MarkPrefix + "b"}))

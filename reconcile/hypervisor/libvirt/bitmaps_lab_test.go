@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -139,7 +141,10 @@ func (g *markedGuest) backUp(after string, rawAdds, first bool) {
 
 func (g *markedGuest) merge(n int) string {
 	merged := g.empty("qcow2")
-	must(g.T, g.host.MergeCopies(g.Context(), g.def.UUID, g.chains[n], merged, nil))
+	must(g.T, g.host.CopyVolume(g.Context(), uuid.NewString(), hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: g.chains[n][0], Format: "qcow2"}, Below: g.chains[n][1:],
+		To: hypervisor.Content{Path: merged, Format: "qcow2"},
+	}, nil))
 	return merged
 }
 

@@ -203,7 +203,7 @@ func (c cephLab) testClones(t *testing.T) {
 	}
 	must(t, host.DeleteVolume(ctx, c.pool, "np-thin"))
 	c.Run("rbd", "snap", "create", c.Pool+"/clone4@theirs")
-	must(t, host.CopyVolume(ctx, uuid.NewString(), hypervisor.Content{}, hypervisor.Content{Path: late}, nil))
+	must(t, host.CopyVolume(ctx, uuid.NewString(), hypervisor.VolumeCopy{To: hypervisor.Content{Path: late}}, nil))
 	c.create(t, host, "clone5", late+"@theirs")
 	if !strings.HasPrefix(c.Run("rbd", "export", c.Pool+"/clone5", "-"), "changed") ||
 		strings.HasPrefix(c.Run("rbd", "export", c.Pool+"/clone4", "-"), "changed") {

@@ -323,7 +323,9 @@ func (v cephView) cloneOrCopy(ctx context.Context, parent string, spec hyperviso
 		err = v.createEmpty(ctx, path.Base(base.Path), spec.Bytes)
 	}
 	if err == nil {
-		err = v.h.CopyVolume(ctx, base.Path, hypervisor.Content{Path: spec.BackingPath, Format: "raw"}, base, nil)
+		err = v.h.CopyVolume(ctx, base.Path, hypervisor.VolumeCopy{
+			From: hypervisor.Content{Path: spec.BackingPath, Format: "raw"}, To: base,
+		}, nil)
 	}
 	if err == nil {
 		err = v.checkFree(ctx, spec.Name)

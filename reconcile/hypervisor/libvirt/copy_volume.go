@@ -13,22 +13,46 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// CopyVolume implements hypervisor.RawPools.
+// volumeCopy is one run of CopyVolume.
+type volumeCopy struct {
+	hypervisor.VolumeCopy
+	h        *host
+	id       string
+	progress func(hypervisor.SendProgress)
+}
+
+// CopyVolume implements hypervisor.RawPools. The copy is compared by another process than has written it, which sees
+// only what has left QEMU's caches.
 func (h *host) CopyVolume(
-	ctx context.Context, id string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+	ctx context.Context, id string, req hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
-	action := "fill " + to.Path
-	if from.Path == to.Path {
+	if progress == nil {
+		progress = func(hypervisor.SendProgress) {}
+	}
+	c, action := volumeCopy{req, h, id, progress}, "fill "+req.To.Path
+	if c.From.Path == c.To.Path {
 		return h.failAs(action, hypervisor.ErrRefused, "it is its own source")
 	}
-	bytes, err := h.measureTarget(ctx, to)
+	bytes, err := h.measureTarget(ctx, c.To)
 	if err != nil {
 		return err
 	}
-	return h.failChange(action, h.withStaging(ctx, copierID(id), func(s staging) error {
-		return s.fill(ctx, domainxml.CopierSource{Path: from.Path, Format: from.Format},
-			domainxml.CopierSource{Path: to.Path, Format: to.Format}, bytes, progress)
-	}))
+	from := domainxml.CopierSource{Path: c.From.Path, Format: c.From.Format, Backing: c.Below, ReadOnly: true}
+	to := domainxml.CopierSource{Path: c.To.Path, Format: c.To.Format}
+	if c.Compress {
+		err = c.compress(ctx, from)
+	} else {
+		err = h.withStaging(ctx, copierID(id), func(s staging) error {
+			return s.fill(ctx, from, to, bytes, func(now hypervisor.JobProgress) {
+				progress(hypervisor.SendProgress{Done: now.BytesDone, Total: now.BytesTotal})
+			})
+		})
+	}
+	if err == nil && c.Bytes > 0 {
+		to.ReadOnly = true
+		err = c.compare(ctx, []domainxml.CopierSource{from, to})
+	}
+	return h.failChange(action, err)
 }
 
 // measureTarget returns the size of a volume that is to be filled.

@@ -83,18 +83,6 @@ func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
 	})
 }
 
-// MergeCopies implements hypervisor.Backups. A temporary domain has the copies as a backing chain, and copies that.
-func (h *host) MergeCopies(
-	ctx context.Context, id string, copies []string, to string, progress func(hypervisor.JobProgress),
-) error {
-	chain := []domainxml.CopierSource{{Path: copies[0], Format: "qcow2", Backing: copies[1:]}}
-	chain[0].Sparse, ctx = isInCeph(to), h.apartIfOnCeph(ctx, "", to)
-	return h.failChange("merge into "+to, h.withCopier(ctx, copierID(id), chain, func(dom golibvirt.Domain) error {
-		_, err := h.copyActiveDisk(ctx, dom, openDisk{dev: domainxml.CopierDisk(0), CopierSource: chain[0]}, to, progress)
-		return err
-	}))
-}
-
 func (h *host) onBitmaps(ctx context.Context, dom golibvirt.Domain, call func(bitmaps) error) error {
 	_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
 		return struct{}{}, call(bitmaps{rpc: rpc, dom: dom})

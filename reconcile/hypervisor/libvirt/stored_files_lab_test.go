@@ -66,7 +66,7 @@ func TestChecksumFile(t *testing.T) {
 	wantError(t, "a QEMU without the command", err, hypervisor.ErrUnsupported)
 }
 
-func TestCopyLayersCompares(t *testing.T) {
+func TestCopyVolumeCompares(t *testing.T) {
 	tier.Of(t, tier.All)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, unused := w.prepareSend()
@@ -90,8 +90,9 @@ func TestCopyLayersCompares(t *testing.T) {
 			return misspell(p, tc.lacks)
 		})
 		sampled := false
-		err := h.CopyLayers(t.Context(), uuid.NewString(), hypervisor.LayerCopy{
-			Layers: []string{inside}, Bytes: 1 << 30, To: hypervisor.Content{Path: inside + ".copy", Format: "qcow2"},
+		err := h.CopyVolume(t.Context(), uuid.NewString(), hypervisor.VolumeCopy{
+			From: hypervisor.Content{Path: inside, Format: "qcow2"}, Bytes: 1 << 30,
+			To:       hypervisor.Content{Path: inside + ".copy", Format: "qcow2"},
 			Compress: tc.compress, Full: tc.full, BytesPerSecond: 64 << 20,
 		}, func(now hypervisor.SendProgress) { sampled = now.Sampling })
 		if tc.spoilt && !strings.Contains(fmt.Sprint(err), "differs") ||

@@ -109,37 +109,6 @@ func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error
 	return err
 }
 
-// MergeCopies lays the copies over each other.
-func (c *conn) MergeCopies(
-	ctx context.Context, _ string, copies []string, to string, _ func(hypervisor.JobProgress),
-) error {
-	_, err := call(ctx, c, "MergeCopies", func(t *txn) (none, error) {
-		into := t.w.findFile(c.host, to)
-		if into.volume == nil {
-			return none{}, fmt.Errorf("%w: no volume %s to merge into", hypervisor.ErrRefused, to)
-		}
-		if err := t.w.connectDisks(c.host, to); err != nil {
-			return none{}, err
-		}
-		var data Data
-		var uploaded *payload
-		for _, at := range copies {
-			_, v := t.w.findDisk(c.host, at)
-			if v == nil || v.Incomplete || v.Bytes > into.Bytes || v.Bytes < into.Bytes && !into.isDevice() {
-				return none{}, fmt.Errorf("%w: %s can't be merged into %s", hypervisor.ErrRefused, at, to)
-			}
-			data, uploaded = data.Over(v.layer()), t.w.payloadOf(c.host, at)
-		}
-		if data != (Data{}) {
-			uploaded = nil
-		}
-		into.setPayload(uploaded)
-		t.setData(into, data)
-		return none{}, nil
-	})
-	return err
-}
-
 // findOwner is findDomain for the calls that heed hypervisor.WithLoneDisk.
 func (h *host) findOwner(ctx context.Context, uuid string) (*domain, error) {
 	lone, ok := hypervisor.LoneDisk(ctx, uuid)

@@ -16,9 +16,10 @@ type volumeCopy struct {
 	written writeMark
 }
 
-// CopyVolume implements hypervisor.RawPools. A copy that ends early has written half of the blocks.
+// CopyVolume implements hypervisor.RawPools. A copy that ends early has written half of the blocks. No
+// simulated file is compressed.
 func (c *conn) CopyVolume(
-	ctx context.Context, uuid string, from, to hypervisor.Content, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid string, req hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
 	const method = "CopyVolume"
 	admitted := c.admitTransfer(ctx, method)
@@ -29,18 +30,21 @@ func (c *conn) CopyVolume(
 		if err := c.requireCaller(ctx, method, admitted); err != nil {
 			return nil, err
 		}
-		job, err := t.w.readVolume(c.host, from, t.w.findFile(c.host, to.Path))
+		job, err := t.w.readVolume(c.host, req.From, t.w.findFile(c.host, req.To.Path))
+		if err == nil {
+			err = job.addLayers(t.w, c.host, req)
+		}
 		if err != nil {
 			return nil, err
 		}
-		return job, job.begin(t, c.host, uuid, to)
+		return job, job.begin(t, c.host, uuid, req.To)
 	})
 	if err != nil {
 		return err
 	}
 	return c.runCopy(ctx, method, admitted, uuid, job, func(done int64) {
 		if progress != nil {
-			progress(hypervisor.JobProgress{BytesTotal: job.bytes, BytesDone: done, BytesRemaining: job.bytes - done})
+			progress(hypervisor.SendProgress{Done: done, Total: job.bytes})
 		}
 	})
 }
@@ -112,6 +116,29 @@ func (w *World) readVolume(h *host, from hypervisor.Content, to file) (job *volu
 	}
 	job.bytes = max(job.bytes, min(f.Allocated, f.Bytes))
 	return job, nil
+}
+
+// addLayers adds what lies below the volume that is copied. A merged disk keeps the mark of its last write.
+func (job *volumeCopy) addLayers(w *World, h *host, req hypervisor.VolumeCopy) error {
+	_, top := w.findDisk(h, req.From.Path)
+	if top == nil || top.BackingPath == "" && len(req.Below) == 0 {
+		return nil
+	}
+	to := w.findFile(h, req.To.Path)
+	if !to.isDevice() {
+		job.written = w.lastWriteOf(h, top)
+	}
+	for _, v := w.findDisk(h, top.BackingPath); v != nil; _, v = w.findDisk(h, v.BackingPath) {
+		job.bytes = min(job.bytes+v.Allocated, top.Bytes)
+	}
+	for _, at := range req.Below {
+		f := w.findFile(h, at)
+		if f.volume == nil || f.Incomplete {
+			return fmt.Errorf("%w: %s can't be copied into %s", hypervisor.ErrRefused, at, req.To.Path)
+		}
+		job.data, job.bytes = job.data.Over(f.layer()), max(job.bytes, min(f.Allocated, top.Bytes))
+	}
+	return nil
 }
 
 // begin opens the target, and ends the host's earlier copy for the same uuid.

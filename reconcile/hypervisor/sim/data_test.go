@@ -123,7 +123,10 @@ func TestIncrementalBackupHasOnlyNewBlocks(t *testing.T) {
 	g.holds("a1", full, 1, 2)
 	g.holds("a1", next, 3, 9)
 	merged := g.create(g.h, "merged", "qcow2")
-	must(t, g.h.MergeCopies(ctx, g.uuid, []string{next, full}, merged, nil))
+	must(t, g.h.CopyVolume(ctx, g.uuid, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: next, Format: "qcow2"}, Below: []string{full},
+		To: hypervisor.Content{Path: merged, Format: "qcow2"},
+	}, nil))
 	g.holds("a1", merged, 2, 3, 9)
 }
 

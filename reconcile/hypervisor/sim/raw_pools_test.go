@@ -44,12 +44,12 @@ func TestLogicalVolumeIsStaleUntilACopyIsWhole(t *testing.T) {
 		w := New(Options{UploadSpeed: 1 << 10})
 		h := open(t, w, "a")
 		half, whole := addDevice(t, h, localGroup, "half"), addDevice(t, h, localGroup, "whole")
-		must(t, h.CopyVolume(t.Context(), "x", hypervisor.Content{}, whole, nil))
+		must(t, h.CopyVolume(t.Context(), "x", hypervisor.VolumeCopy{To: whole}, nil))
 		must(t, startOn(t, w, "a", "whole", whole))
 		wantViolations(t, w)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		want(t, "a copy without a caller", h.CopyVolume(ctx, "x", hypervisor.Content{}, half, nil), hypervisor.ErrUnknown)
+		want(t, "a copy without a caller", h.CopyVolume(ctx, "x", hypervisor.VolumeCopy{To: half}, nil), hypervisor.ErrUnknown)
 		time.Sleep(time.Hour)
 		must(t, startOn(t, w, "a", "half", half))
 		wantViolations(t, w, StaleDisk, IncompleteDisk)
@@ -61,7 +61,9 @@ func TestWrongFormatGarbles(t *testing.T) {
 	h := open(t, w, "a")
 	addDisk(t, h, localPool, "disk")
 	to := addDevice(t, h, cephPool, "copy")
-	must(t, h.CopyVolume(t.Context(), "x", hypervisor.Content{Path: localPool.Path + "/base", Format: "raw"}, to, nil))
+	must(t, h.CopyVolume(t.Context(), "x", hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: localPool.Path + "/base", Format: "raw"}, To: to,
+	}, nil))
 	must(t, startOn(t, w, "a", "guest", to))
 	wantViolations(t, w, GarbledDisk)
 }

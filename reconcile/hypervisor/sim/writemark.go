@@ -9,7 +9,8 @@ type writeMark struct {
 	Run uint64 `json:"run,omitempty"` // 1 is the guest's first
 }
 
-// untracked marks data that has been in a device or was copied by CopyVolume. Only its blocks tell its age.
+// untracked marks data that has been in a device or that CopyVolume has copied from a single file. Only
+// its blocks tell its age.
 var untracked = writeMark{By: "00000000-0000-0000-0000-000000000000"}
 
 // rootDisk returns the disk that a guest boots from. The volume is nil if there is none or its file is missing.

@@ -11,44 +11,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// layerCopy is one run of CopyLayers.
-type layerCopy struct {
-	hypervisor.LayerCopy
-	h        *host
-	id       string
-	progress func(hypervisor.SendProgress)
-}
-
-// CopyLayers implements hypervisor.StoredFiles. The copy is compared by another process than has written it, which
-// sees only what has left QEMU's caches.
-func (h *host) CopyLayers(
-	ctx context.Context, id string, req hypervisor.LayerCopy, progress func(hypervisor.SendProgress),
-) error {
-	c := layerCopy{req, h, id, progress}
-	bytes, err := h.measureTarget(ctx, c.To)
-	if err != nil {
-		return err
-	}
-	from := domainxml.CopierSource{Path: c.Layers[0], Format: "qcow2", Backing: c.Layers[1:], ReadOnly: true}
-	to := domainxml.CopierSource{Path: c.To.Path, Format: c.To.Format}
-	if c.Compress {
-		err = c.compress(ctx, from)
-	} else {
-		err = h.withStaging(ctx, copierID(id), func(s staging) error {
-			return s.fill(ctx, from, to, bytes, func(now hypervisor.JobProgress) {
-				progress(hypervisor.SendProgress{Done: now.BytesDone, Total: now.BytesTotal})
-			})
-		})
-	}
-	to.ReadOnly = true
-	if err == nil {
-		err = c.compare(ctx, []domainxml.CopierSource{from, to})
-	}
-	return h.failChange("fill "+c.To.Path, err)
-}
-
 // compress uses QEMU's monitor, because no job of libvirt compresses. The copier's disks only give it access.
-func (c layerCopy) compress(ctx context.Context, from domainxml.CopierSource) error {
+func (c volumeCopy) compress(ctx context.Context, from domainxml.CopierSource) error {
 	if err := c.h.endCopier(ctx, copierID(c.id)); err != nil {
 		return err
 	}
@@ -89,7 +53,7 @@ func (c layerCopy) compress(ctx context.Context, from domainxml.CopierSource) er
 var errNoQuorum = fmt.Errorf("%w: QEMU can't compare disks", hypervisor.ErrUnsupported)
 
 // compare fails unless two disks are equal. Like SendVolume, it settles for samples if QEMU refuses to begin.
-func (c layerCopy) compare(ctx context.Context, disks []domainxml.CopierSource) error {
+func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource) error {
 	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		monitor := copierMonitor(rpc, dom)
 		nodes, err := monitor.CopierNodes(len(disks))
@@ -115,7 +79,7 @@ func (c layerCopy) compare(ctx context.Context, disks []domainxml.CopierSource) 
 }
 
 // compareSamples compares the checksums of pieces of two disks.
-func (c layerCopy) compareSamples(ctx context.Context, disks []domainxml.CopierSource) error {
+func (c volumeCopy) compareSamples(ctx context.Context, disks []domainxml.CopierSource) error {
 	const sample = 1 << 20
 	blocks := sampleBlocks((c.Bytes + sample - 1) / sample)
 	return c.h.withHasher(ctx, c.id, disks, []int64{sample}, func(hash hasher) error {
