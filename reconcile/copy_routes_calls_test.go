@@ -100,7 +100,7 @@ func (h listingHost) SendVolume(
 ) error {
 	err := h.Host.SendVolume(ctx, uuid, req, progress)
 	from, to := path.Join(req.FromPool.Path, req.From), path.Join(req.ToPool.Path, req.To)
-	h.add("SendVolume to "+req.Dest.Name, []string{from}, to, err)
+	h.add(strings.TrimSuffix("SendVolume to "+req.Dest.Name, " to "), []string{from}, to, err)
 	return err
 }
 

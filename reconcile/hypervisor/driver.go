@@ -226,8 +226,8 @@ type Migration interface {
 	// doesn't work, it tries the host of the peer URI. A *RouteError proves that migrations fail. After any other error
 	// the test was inconclusive, and the route is the best guess.
 	FindRoute(ctx context.Context, req RouteRequest) (Route, error)
-	// SendVolume copies a volume that nothing writes to into one on another host, byte for byte, on the route of
-	// migrations, and compares the two. Unless the route is encrypted, this host must be able to log in to the other.
+	// SendVolume copies a volume that nothing writes to into another, byte for byte, and compares the two. To another
+	// host it takes the route of migrations; unless that is encrypted, this host must be able to log in to the other.
 	// It never creates a file. After ErrRefused the copy is incomplete and nothing writes to it. After ErrUnknown it
 	// may go on until the hosts notice that the caller has gone, or EndCopy is called on both with uuid, which is that
 	// of the volume's guest. progress may be nil.

@@ -2,9 +2,9 @@ package hypervisor
 
 import "io"
 
-// SendRequest describes the copy of a volume to another host.
+// SendRequest describes the copy of a file, byte for byte.
 type SendRequest struct {
-	Dest       Target
+	Dest       Target // without a URI, the copy is on the same host
 	Address    string // from FindRoute
 	Encryption Encryption
 	// BandwidthMiBps limits the copy, and then the comparison. 0 means no limit.
@@ -18,7 +18,10 @@ type SendRequest struct {
 	EditHeader func(io.Reader) (io.Reader, error)
 }
 
-// SendProgress is the progress of SendVolume, which goes through the file twice.
+// IsLocal reports whether the file and its copy are on one host.
+func (r SendRequest) IsLocal() bool { return r.Dest.URI == "" }
+
+// SendProgress is the progress of SendVolume or CopyVolume, which copy the data and then compare it.
 type SendProgress struct {
 	Comparing   bool
 	Sampling    bool  // The comparison covers only samples, because the source's QEMU can't compare disks.

@@ -46,6 +46,10 @@ func testSend(t *testing.T, s *suite) {
 		must(t, err)
 		must(t, s.a.SendVolume(ctx, id, req, nil))
 		s.wantContent(t, s.b, req.To, append([]byte("edit"), data[4:]...))
+		local := hypervisor.SendRequest{FromPool: s.LocalPool, From: req.From, ToPool: s.LocalPool, To: req.To}
+		s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: local.To, Format: "raw"})
+		must(t, s.a.SendVolume(ctx, id, local, nil))
+		s.wantContent(t, s.a, local.To, data)
 		s.wantContent(t, s.a, req.From, data)
 		if after, err := s.a.StatFiles(ctx, file); err != nil || after[file[0]].Modified != before[file[0]].Modified {
 			t.Errorf("the source was %v, and is %v: %v", before, after, err)

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,13 +43,16 @@ type sending struct {
 func (h *host) SendVolume(
 	ctx context.Context, id string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
-	action := "send " + req.From + " to " + req.Dest.Name
+	action := "send " + req.From + " to " + cmp.Or(req.Dest.Name, req.ToPool.Path)
 	if !req.FromPool.Type().Traits().Files || !req.ToPool.Type().Traits().Files { // The comparison opens a file.
 		return h.failAs(action, hypervisor.ErrRefused, "only files are sent from host to host")
 	}
-	endpoint, err := dial.ParseURI(req.Dest.URI)
-	if err != nil {
-		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	var err error
+	endpoint := h.endpoint
+	if !req.IsLocal() {
+		if endpoint, err = dial.ParseURI(req.Dest.URI); err != nil {
+			return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+		}
 	}
 	s := &sending{SendRequest: req, h: h, guest: id, progress: progress}
 	s.from, err = h.lookupVolume(ctx, req.FromPool, req.From)

@@ -20,7 +20,8 @@ import (
 //
 // The destination's copier is the first half of a migration, for which libvirt serves its disk over NBD, on the address
 // and ports and with the certificates of migrations. The source's copier mirrors its disk there. It isn't migrated,
-// because libvirt refuses that for a domain that ends with its connection, as both of these do.
+// because libvirt refuses that for a domain that ends with its connection, as both of these do. Within a host, the
+// source's copier mirrors straight into the other file.
 func (s *sending) sendRange(ctx context.Context, offset, length int64) (err error) {
 	copierXML := func(file domainxml.CopierSource) string { // Emulated, like the probe that has tested the route.
 		file.Offset, file.Length = offset, length
@@ -38,15 +39,24 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 		}
 	}()
 	s.advances.Add(1)
-	export, err := s.startReceiver(dom, copierXML(domainxml.CopierSource{Path: path.Join(s.ToPool.Path, s.To)}))
-	if err != nil {
-		return err
+	file := domainxml.CopierSource{Path: path.Join(s.ToPool.Path, s.To), Offset: offset, Length: length}
+	var to sendTarget = file
+	if !s.IsLocal() {
+		if to, err = s.startReceiver(dom, copierXML(file)); err != nil {
+			return err
+		}
 	}
 	s.advances.Add(1)
-	if err := s.mirror(ctx, dom, export, length); err != nil {
+	if err := s.mirror(ctx, dom, to, length); err != nil {
 		return err
 	}
-	return s.compare(ctx, dom, export, offset, length)
+	return s.compare(ctx, dom, to, offset, length)
+}
+
+// sendTarget is what the source's copier writes to and reads back: a file, or the export of another copier.
+type sendTarget interface {
+	MirrorXML() string
+	DiskXML() string
 }
 
 // startReceiver starts the destination's copier, and returns where it serves its disk.
@@ -107,7 +117,7 @@ func preparationDeadline(length int64) *time.Time {
 }
 
 // mirror copies the disk. QEMU calls a mirror ready only after its target has been flushed.
-func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml.Export, length int64) error {
+func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to sendTarget, length int64) error {
 	rpc, dev := s.source.rpc, domainxml.CopierDisk(0)
 	limit := bandwidthParam(s.BandwidthMiBps << 20)
 	buffer := bufferParam(length, s.BandwidthMiBps<<20)
@@ -145,7 +155,7 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to domainxml
 // compare reads the copy back to the source's copier, and fails unless it equals the original. It settles for
 // samples if the host refuses to begin, as do RHEL and its relatives, whose QEMU lacks the quorum driver.
 func (s *sending) compare(
-	ctx context.Context, dom golibvirt.Domain, copied domainxml.Export, offset, length int64,
+	ctx context.Context, dom golibvirt.Domain, copied sendTarget, offset, length int64,
 ) error {
 	monitor := copierMonitor(s.source.rpc, dom)
 	err := s.source.rpc.DomainAttachDevice(dom, copied.DiskXML())

@@ -78,6 +78,39 @@ func (w *way) hasNoCopiers() bool {
 		"np-copy")
 }
 
+// A copy within a host keeps the file's length, holes, snapshots and bitmaps, and is compared too.
+func TestSendVolumeWithinAHost(t *testing.T) {
+	tier.Of(t, tier.All)
+	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
+	sent, from, unused := w.prepareSend()
+	defer w.shell(`rm $0 $1`, from, unused)
+	for _, c := range []struct{ readOnly, spoilt bool }{{}, {readOnly: true}, {spoilt: true}} {
+		req := hypervisor.SendRequest{
+			FromPool: sent.FromPool, From: sent.From, ToPool: sent.FromPool, To: uuid.NewString(), ReadOnly: c.readOnly,
+		}
+		_, err := w.source.CreateVolume(t.Context(), req.ToPool,
+			hypervisor.VolumeSpec{Name: req.To, Format: "qcow2", Bytes: 1 << 30})
+		must(t, err)
+		to, sampled := w.from.Local.Outside+"/"+req.To, false
+		err = w.source.SendVolume(t.Context(), uuid.NewString(), req, func(now hypervisor.SendProgress) {
+			sampled = sampled || now.Sampling
+			if c.spoilt && !now.Comparing && now.Done == now.Total {
+				w.shell(`printf x | dd of=$0 bs=1 seek=50000000 conv=notrunc`, to)
+			}
+		})
+		if !c.spoilt {
+			must(t, err)
+			w.shell(`cmp $0 $1; [ $(du -m $1 | cut -f1) -lt 20 ]`, from, to)
+		} else if !strings.Contains(fmt.Sprint(err), "differs") {
+			t.Errorf("the comparison didn't find the wrong byte: %v", err)
+		}
+		if sampled || !w.hasNoCopiers() {
+			t.Errorf("%+v: only samples were compared (%v), or a copier is left", c, sampled)
+		}
+		w.shell(`rm $0`, to)
+	}
+}
+
 func TestSendVolume(t *testing.T) {
 	tier.Of(t, tier.All)
 	w, ctx, id := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context(), uuid.NewString()

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// SendVolume copies a volume to a peer. Like the real copy, it advances only while its caller is connected to both
-// hosts.
+// SendVolume copies a volume to a peer, or within the host. Like the real copy, it advances only while its caller
+// is connected to both hosts.
 func (c *conn) SendVolume(
 	ctx context.Context, _ string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
@@ -25,11 +25,13 @@ func (c *conn) SendVolume(
 	}
 	dest := c.withoutFaults()
 	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
-		peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
-		if err != nil {
-			return nil, err
+		if !req.IsLocal() {
+			peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
+			if err != nil {
+				return nil, err
+			}
+			dest.host, dest.name = peer, peer.name
 		}
-		dest.host, dest.name = peer, peer.name
 		f, err := t.w.findVolume(c.host, req.FromPool, req.From)
 		if err != nil {
 			return nil, err

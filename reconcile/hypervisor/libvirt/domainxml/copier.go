@@ -74,6 +74,13 @@ func (s CopierSource) MirrorXML() string {
 	return `<disk type="` + kind + `"><driver type="` + format + `"/>` + source + `</disk>`
 }
 
+// DiskXML returns the disk as one to plug into a copier that only reads it.
+func (s CopierSource) DiskXML() string {
+	kind, format, source := s.parts()
+	return `<disk type="` + kind + `" device="disk"><driver name="qemu" type="` + format + `"/>` + source +
+		`<target dev="sda" bus="scsi"/><readonly/></disk>`
+}
+
 // CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies disks of a stopped
 // domain. It is marked as a probe, so that domain lists omit it.
 //
