@@ -63,7 +63,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkStoreIsThere(ctx); err != nil {
+	if err := r.tender().CheckMounted(ctx, r.backupStore(), r.journal().Subject()); err != nil {
 		return err
 	}
 	b, err := r.describeBackup(ctx)
@@ -94,7 +94,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := backup.WriteManifest(ctx, store, m); err != nil {
 		return err
 	}
-	return r.commitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
+	return r.tender().Record.CommitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
 }
 
 // saveDisks puts the disks into the store, verifies their files, and completes b.
@@ -109,28 +109,6 @@ func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *s
 		return r.packScratch(ctx, b, token)
 	}
 	return r.saveScratch(ctx, store, b, token)
-}
-
-// checkStoreIsThere fails if the store lacks the newest backup that the record has there, as an empty mount point
-// does. That is the instance's own, or else one of its stack. One that is known to be damaged proves nothing.
-func (r *Runner) checkStoreIsThere(ctx context.Context) error {
-	var newest *state.Backup
-	uuid := r.journal().Subject().UUID
-	for _, b := range r.env.Record.State().Backups.All() {
-		switch own := b.UUID == uuid; {
-		case !b.Store.Same(r.backupStore()) || b.Instance.Tenant() != r.inst.Address.Tenant():
-		case newest == nil, own && newest.UUID != uuid,
-			own == (newest.UUID == uuid) && b.At.After(newest.At):
-			newest = b
-		}
-	}
-	if newest == nil || newest.Damage != "" {
-		return nil
-	}
-	if store := r.newBackupInspector().list(ctx, newest.Store); store.err != nil || backup.HasAny(store.files, newest) {
-		return store.err
-	}
-	return fmt.Errorf("%w: %w", ErrInvalid, backup.Unmounted(newest))
 }
 
 // describeBackup returns the backup's metadata before anything is copied.
@@ -173,7 +151,7 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	if r.op.Backup.Full {
 		return r.noParent(next, state.FullScheduled)
 	}
-	inspector := r.newBackupInspector()
+	inspector := r.tender().NewInspector()
 	for _, b := range chain {
 		if !b.Store.Same(r.backupStore()) {
 			return r.noParent(next, state.FullPlace)
@@ -181,7 +159,7 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 		if b.IsPlain() != r.staysOnHost() || b.Store.Key != r.backupStore().Key {
 			return r.noParent(next, state.FullFormat)
 		}
-		if flaw, err := inspector.findFlaw(ctx, b); err != nil {
+		if flaw, err := inspector.FindFlaw(ctx, b); err != nil {
 			return nil, err
 		} else if flaw != "" {
 			return r.noParent(next, state.FullBroken)
@@ -225,6 +203,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	if err != nil {
 		return err
 	}
+	store = r.tender().Verifying(store, b)
 	for n := range b.Disks {
 		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
 		at := r.journal().ScratchRef(token, n)
@@ -232,7 +211,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 		if err != nil {
 			return err
 		}
-		err = backup.SaveDisk(ctx, verifyingStore{store, r, b}, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
+		err = backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
 			return at.Download(ctx, h, w, func(done int64) { progress(done, v.FileBytes) })
 		})
 		if err != nil {
@@ -259,7 +238,8 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	}
 	r.dropMarks(ctx, failed)
 	for _, id := range failed {
-		if err := r.deleteBackup(ctx, r.backupStore(), id, len(r.journal().Subject().BackedUpDisks())); err != nil {
+		err := r.tender().DeleteFiles(ctx, r.backupStore(), id, len(r.journal().Subject().BackedUpDisks()))
+		if err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 		}
 	}

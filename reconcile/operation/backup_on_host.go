@@ -32,14 +32,6 @@ func (s hostStore) Checksum(ctx context.Context, name string) (hypervisor.FileSu
 	return s.r.checksumFile(ctx, s.pool.Sibling(name))
 }
 
-// Checksum implements backup.Checksummer.
-func (s verifyingStore) Checksum(ctx context.Context, name string) (hypervisor.FileSum, error) {
-	if host, ok := s.Store.(backup.Checksummer); ok {
-		return host.Checksum(ctx, name)
-	}
-	return hypervisor.FileSum{}, errors.ErrUnsupported
-}
-
 // packScratch has the host compress the temporary files into the files of the backup, which lie beside them.
 func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string) error {
 	if err := r.commitStep(ctx, journal.StepPacking+b.ID); err != nil {

@@ -28,8 +28,10 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
 			d := &b.Disks[n]
 			progress := &progressWriter{total: length, progress: r.transferProgress("compressing " + d.Name)}
-			checks[n], err = backup.PutDisk(ctx, verifyingStore{store, r, b}, backup.DiskFile(b.ID, n), d,
-				func(w io.Writer) error { return write(io.MultiWriter(r.limitBandwidth(ctx, w), progress)) })
+			checks[n], err = backup.PutDisk(ctx, r.tender().Verifying(store, b), backup.DiskFile(b.ID, n), d,
+				func(w io.Writer) error {
+					return write(io.MultiWriter(backup.Pace(ctx, w, r.backupBandwidth), progress))
+				})
 			if err == nil && d.FileBytes != length {
 				return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, length, d.Name)
 			}

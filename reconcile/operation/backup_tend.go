@@ -4,128 +4,153 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
+	"io"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
+func scanBackupSteps() []Step {
+	return []Step{{Name: "scan",
+		Does: "Record the backups whose manifests are in a store, and judge those again that the record has there.",
+		Do:   func(ctx context.Context, r *Runner) error { return r.tender().Scan(ctx, r.op.Backup.Store) }}}
+}
+
+func verifyBackupSteps() []Step {
+	return []Step{{Name: "verify",
+		Does: "Read all files of the backups, their parents and their copies, and record which are damaged.",
+		Do:   func(ctx context.Context, r *Runner) error { return r.tender().Verify(ctx, r.op.Backup.IDs) }}}
+}
+
 func discardBackupSteps() []Step {
-	return []Step{{Name: "discard", Do: discardBackups,
-		Does: "Delete the files of the backups, the newest first. Those of another fleet are only forgotten."}}
+	return []Step{{Name: "discard",
+		Does: "Delete the files of the backups, the newest first. Those of another fleet are only forgotten.",
+		Do:   func(ctx context.Context, r *Runner) error { return r.tender().Discard(ctx, r.op.Backup.IDs) }}}
 }
 
-// openStore opens a store of backups, to write to it or only to read. It encrypts and decrypts if where has a key.
-func (r *Runner) openStore(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error) {
-	store, err := r.openFiles(ctx, where, write)
-	return r.backupAccess().WithKey(store, where.Key), err
+func pruneBackups(ctx context.Context, r *Runner) error {
+	if made := r.madeBackup(); made != nil {
+		return r.tender().Prune(ctx, made)
+	}
+	return nil
 }
 
-// openFiles is openStore for the files as they are. A shared pool is reached through the instance's host, or else any
-// that answers.
-func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error) {
-	if where.Bucket != "" {
-		store, err := r.backupAccess().OpenBucket(where.Bucket)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+// copyBackups fails the operation unless the new backup can be restored from the bucket. The backup stays, and its own
+// store is still pruned, or an outage of the bucket would fill that store.
+func copyBackups(ctx context.Context, r *Runner) error {
+	made, t := r.madeBackup(), r.tender()
+	if made == nil || t.CopyTo.Bucket == "" {
+		return nil
+	}
+	if r.aborted == nil { // An abort has come too late for the backup; see runAbortable.
+		if t.LacksCopy(made) {
+			r.warn(fmt.Sprintf("%s is not copied to %s before the next backup", made.ID, t.CopyTo))
 		}
-		return abortableStore{store, r}, nil
+		return nil
 	}
-	if where.Folder != "" {
-		store, err := r.env.Backups.Open(where.Folder, write)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-		}
-		return store, nil
-	}
-	if where.Pool.Shared && r.inst != nil {
-		where.Host = r.inst.Host
-	}
-	pool := disk.HostPool(where.Pool)
-	h, err := r.storageHostFor(ctx, where.Host, pool)
-	for i := 0; err != nil && pool.Shared && r.inst == nil && i < len(r.desired.Spec.Hosts); i++ {
-		where.Host = r.desired.Spec.Hosts[i].Address
-		h, err = r.storageHostFor(ctx, where.Host, pool)
-	}
-	if err != nil && (r.inst == nil || where.Host != r.inst.Host) {
-		err = asDefinite(err) // Nothing is left half done on that host, so there is no reason to wait for it.
-	}
-	return hostStore{backup.InPool(h, pool), r, disk.Named(where.Host, pool, "")}, err
-}
-
-// commitBackups records news about backups.
-func (r *Runner) commitBackups(ctx context.Context, news *state.BackupNews) error {
-	return r.commit(ctx, state.Command{
-		Step: &state.Step{Operation: r.op.ID, Epoch: r.op.Epoch, Step: "backups", Backups: news},
-	})
-}
-
-func (r *Runner) deleteBackup(ctx context.Context, where state.BackupStore, id string, disks int) error {
-	store, err := r.openStore(ctx, where, false)
-	if err != nil {
+	err := t.CopyOffsite(ctx, made)
+	if err == nil || ctx.Err() != nil || t.Supervisor.IsInterruption(err) {
 		return err
 	}
-	if err := r.checkLeader(); err != nil {
+	if err := pruneBackups(ctx, r); err != nil {
 		return err
 	}
-	return backup.Delete(ctx, store, id, disks)
-}
-
-// warn tells the user of something that doesn't make the operation fail.
-func (r *Runner) warn(message string, attrs ...any) {
-	r.log.Warn(message, attrs...)
-	r.report(planner.Progress{Step: state.StepWarning, Message: message})
+	return fmt.Errorf("%w: %s is in %s, but its copy has failed; the next backup tries again: %w",
+		ErrInvalid, made.ID, made.Store, err)
 }
 
 // namedBackups returns the operation's backups that are still recorded, the newest first.
-func (r *Runner) namedBackups(st state.State) (all []*state.Backup) {
-	for _, id := range r.op.Backup.IDs {
-		if b, ok := st.Backups.Get(id); ok {
-			all = append(all, b)
-		}
-	}
-	slices.SortFunc(all, func(a, b *state.Backup) int { return b.At.Compare(a.At) })
-	return all
+func (r *Runner) namedBackups(st state.State) []*state.Backup {
+	return tend.Lookup(st, r.op.Backup.IDs)
 }
 
-// describeDamage returns the message of a backup.ErrDamaged without its prefix.
-func describeDamage(err error) string {
-	return strings.TrimPrefix(err.Error(), backup.ErrDamaged.Error()+": ")
+func (r *Runner) noteDamage(ctx context.Context, id string, readErr error) error {
+	return r.tender().NoteDamage(ctx, id, readErr)
 }
 
-// noteDamage records the result of reading a backup, and returns an error that says nothing about its files.
-func (r *Runner) noteDamage(ctx context.Context, id string, found error) error {
-	damage := ""
-	if errors.Is(found, backup.ErrDamaged) && ctx.Err() == nil {
-		damage = describeDamage(found)
-	} else if found != nil {
-		return found
+// tender returns a Tender that works on behalf of the operation, which must have a BackupJob.
+func (r *Runner) tender() *tend.Tender {
+	return &tend.Tender{
+		Record: tending{r}, Stores: tending{r}, Supervisor: tending{r},
+		Log: r.log, CopyTo: r.op.Backup.CopyTo, ErrInvalid: ErrInvalid,
 	}
-	return r.commitBackups(ctx, &state.BackupNews{Checked: map[string]string{id: damage}})
 }
 
-func discardBackups(ctx context.Context, r *Runner) error {
-	st := r.env.Record.State()
-	if b := st.Dependent(r.op.Backup.IDs); b != nil {
-		return fmt.Errorf("%w: %s depends on %s by now", ErrInvalid, b.ID, b.Parent)
+// stepPruningPrefix, followed by an ID, is committed once the files of that backup were seen in their store.
+const stepPruningPrefix = "pruning "
+
+// tending implements the interfaces of package tend for an operation.
+type tending struct{ r *Runner }
+
+func (t tending) State() state.State       { return t.r.env.Record.State() }
+func (t tending) CheckLeader() error       { return t.r.checkLeader() }
+func (t tending) IsPruning(id string) bool { return t.r.isCommitted(stepPruningPrefix + id) }
+func (t tending) Bandwidth() int64         { return t.r.backupBandwidth() }
+func (t tending) Warn(message string)      { t.r.warn(message) }
+
+func (t tending) MarkPruning(ctx context.Context, id string) error {
+	return t.r.commitStep(ctx, stepPruningPrefix+id)
+}
+
+func (t tending) CommitBackups(ctx context.Context, news *state.BackupNews) error {
+	return t.r.commit(ctx, state.Command{
+		Step: &state.Step{Operation: t.r.op.ID, Epoch: t.r.op.Epoch, Step: "backups", Backups: news},
+	})
+}
+
+func (t tending) Open(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error) {
+	return t.r.openStore(ctx, where, write)
+}
+
+// Access uses the spec in force, so that an operation that is resumed has the present credentials.
+func (t tending) Access() backup.Access {
+	return backup.Access{Spec: t.State().Whole(), Unseal: t.r.env.Unseal, Folders: t.r.env.Backups}
+}
+
+func (t tending) Announce(activity string) error {
+	if t.r.isAborted() {
+		return ErrAborted
 	}
-	for _, b := range r.namedBackups(st) {
-		// Files of another fleet, or in a place that has left this fleet, can only be forgotten.
-		if origin := st.OriginOf(b); origin != nil {
-			r.warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
-		} else if err := r.deleteCopies(ctx, b); err != nil {
-			return err
-		} else if r.hasLeftSpec(b.Store) {
-			r.warn(fmt.Sprintf("the files of %s stay in %s, which is not in the spec", b.ID, b.Store))
-		} else if err := r.deleteBackup(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
-			return err
-		}
-		if err := r.commitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
-			return err
-		}
-	}
+	t.r.report(planner.Progress{Step: activity})
 	return nil
+}
+
+func (t tending) Meter(activity string, total int64) io.Writer {
+	return &progressWriter{total: total, progress: t.r.transferProgress(activity)}
+}
+
+func (tending) IsInterruption(err error) bool {
+	return isUnanswered(err) || isAnyOf(err, ErrAborted, ErrLost)
+}
+
+// noteUnsoundSnapshots commits which earlier scheduled snapshots of the instance can't be seen whole, so that their
+// rotation keeps others instead.
+func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
+	if r.op.Snapshot == nil || r.op.Snapshot.BackupOf == "" {
+		return nil
+	}
+	st := r.env.Record.State()
+	for _, s := range st.Snapshots.All() {
+		if s.BackupOf != r.inst.UUID || !st.Rotates(s) {
+			continue
+		}
+		at := disk.At(s.Host, s.Pool, s.Disk.Path)
+		if s.Pool.Shared {
+			at.Host = r.inst.Host
+		}
+		v, err := r.readFile(ctx, at)
+		if err == nil && s.FileBytes != 0 && v.FileBytes != s.FileBytes {
+			err = errors.New("its file has another length")
+		}
+		if err != nil && ctx.Err() == nil {
+			r.warn(fmt.Sprintf("%s doesn't count: %s", s.Address, err))
+			if err := r.commitOnce(ctx, state.StepUnsoundPrefix+s.Disk.Path); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
 }

@@ -273,6 +273,12 @@ func (r *Runner) report(p planner.Progress) {
 	r.env.Report(p)
 }
 
+// warn tells the user of something that doesn't make the operation fail.
+func (r *Runner) warn(message string, attrs ...any) {
+	r.log.Warn(message, attrs...)
+	r.report(planner.Progress{Step: state.StepWarning, Message: message})
+}
+
 // reportBytes publishes the progress of a hypervisor's copy or migration.
 func (r *Runner) reportBytes(activity string, job hypervisor.JobProgress) {
 	r.report(planner.Progress{

@@ -23,7 +23,7 @@ func (j Journal) ScratchRef(token string, n int) disk.Ref {
 }
 
 // unpackedFiles returns the plain files of backups that the host has not finished. Finished ones belong to the store,
-// where only deleteBackup deletes them.
+// where only package tend deletes them.
 func (j Journal) unpackedFiles() (files []File) {
 	for _, id := range j.StepsWith(StepPacking) {
 		if j.IsCommitted(StepPacked + id) {

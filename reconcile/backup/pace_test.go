@@ -1,4 +1,4 @@
-package operation
+package backup
 
 import (
 	"io"
@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-func TestPacedWriterKeepsItsRate(t *testing.T) {
+func TestPaceKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &pacedWriter{w: io.Discard, rate: func() int64 { return 1000 }, paidUntil: time.Now(),
-			sleep: func(d time.Duration) error { time.Sleep(d); return nil }}
+		w := Pace(t.Context(), io.Discard, func() int64 { return 1000 })
 		for _, want := range []int{60_000, 61_000} { // A long pause earns one second.
 			written := 0
 			for begun := time.Now(); time.Since(begun) < time.Minute; {

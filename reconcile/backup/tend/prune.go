@@ -1,0 +1,130 @@
+package tend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/backup"
+)
+
+// Prune deletes the backups that the rules no longer keep now that made exists. It deletes the newest first, and never
+// the parent of a remaining backup. A deletion that fails only causes a warning, and the next call retries it.
+func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
+	st := t.Record.State()
+	rules := st.Desired.BackupRules(made.Instance)
+	if !rules.Elsewhere() || st.IsHeld(made.Instance.Tenant()) {
+		return nil
+	}
+	old, inspector := st.Prunable(made, rules), t.NewInspector()
+	for inspected := map[string]bool{}; len(old) > 0; {
+		// A backup displaces another only once its files have been seen. A broken one makes the rules keep others.
+		all := st.BackupsOf(made.UUID)
+		at := slices.IndexFunc(all, func(b *state.Backup) bool {
+			return !inspected[b.ID] && b.Damage == "" && b.CompetesWith(made) && !slices.Contains(old, b)
+		})
+		if at < 0 {
+			break
+		}
+		b := *all[at]
+		flaw, err := inspector.FindFlaw(ctx, all[at])
+		if err != nil {
+			return err
+		}
+		inspected[b.ID], b.Damage = true, flaw
+		if flaw != "" {
+			st.Backups = st.Backups.With(b.ID, &b) // This changes only the local copy of the record.
+			old = st.Prunable(made, rules)
+		}
+	}
+	for _, b := range old {
+		awaitsCopy := t.LacksCopy(made) && (b.HasManagedCopy() || !t.LacksCopy(b)) // b is off site, and made is not.
+		if awaitsCopy || t.Record.State().Dependent([]string{b.ID}) != nil {
+			continue
+		}
+		if err := t.pruneFiles(ctx, b); err != nil {
+			t.Supervisor.Warn("the old backup " + b.ID + " stays for now: " + err.Error())
+		} else if err := t.Record.CommitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// pruneFiles deletes the files of a backup and of its copies. It fails if the store has none of the files, because the
+// store may be unmounted, unless an earlier call has begun to delete them.
+func (t *Tender) pruneFiles(ctx context.Context, b *state.Backup) error {
+	if !t.Record.IsPruning(b.ID) {
+		l := t.NewInspector().list(ctx, b.Store)
+		if l.err != nil {
+			return l.err
+		}
+		if !backup.HasAny(l.files, b) {
+			return fmt.Errorf("it is not in %s: mount that, or give it up with %s", b.Store,
+				advise.Command("backup delete %s", b.ID))
+		}
+		if err := t.Record.MarkPruning(ctx, b.ID); err != nil {
+			return err
+		}
+	}
+	if err := t.deleteCopies(ctx, b); err != nil {
+		return err
+	}
+	return t.DeleteFiles(ctx, b.Store, b.ID, len(b.Disks))
+}
+
+// Discard deletes and forgets the backups with these IDs, the newest first. A backup of another fleet, or in a store
+// that has left the spec, is only forgotten.
+func (t *Tender) Discard(ctx context.Context, ids []string) error {
+	st := t.Record.State()
+	if b := st.Dependent(ids); b != nil {
+		return fmt.Errorf("%w: %s depends on %s by now", t.ErrInvalid, b.ID, b.Parent)
+	}
+	for _, b := range Lookup(st, ids) {
+		if origin := st.OriginOf(b); origin != nil {
+			t.Supervisor.Warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
+		} else if err := t.deleteCopies(ctx, b); err != nil {
+			return err
+		} else if t.hasLeftSpec(b.Store) {
+			t.Supervisor.Warn(fmt.Sprintf("the files of %s stay in %s, which is not in the spec", b.ID, b.Store))
+		} else if err := t.DeleteFiles(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
+			return err
+		}
+		if err := t.Record.CommitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Lookup returns the backups with these IDs that are still recorded, the newest first.
+func Lookup(st state.State, ids []string) (all []*state.Backup) {
+	for _, id := range ids {
+		if b, ok := st.Backups.Get(id); ok {
+			all = append(all, b)
+		}
+	}
+	slices.SortFunc(all, func(a, b *state.Backup) int { return b.At.Compare(a.At) })
+	return all
+}
+
+// DeleteFiles removes from one store the files of a backup with that many disks. The backup may be incomplete.
+func (t *Tender) DeleteFiles(ctx context.Context, where state.BackupStore, id string, disks int) error {
+	store, err := t.Stores.Open(ctx, where, false)
+	if err != nil {
+		return err
+	}
+	if err := t.Record.CheckLeader(); err != nil {
+		return err
+	}
+	return backup.Delete(ctx, store, id, disks)
+}
+
+// hasLeftSpec reports whether the bucket or the host of a store has no block any more.
+func (t *Tender) hasLeftSpec(where state.BackupStore) bool {
+	st := t.Record.State()
+	return where.Bucket != "" && st.Whole().BucketAt(where.Bucket) == nil ||
+		where.InPool() && !where.Pool.Shared && st.Desired.Index.Hosts[where.Host] == nil
+}
