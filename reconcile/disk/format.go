@@ -18,11 +18,6 @@ const (
 // HasHeader reports whether a disk of a format has a header that QEMU writes, and that its guest can't forge.
 func HasHeader(format string) bool { return format == "qcow2" }
 
-// IsSparseRaw reports whether v is a raw file of whole sectors with more than a GiB of holes.
-func IsSparseRaw(v hypervisor.Volume) bool {
-	return v.Format == "raw" && v.FileBytes%512 == 0 && v.FileBytes-v.Allocated > 1<<30
-}
-
 // Unmask corrects a host's description of a disk whose format is recorded. Hosts tell a file's format from its content,
 // so a guest that writes a qcow2 header to its raw disk could otherwise choose the size and the backing file of a copy.
 func Unmask(v hypervisor.Volume, format string) hypervisor.Volume {

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -66,7 +67,7 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 		return problem
 	}
 	open := func(hypervisor.Pool) (hypervisor.Host, error) { return h, nil }
-	needed, err := operation.CopyBytes(ctx, open, have, disks, pool.Available)
+	needed, err := transfer.CopyBytes(ctx, open, have, disks, pool.Available)
 	if err == nil && needed > pool.Available {
 		return planner.BackupProblem{Instance: in.Address, Host: have.Host, Why: fmt.Sprintf(
 			"a copy takes up to %d MiB, and pool %s has %d left: free some, or give the backup block another pool",

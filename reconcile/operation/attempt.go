@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // An attempt is one try at creating an operation's files, such as the destination's disks in a migration between local
@@ -120,7 +120,7 @@ func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 			return r.writeDestConfigDrive(ctx, r.journal().DestDisks()[i])
 		}
 		r.begun[repairingDrive] = true
-		return r.copyDisk(ctx, i, to)
+		return r.copyToDest(ctx, i, to)
 	}
 	if r.isGivenUp(r.op.From) {
 		return nil
@@ -133,17 +133,14 @@ func (r *Runner) repairCopy(ctx context.Context, i int, to disk.Ref) error {
 	if err != nil {
 		return err
 	}
-	want, err := r.hashFile(ctx, from)
-	if err != nil {
-		return err
-	}
-	got, err := r.hashFile(ctx, to)
-	if err != nil || bytes.Equal(got, want) {
+	if same, err := r.haveSameBytes(ctx, from, to); err != nil || same {
 		return err
 	}
 	r.log.Warn("a half-written config drive is written again", "volume", to.Name, "host", r.hostName(to.Host))
 	r.begun[repairingDrive] = true
-	return r.streamFile(ctx, from, to, v)
+	return r.transfers().Run(ctx, transfer.Request{
+		From: transfer.Volume(from, v), To: to, Format: v.Format, Exact: true, Small: true,
+	})
 }
 
 // repairingDrive is in Runner.begun once the destination's config drive is known to need the source's.

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // backupSteps copy all disks of an instance to a store.
@@ -206,19 +207,12 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	store = r.tender().Verifying(store, b)
 	for n := range b.Disks {
 		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
-		at := r.journal().ScratchRef(token, n)
-		v, err := at.Get(ctx, h)
-		if err != nil {
+		err := backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
+			_, err := transfer.Download(ctx, h, r.journal().ScratchRef(token, n), w, progress)
 			return err
-		}
-		err = backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
-			return at.Download(ctx, h, w, func(done int64) { progress(done, v.FileBytes) })
 		})
 		if err != nil {
 			return err
-		}
-		if d.FileBytes != v.FileBytes {
-			return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, v.FileBytes, at.Name)
 		}
 	}
 	return nil

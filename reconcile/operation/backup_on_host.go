@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -10,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // staysOnHost reports whether the instance's host writes the backup by itself, as plain files.
@@ -29,7 +29,7 @@ type hostStore struct {
 
 // Checksum implements backup.Checksummer.
 func (s hostStore) Checksum(ctx context.Context, name string) (hypervisor.FileSum, error) {
-	return s.r.checksumFile(ctx, s.pool.Sibling(name))
+	return s.r.transfers().Checksum(ctx, s.pool.Sibling(name))
 }
 
 // packScratch has the host compress the temporary files into the files of the backup, which lie beside them.
@@ -45,7 +45,9 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 			err = r.packFile(ctx, from, to, d)
 		}
 		if err == nil {
-			err = r.describeFile(ctx, to, d)
+			var read state.DiskImage
+			read, err = r.verifyCopy(ctx, to, state.Disk{Role: d.Name, Bytes: d.Bytes}, transfer.Pieces)
+			d.Digest, d.FileBytes, d.StoredBytes = read.Digest, read.FileBytes, read.FileBytes
 		}
 		if err == nil {
 			err = r.deleteFile(ctx, from) // The next disk may need its room.
@@ -69,79 +71,7 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 		return err
 	}
 	room.reserve = min(room.reserve, room.free/4)
-	c := hypervisor.VolumeCopy{
-		From: hypervisor.Content{Path: from.Path(), Format: disk.CopyFormat}, Bytes: d.Bytes,
-		To:       hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
-		Compress: true, Full: !d.Incremental, BytesPerSecond: r.backupBandwidth(),
-	}
 	return r.whileRoomLasts(ctx, h, []scratchRoom{room}, false, func(ctx context.Context) error {
-		return h.CopyVolume(ctx, r.inst.UUID, c, r.copyProgress("compressing", d.Name))
+		return r.transfers().Compress(ctx, from, to, d.Name, d.Bytes, !d.Incremental)
 	})
-}
-
-// layersOnHost returns the files of layers if the hosts can make a volume of them by themselves, and otherwise nil.
-// They can't if they would need the room for those files on a host's own disk.
-func (r *Runner) layersOnHost(layers []layer, to disk.Ref) (files []disk.Ref) {
-	for _, l := range layers {
-		where := l.StoreNear(r.op.Backup.Store)
-		at := nearTo(disk.At(where.Host, where.Pool, backup.PlainFile(l.ID, l.n)), to)
-		if !l.Disks[l.n].IsPlain() || !isOpenToHosts(where) || areApart(at, to) && !disk.AreFiles(to.Pool) ||
-			len(files) > 0 && files[0].Sibling(at.Name) != at {
-			return nil
-		}
-		files = append(files, at)
-	}
-	return files
-}
-
-// restoreLayers checks the result of layersOnHost, and creates a volume of at least bytes from it.
-func (r *Runner) restoreLayers(ctx context.Context, layers []layer, files []disk.Ref, to content, bytes int64) error {
-	var staged int64
-	for _, l := range layers {
-		if err := r.checkLayer(ctx, l); err != nil {
-			return err
-		}
-		if areApart(files[0], to.Ref) {
-			staged += l.Disks[l.n].FileBytes
-		}
-	}
-	size := layers[0].Disks[layers[0].n].Bytes
-	err := r.checkRoomToRestore(ctx, to.Ref, staged+size)
-	if errors.Is(err, hypervisor.ErrNoSpace) { // The disk may be far from full.
-		var data int64
-		if data, err = r.measureLayers(ctx, files); err == nil {
-			err = r.checkRoomToRestore(ctx, to.Ref, staged+min(data, size))
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return r.createFilled(ctx, to, size, bytes, func() error { return r.fillFromLayers(ctx, files, size, to) })
-}
-
-// checkLayer reads a file of a backup. Damage in its recorded store is noted, so that the next restore chooses another.
-func (r *Runner) checkLayer(ctx context.Context, l layer) error {
-	where := l.StoreNear(r.op.Backup.Store)
-	store, err := r.openStore(ctx, where, false)
-	if err == nil {
-		err = backup.VerifyDisk(ctx, store, l.Backup, l.n)
-	}
-	if !errors.Is(err, backup.ErrDamaged) {
-		return err
-	}
-	if where.Same(l.Store) {
-		err = errors.Join(err, r.noteDamage(ctx, l.ID, err))
-	}
-	return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
-}
-
-// measureLayers returns the bytes that the data of files in one pool takes without compression.
-func (r *Runner) measureLayers(ctx context.Context, files []disk.Ref) (sum int64, err error) {
-	h, err := r.storageHostFor(ctx, files[0].Host, files[0].Pool)
-	for i := 0; i < len(files) && err == nil; i++ {
-		var bytes int64
-		bytes, err = h.MeasureCopy(ctx, files[i].Pool, files[i].Name)
-		sum += bytes
-	}
-	return sum, err
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -57,13 +55,6 @@ func (r *Runner) restoredChain() ([]*state.Backup, error) {
 	return chain, nil
 }
 
-// layerRef refers to the n-th temporary file from which a disk is merged.
-func layerRef(restored disk.Ref, n int) disk.Ref {
-	return restored.FileBeside(restored.Name + "." + strconv.Itoa(n) + ".layer")
-}
-
-func isLayer(name string) bool { return strings.HasSuffix(name, ".layer") }
-
 func fetchDisks(ctx context.Context, r *Runner) error {
 	if err := retireFiles(ctx, r); err != nil {
 		return err
@@ -89,52 +80,13 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 		format := before.PoolOf(one.To.Disk).Traits().Format
 		name := r.journal().RestoredName(one.To, token, format)
 		at := disk.Named(r.inst.Host, disk.HostPool(before.PoolOf(one.To.Disk)), name)
-		if err := r.fetchDisk(ctx, chain, one, at); err != nil {
+		if err := r.restoreDisk(ctx, chain, one, at); err != nil {
 			return fmt.Errorf("%s: %w", one.From.Name, err)
 		}
 		disks[one.To.Index].Path, disks[one.To.Index].Format = at.Path(), format
 	}
 	r.inst.Disks = disks
 	return r.remakeRelocated(ctx)
-}
-
-// layer is the n-th disk of a backup.
-type layer struct {
-	*state.Backup
-	n int
-}
-
-// layersOf returns the files that make up a disk of the first backup of a chain, down to a full copy.
-func layersOf(chain []*state.Backup, d state.BackupDisk) (all []layer, err error) {
-	for _, b := range chain {
-		n := slices.IndexFunc(b.Disks, d.Continues)
-		if n < 0 {
-			break
-		}
-		if all = append(all, layer{b, n}); !b.Disks[n].Incremental {
-			return all, nil
-		}
-	}
-	return nil, fmt.Errorf("%w: no full copy of it is in the chain of %s", ErrInvalid, chain[0].ID)
-}
-
-// fetchDisk makes the file that replaces one disk.
-func (r *Runner) fetchDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) error {
-	to := content{at, disk.TraitsOf(at.Pool).Format}
-	if s := r.op.Backup.Snapshot; s != nil {
-		if p, _ := s.Part(one.From.Name); p.Of.IsPlain() {
-			return r.restorePart(ctx, s, p, to, one.To.Bytes)
-		}
-		// Only a file with a checksum and of the size in the record is read like a backup.
-		if p, _ := s.Part(one.From.Name); !p.Pool.Traits().Files || s.Temporary || p.Disk.Bytes != p.Of.Bytes {
-			return r.copyPart(ctx, s, p, to, one.To.Bytes)
-		}
-	}
-	layers, _ := layersOf(chain, one.From) // loadDisk reports a broken chain.
-	if files := r.layersOnHost(layers, at); files != nil {
-		return r.restoreLayers(ctx, layers, files, to, one.To.Bytes)
-	}
-	return r.loadDisk(ctx, chain, one, to)
 }
 
 func relabelVolumes(ctx context.Context, r *Runner) error {

@@ -59,7 +59,7 @@ func copyDisks(ctx context.Context, r *Runner) error {
 		if err := r.takeFingerprint(ctx, r.refOf(r.op.From, r.inst.Disks[i])); err != nil {
 			return err
 		}
-		if err := r.copyDisk(ctx, i, r.refOf(r.op.To, to)); err != nil {
+		if err := r.copyToDest(ctx, i, r.refOf(r.op.To, to)); err != nil {
 			return err
 		}
 		return r.takeFingerprint(ctx, r.refOf(r.op.To, to))

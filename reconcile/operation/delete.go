@@ -111,7 +111,7 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
 	}
 	if !disk.AreFiles(at.Pool) {
-		if err := r.endCopiesInto(ctx, h, at); err != nil {
+		if err := r.transfers().EndCopiesInto(ctx, h, at); err != nil {
 			return err
 		}
 	}

@@ -2,11 +2,11 @@ package operation
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -40,8 +40,8 @@ func (r *Runner) findEarlierSnapshot(
 }
 
 func (r *Runner) hasDigest(ctx context.Context, at spec.Address, file Image) bool {
-	sum, err := r.hashFile(ctx, disk.At(at, r.inst.Pool, file.Path))
-	return err == nil && fmt.Sprintf("sha256:%x", sum) == file.Digest
+	read, err := r.transfers().Read(ctx, disk.At(at, r.inst.Pool, file.Path), transfer.SHA256)
+	return err == nil && read.Digest == file.Digest
 }
 
 // isUsedBy reports whether a file was precached, or backs a root disk, as an image of a stack. An instance's digest

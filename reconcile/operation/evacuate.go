@@ -110,7 +110,7 @@ func (r *Runner) replaceLooseDrive(ctx context.Context) error {
 		return err
 	}
 	err := r.createDestFiles(ctx, func(_ int, to state.Disk) error {
-		return r.createDisk(ctx, content{r.refOf(r.op.To, to), to.Format}, to.Bytes, Image{})
+		return r.createDisk(ctx, r.refOf(r.op.To, to), to.Format, to.Bytes, Image{})
 	})
 	if err == nil {
 		err = atDest(rewriteConfigDrive)(ctx, r)

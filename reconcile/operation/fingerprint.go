@@ -62,7 +62,7 @@ func (r *Runner) idleMark(ctx context.Context, h hypervisor.Host, host spec.Addr
 }
 
 // takeFingerprint remembers the present state of a file for commitFingerprints. Fingerprint a source before it is
-// streamed, or right after the hypervisor has copied it, which locks the file and may write its metadata.
+// copied.
 func (r *Runner) takeFingerprint(ctx context.Context, at disk.Ref) (err error) {
 	r.fingerprints[at], err = r.fingerprint(ctx, at)
 	return err

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -256,66 +256,18 @@ func (r *Runner) copyBorrowed(ctx context.Context, i int, v hypervisor.Volume) e
 	if err := r.commitStep(ctx, journal.FileStep(journal.StepFree, i, token)); err != nil {
 		return err
 	}
-	if err := r.createCopy(ctx, i, to, v); err != nil {
-		return err
-	}
-	if err := r.streamFile(ctx, r.refOf(r.op.From, d), to, v); err != nil {
+	from := transfer.Volume(r.refOf(r.op.From, d), v)
+	from.ReadOnly = true
+	if err := r.sendToDest(ctx, i, from, to); err != nil {
 		return err
 	}
 	return r.commitStep(ctx, journal.FileStep(journal.StepWhole, i, token))
 }
 
 func (r *Runner) checkSameContent(ctx context.Context, from, to disk.Ref) error {
-	want, err := r.hashFile(ctx, from)
-	if err != nil {
-		return err
-	}
-	got, err := r.hashFile(ctx, to)
-	if err != nil || bytes.Equal(got, want) {
+	if same, err := r.haveSameBytes(ctx, from, to); err != nil || same {
 		return err
 	}
 	return fmt.Errorf("%s has another file %s than %s, which novaplan leaves alone: make them equal, or take it "+
 		"out of the guest", r.hostName(to.Host), to.Path(), r.hostName(from.Host))
-}
-
-// copyFlattened copies a found disk of a stopped guest together with its backing files, which the destination lacks and
-// which other guests may share.
-func (r *Runner) copyFlattened(ctx context.Context, i int, to disk.Ref, like hypervisor.Volume) error {
-	token := r.lastAttempt()
-	flat := r.journal().FlatCopy(i, token)
-	if err := r.commitStep(ctx, journal.FileStep(journal.StepFlat, i, token)); err != nil {
-		return err
-	}
-	if err := r.flatten(ctx, r.inst.Disks[i], flat, like); err != nil {
-		return err
-	}
-	if err := r.takeFingerprint(ctx, r.refOf(r.op.From, r.inst.Disks[i])); err != nil {
-		return err
-	}
-	v, err := r.readFile(ctx, flat)
-	if err != nil {
-		return err
-	}
-	if err := r.createCopy(ctx, i, to, v); err != nil {
-		return err
-	}
-	if err := r.fillCopy(ctx, i, flat, to, v); err != nil {
-		return err
-	}
-	return r.deleteFile(ctx, flat)
-}
-
-// flatten has a host merge a disk of a stopped guest and its backing files into a new qcow2 file.
-func (r *Runner) flatten(ctx context.Context, d state.Disk, into disk.Ref, like hypervisor.Volume) error {
-	like.BackingPath = ""
-	if err := r.createLike(ctx, into, like); err != nil {
-		return err
-	}
-	h, err := r.claimedHost(ctx, into.Host)
-	if err != nil {
-		return err
-	}
-	_, err = h.CopyDisk(ctx, r.inst.UUID, d.Path, into.Path(),
-		func(now hypervisor.JobProgress) { r.reportBytes("merging "+disk.NameOf(d.Path), now) })
-	return err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -83,13 +84,13 @@ func (r *Runner) bringImage(ctx context.Context, dest hypervisor.Host, image spe
 func (r *Runner) copyNearby(
 	ctx context.Context, dest hypervisor.Host, near *nearbyImage, image spec.Image,
 ) (Image, error) {
-	sum, size, err := r.hashVolume(ctx, near.host, near.at, "reading "+near.at.Name)
+	from := transfer.File{At: near.at, Volume: hypervisor.Volume{Format: near.Format, Bytes: near.Bytes}}
+	file, err := transfer.ReadAsImage(ctx, near.host, from, r.transferProgress("reading "+near.at.Name))
 	if err != nil {
 		return Image{}, err
 	}
-	if fmt.Sprintf("sha256:%x", sum) != image.Content() {
+	if file.Digest != image.Content() {
 		return Image{}, fmt.Errorf("%s has other content than %s", near.Path, image.Address)
 	}
-	base := hypervisor.Volume{Name: near.at.Name, Format: near.Format, Bytes: near.Bytes, FileBytes: size}
-	return r.sendBase(ctx, dest, near.host, near.at, base, sum, image.Address)
+	return r.cacheFile(ctx, dest, file, near.at.Name, image.Address)
 }

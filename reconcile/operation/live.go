@@ -108,7 +108,7 @@ func prepareDest(ctx context.Context, r *Runner) error {
 	return r.createDestFiles(ctx, func(i int, to state.Disk) error {
 		from := r.inst.Disks[i]
 		if from.Role == string(hypervisor.DiskConfig) {
-			return r.copyDisk(ctx, i, r.refOf(r.op.To, to))
+			return r.copyToDest(ctx, i, r.refOf(r.op.To, to))
 		}
 		v, err := r.describeDisk(ctx, r.refOf(r.op.From, from), from)
 		if err != nil {

@@ -85,7 +85,7 @@ func (r *Runner) remakeIfLost(ctx context.Context, d state.Disk) error {
 		if exists, err := r.fileExists(ctx, at); err != nil || exists {
 			return err
 		}
-		return r.createDisk(ctx, content{at, d.Format}, d.Bytes, Image{})
+		return r.createDisk(ctx, at, d.Format, d.Bytes, Image{})
 	}
 	return r.ensureVolume(ctx, d, Image{})
 }

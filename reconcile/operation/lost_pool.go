@@ -17,7 +17,7 @@ func (r *Runner) remakeRelocated(ctx context.Context) error {
 		}
 		at := r.journal().RelocatedRef(i, r.lastAttempt())
 		r.inst.Disks[i].Path = at.Path()
-		err := r.createDisk(ctx, content{at, d.Format}, d.Bytes, Image{})
+		err := r.createDisk(ctx, at, d.Format, d.Bytes, Image{})
 		if err == nil && d.Role == string(hypervisor.DiskConfig) {
 			err = rewriteConfigDrive(ctx, r)
 		}

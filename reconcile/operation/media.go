@@ -101,9 +101,8 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 	}
 	got, err := r.fetchMedium(fetching, to, d)
 	if errors.Is(err, ErrImage) && there.Path != "" {
-		got, err = r.copyBase(ctx, h, hypervisor.Volume{
-			Name: disk.NameOf(there.Path), Format: mediumFormat, Bytes: there.Bytes,
-		}, d.Medium.Image)
+		from := disk.Named(r.op.From, r.cachePool(), disk.NameOf(there.Path))
+		got, err = r.copyBase(ctx, h, from, hypervisor.Volume{Format: mediumFormat, Bytes: there.Bytes}, d.Medium.Image)
 	}
 	if err == nil && got.Uploaded && r.uploaded == nil && r.op.Action == state.Create {
 		r.uploaded = &state.CachedImage{Host: to, Pool: r.inst.Pool.ImagePool(), Volume: disk.NameOf(got.Path)}

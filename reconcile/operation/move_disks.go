@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // moveDisksSteps move an instance's own disks, or one volume, to another pool. A volume that no instance has may also
@@ -90,8 +91,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 			return err
 		}
 	}
-	from := r.refOf(r.inst.Host, old)
-	v, err := r.describeDisk(ctx, from, old)
+	v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, old), old)
 	if err != nil {
 		return err
 	}
@@ -107,35 +107,12 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 	if active {
 		return r.mirror(ctx, i, c, v)
 	}
-	if err = r.copyStoppedDisk(ctx, old, r.journal().CopyRef(c), v); err == nil {
+	to := transfer.Request{To: r.journal().CopyRef(c), Format: c.Format, Exact: true}
+	if err = r.copyStoppedDisk(ctx, r.inst.Host, old, to); err == nil {
 		err = r.commitFingerprintsOf(ctx, c.Token)
 	}
 	r.begun[journal.StepCopied+c.Token] = err == nil
 	return err
-}
-
-// copyStoppedDisk copies a disk that nothing uses, and takes its fingerprint.
-func (r *Runner) copyStoppedDisk(ctx context.Context, old state.Disk, to disk.Ref, v hypervisor.Volume) error {
-	from := r.refOf(r.inst.Host, old)
-	if v.BackingPath != "" && disk.AreFiles(from.Pool, to.Pool) {
-		if err := r.flatten(ctx, old, to, v); err != nil {
-			return err
-		}
-		return r.takeFingerprint(ctx, from)
-	}
-	if err := r.takeFingerprint(ctx, from); err != nil {
-		return err
-	}
-	if !disk.AreFiles(from.Pool, to.Pool) {
-		return r.copyContent(ctx, content{from, old.Format}, content{to, disk.TraitsOf(to.Pool).Format}, 0)
-	}
-	if disk.IsSparseRaw(v) { // QEMU skips the holes, which a stream would carry as zeros.
-		return r.copyContent(ctx, content{from, v.Format}, content{to, v.Format}, 0)
-	}
-	if err := r.createLike(ctx, to, v); err != nil {
-		return err
-	}
-	return r.streamFile(ctx, from, to, v)
 }
 
 // isCopyOutdated reports whether disk i is known to have been written since c was made. A mirror has no fingerprint,

@@ -251,3 +251,12 @@ func cleanOldPool(ctx context.Context, r *Runner) error {
 	}
 	return deleteOldFiles(ctx, r)
 }
+
+// renameTo returns the change that gives a domain the disk to in place of a volume.
+func renameTo(from string, to state.Disk) hypervisor.DiskRename {
+	rename := hypervisor.DiskRename{From: from, To: to.Path}
+	if !hypervisor.TypeOf(from).Traits().Files || !hypervisor.TypeOf(to.Path).Traits().Files {
+		rename.Format = to.Format
+	}
+	return rename
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -213,7 +214,5 @@ func (r *Runner) readCopy(ctx context.Context, from disk.Ref) (disk.File, error)
 			return disk.File{}, errors.Join(errors.New("it may be incomplete"), err)
 		}
 	}
-	sum, size, err := r.hashVolume(ctx, h, from, "reading "+from.Name)
-	v.FileBytes = size
-	return streamBase(h, from, v, sum), err
+	return transfer.ReadAsImage(ctx, h, transfer.File{At: from, Volume: v}, r.transferProgress("reading "+from.Name))
 }

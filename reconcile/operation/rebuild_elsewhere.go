@@ -86,7 +86,7 @@ func createFreshDisks(ctx context.Context, r *Runner) error {
 		case hypervisor.DiskRoot:
 			image = r.backing
 		}
-		return r.createDisk(ctx, content{r.refOf(r.op.To, to), to.Format}, to.Bytes, image)
+		return r.createDisk(ctx, r.refOf(r.op.To, to), to.Format, to.Bytes, image)
 	})
 }
 

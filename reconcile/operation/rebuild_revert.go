@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // revertRebuildSteps return an instance to the disks that a rebuild or a restore moved to the trash. Its current ones
@@ -114,7 +114,7 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 			continue
 		}
 		to := r.refOf(r.inst.Host, d.Disk).Sibling(r.journal().RestoredName(d, r.lastAttempt(), d.Format))
-		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, content{to, d.Format}, d.Bytes); err != nil {
+		if err := r.copyFromTrash(ctx, r.op.Swaps[at].Trash, to, d.Disk); err != nil {
 			return fmt.Errorf("%s: %w", d.Name, err)
 		}
 		disks[d.Index].Path = to.Path()
@@ -123,8 +123,8 @@ func copyOldDisks(ctx context.Context, r *Runner) error {
 	return r.commitStep(ctx, state.StepCopied)
 }
 
-// copyFromTrash copies the disk of an entry to a new volume, which is to have a size.
-func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes int64) error {
+// copyFromTrash copies the disk of an entry to a new volume, which is to be the disk d.
+func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d state.Disk) error {
 	trash, ok := r.env.Record.State().Trash.Get(id)
 	if !ok {
 		return fmt.Errorf("%w: it is no longer in the trash", ErrInvalid)
@@ -135,32 +135,24 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to content, bytes
 		from.Host = r.inst.Host
 	}
 	v, err := r.readOldDisk(ctx, from, old)
+	if err != nil {
+		return err
+	}
+	req := transfer.Request{From: sourceOf(from, v, old), To: to, Format: d.Format, Create: r.createLike, Exact: true}
 	switch {
-	case err == nil && !disk.AreFiles(from.Pool, to.Pool):
-		return r.copyContent(ctx, content{from, old.Format}, to, bytes)
-	case err != nil, v.BackingPath == "":
-	case r.inst.Found != nil: // Only a domain that has the disk can merge its chain.
-		err = fmt.Errorf("%w: %s has the backing file %s, which only %s has: %s, then revert it",
-			ErrInvalid, old.Path, v.BackingPath, r.hostName(from.Host),
-			advise.Command("migrate -to %s %s", r.hostName(from.Host), r.address()))
-	default:
-		err = r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath)))
+	case !disk.AreFiles(from.Pool, to.Pool):
+		req.Bytes = d.Bytes
+	case v.BackingPath != "" && r.inst.Found == nil: // The backing files of an adopted guest's disk are merged.
+		if err := r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath))); err != nil {
+			return err
+		}
+		req.Backing = r.backing.Path
 	}
-	if err != nil {
-		return err
+	err = r.transfers().Run(ctx, req)
+	if errors.Is(err, hypervisor.ErrNoSpace) {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	needed, free, err := r.measureRoomBeside(ctx, to.Ref, nil, v.Allocated)
-	if err == nil && needed > free {
-		err = fmt.Errorf("%w: %w: its copy takes %d MiB, pool %s has %d left",
-			ErrInvalid, hypervisor.ErrNoSpace, needed/mib, to.Pool.Path, free/mib)
-	}
-	if err == nil {
-		err = r.createLike(ctx, to.Ref, v)
-	}
-	if err != nil {
-		return err
-	}
-	return r.streamFile(ctx, from, to.Ref, v)
+	return err
 }
 
 // provideOldImage makes the previous root disk's backing image available in the instance's pool.
@@ -175,22 +167,8 @@ func (r *Runner) provideOldImage(ctx context.Context, at disk.Ref) error {
 	}
 	got, err := r.findSameImage(ctx, dest, base)
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		got, err = r.copyOldImage(ctx, at, base, dest)
+		got, err = r.copyBase(ctx, dest, at, base, r.inst.Image)
 	}
 	r.backing = got
 	return err
-}
-
-func (r *Runner) copyOldImage(
-	ctx context.Context, at disk.Ref, base hypervisor.Volume, dest hypervisor.Host,
-) (Image, error) {
-	source, err := r.host(ctx, at.Host)
-	if err != nil {
-		return Image{}, err
-	}
-	sum, err := r.hashFile(ctx, at)
-	if err != nil {
-		return Image{}, err
-	}
-	return r.sendBase(ctx, dest, source, at, base, sum, r.inst.Image)
 }

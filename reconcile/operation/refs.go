@@ -2,10 +2,7 @@ package operation
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -28,7 +25,7 @@ func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (h
 }
 
 // hostToCreate returns the host through which to create a file. It fails for one that the journal doesn't know, which
-// no undo would retire. Layers are retired with the file that they are for.
+// no undo would retire. Package transfer keeps track of its temporary files.
 func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {
 	if !r.journal().IsDisk(at) && !isLayer(at.Name) {
 		if _, made := r.journal().EntryOf(at); !made {
@@ -42,7 +39,7 @@ func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host
 // image that prepareBacking has provided, if any. A complete copy must follow; see disk.Ref.Create.
 func (r *Runner) createLike(ctx context.Context, at disk.Ref, like hypervisor.Volume) error {
 	if like.BackingPath != "" && disk.TraitsOf(at.Pool).Overlays {
-		return r.createDisk(ctx, content{at, like.Format}, like.Bytes, r.backing)
+		return r.createDisk(ctx, at, like.Format, like.Bytes, r.backing)
 	}
 	return r.createEmpty(ctx, at, like.Format, like.Bytes)
 }
@@ -59,54 +56,14 @@ func (r *Runner) createEmpty(ctx context.Context, at disk.Ref, format string, by
 }
 
 // createDisk creates a disk of a new name that is fit for a guest: a clone of an image, or blank for the zero Image.
-func (r *Runner) createDisk(ctx context.Context, at content, bytes int64, image Image) error {
-	h, err := r.hostToCreate(ctx, at.Ref)
+func (r *Runner) createDisk(ctx context.Context, at disk.Ref, format string, bytes int64, image Image) error {
+	h, err := r.hostToCreate(ctx, at)
 	if err != nil {
 		return err
 	}
-	made, err := at.Clone(ctx, h, image, at.format, bytes)
+	made, err := at.Clone(ctx, h, image, format, bytes)
 	r.warnIfExposed(made)
 	return err
-}
-
-// streamFile streams the file v into another through this process, and verifies the copy. Nothing may be writing to
-// it. An overlay is rebased onto the destination's image, which may have a different name.
-func (r *Runner) streamFile(ctx context.Context, from, to disk.Ref, v hypervisor.Volume) error {
-	source, err := r.storageHostFor(ctx, from.Host, from.Pool)
-	if err != nil {
-		return err
-	}
-	dest, err := r.storageHostFor(ctx, to.Host, to.Pool)
-	if err != nil {
-		return err
-	}
-	d := startDownload(ctx, source, from)
-	defer d.Close()
-	var content io.Reader = d
-	if v.BackingPath != "" && v.BackingPath != r.backing.Path {
-		rebased, err := disk.Rebase(d, v.BackingPath, r.backing.Path)
-		if err != nil {
-			return fmt.Errorf("%s on %s: %w", v.Name, r.hostName(from.Host), err)
-		}
-		content = rebased
-	}
-	progress := r.transferProgress("copying " + v.Name)
-	err = to.Upload(ctx, dest, content, v.FileBytes, func(n int64) { progress(n, v.FileBytes) })
-	if err != nil {
-		return errors.Join(d.failure(), err)
-	}
-	return nil
-}
-
-// hashFile reads a whole file and returns its SHA-256.
-func (r *Runner) hashFile(ctx context.Context, at disk.Ref) ([]byte, error) {
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err != nil {
-		return nil, err
-	}
-	sum, progress := sha256.New(), r.transferProgress("comparing "+at.Name)
-	err = at.Download(ctx, h, sum, func(n int64) { progress(n, 0) })
-	return sum.Sum(nil), err
 }
 
 // moveLabel labels the file that a volume has on a host, and deletes the label of the file that it had before.

@@ -24,6 +24,49 @@ var volumeCalls = []string{
 	"GetVolume", "CreateVolume", "ResizeVolume", "UploadVolume", "UploadCompared", "DownloadVolume", "SendVolume",
 }
 
+// copyCalls are the methods of a host or a disk.Ref that carry the data of a volume. CopyDisk is for snapshots, which
+// are taken of a guest that may run.
+var copyCalls = map[string][]string{
+	"CopyVolume": nil, "SendVolume": nil, "LoadCopies": nil, "ChecksumFile": nil, "CopyFrom": nil, "Send": nil,
+	"Download": nil, "Upload": nil, "CopyDisk": {"snapshot.go", "snapshot_disks.go"},
+}
+
+// Each copy of its own would choose a route, check room, compare and warn in its own way.
+func TestOperationsLeaveIdleDisksToTransfer(t *testing.T) {
+	names, err := filepath.Glob("*.go")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("found no source files: %v", err)
+	}
+	files := token.NewFileSet()
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "timed") || strings.HasPrefix(name, "firmware") {
+			continue
+		}
+		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			if call, ok := node.(*ast.CallExpr); ok && copiesData(call, name) {
+				t.Errorf("%s: copy through package transfer", files.Position(node.Pos()))
+			}
+		}
+	}
+}
+
+func copiesData(call *ast.CallExpr, file string) bool {
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	if pkg, ok := method.X.(*ast.Ident); ok && pkg.Name == "transfer" {
+		return false
+	}
+	allowed, copies := copyCalls[method.Sel.Name]
+	isRefLoad := method.Sel.Name == "Load" && len(call.Args) > 1 // Those of package sync take less.
+	return isRefLoad || copies && !slices.Contains(allowed, file)
+}
+
 // An operation that assumes files in a directory would have to be edited for each new type of pool.
 func TestOperationsLeaveStorageToBackends(t *testing.T) {
 	names, err := filepath.Glob("*.go")

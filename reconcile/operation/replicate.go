@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // replicateSteps copy the images of a shelved instance to a second host, as an unshelve there would. The copies get no
@@ -44,11 +45,12 @@ func verifyReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
 	}
 	r.images = nil
 	for i, d := range files {
-		read, err := r.verifyCopy(ctx, r.pool(), d)
+		want := s.Images[i].Digest
+		read, err := r.verifyCopy(ctx, r.journal().InPool(r.inst.Host, disk.NameOf(d.Path)), d, r.digestsLike(want))
 		if err != nil {
 			return err
 		}
-		if want := s.Images[i].Digest; want != "" && read.Digest != want {
+		if want != "" && read.Digest != want {
 			return fmt.Errorf("%w: %s on %s has the checksum %s, not %s",
 				ErrImage, d.Path, r.hostName(r.op.To), read.Digest, want)
 		}

@@ -60,7 +60,7 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 	case err != nil:
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	case !exists:
-		if err := r.createDisk(ctx, content{at, drive.Format}, drive.Bytes, Image{}); err != nil {
+		if err := r.createDisk(ctx, at, drive.Format, drive.Bytes, Image{}); err != nil {
 			return err
 		}
 	}

@@ -123,7 +123,7 @@ func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int,
 		if into, ok := r.op.Backup.Into[from.Name]; ok && into == i {
 			return atDest(func(ctx context.Context, r *Runner) error {
 				one := state.Replacement{From: from, To: state.NamedDisk{Disk: to}}
-				if err := r.fetchDisk(ctx, chain, one, at); err != nil {
+				if err := r.restoreDisk(ctx, chain, one, at); err != nil {
 					return fmt.Errorf("%s: %w", from.Name, err)
 				}
 				return nil
@@ -133,7 +133,7 @@ func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int,
 	if to.Role == string(hypervisor.DiskConfig) {
 		return r.writeDestConfigDrive(ctx, to)
 	}
-	return r.createDisk(ctx, content{at, to.Format}, to.Bytes, Image{})
+	return r.createDisk(ctx, at, to.Format, to.Bytes, Image{})
 }
 
 // startRestored starts the guest at the destination, where it now belongs. A refusal ends the operation, because an

@@ -135,9 +135,12 @@ func (r *Runner) deleteWithCompanions(ctx context.Context, f journal.File) error
 	return r.deleteEntry(ctx, f)
 }
 
-// deleteLayers deletes the temporary files that a file was being merged from. Only a listing tells their number.
+func isLayer(name string) bool { return strings.HasSuffix(name, ".layer") }
+
+// deleteLayers deletes the temporary files that an earlier release was merging a file from, and named after that file.
+// Only a listing tells their number.
 func (r *Runner) deleteLayers(ctx context.Context, at disk.Ref) error {
-	first := layerRef(at, 0)
+	first := at.FileBeside("")
 	h, err := r.storageHostFor(ctx, at.Host, first.Pool)
 	if err != nil {
 		return err

@@ -7,69 +7,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
-
-// OpenPool returns a connection to a host on which a pool is usable.
-type OpenPool func(hypervisor.Pool) (hypervisor.Host, error)
-
-// CopyBytes returns the most that QEMU's copies of disks take. Those include the backing files, and are not compressed.
-// If the disks fit into free bytes even when they are full, it returns their sizes and looks no closer.
-func CopyBytes(ctx context.Context, open OpenPool, in *state.Instance, disks []state.Disk, free int64) (int64, error) {
-	var full, needed int64
-	files := make([]hypervisor.Volume, len(disks))
-	for i, d := range disks {
-		at := disk.At(in.Host, in.PoolOf(d), d.Path)
-		h, err := open(at.Pool)
-		if err == nil {
-			files[i], err = at.Get(ctx, h)
-		}
-		if err != nil {
-			return 0, err
-		}
-		files[i] = disk.Unmask(files[i], d.Format)
-		full += fullCopyBytes(files[i])
-	}
-	if full <= free {
-		return full, nil
-	}
-	for i, v := range files {
-		bytes, err := measureChain(ctx, open, disk.At(in.Host, in.PoolOf(disks[i]), disks[i].Path), v)
-		if err != nil {
-			return 0, err
-		}
-		needed += min(bytes, fullCopyBytes(v))
-	}
-	return needed, nil
-}
-
-// fullCopyBytes returns the file size of a fully allocated qcow2 copy of v, with its tables.
-func fullCopyBytes(v hypervisor.Volume) int64 { return v.Bytes + v.Bytes/4096 + emptyFileBytes }
-
-// measureChain adds up the data of v and its backing files, as far as those are files that the host can describe.
-func measureChain(ctx context.Context, open OpenPool, at disk.Ref, v hypervisor.Volume) (int64, error) {
-	var sum int64
-	h, err := open(at.Pool)
-	for seen := map[string]bool{}; err == nil; {
-		bytes := v.Allocated
-		if disk.HasHeader(v.Format) || !disk.AreFiles(at.Pool) {
-			if bytes, err = h.MeasureCopy(ctx, at.Pool, v.Name); err != nil {
-				return 0, err
-			}
-		}
-		sum += bytes
-		if seen[v.BackingPath] || !disk.HasBackingFile(v) {
-			break
-		}
-		seen[v.BackingPath], at = true, at.Backing(v)
-		if h, err = open(at.Pool); err == nil {
-			v, err = at.Get(ctx, h)
-		}
-		if err != nil && !isUnanswered(err) {
-			return sum, nil
-		}
-	}
-	return sum, err
-}
 
 // checkRoomForCopies fails if QEMU's copies of the disks don't fit into a pool of the instance's host.
 func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
@@ -125,6 +64,6 @@ func (r *Runner) measureRoomBeside(
 		return other, pool.Available, nil
 	}
 	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return r.storageHostFor(ctx, r.inst.Host, p) }
-	needed, err = CopyBytes(ctx, open, r.inst, disks, pool.Available-other)
+	needed, err = transfer.CopyBytes(ctx, open, r.inst, disks, pool.Available-other)
 	return needed + other, pool.Available, err
 }

@@ -68,7 +68,7 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 		o.TryOtherHost = false // Only the text of the original error was kept.
 		return o
 	}
-	r.endConversions(ctx)
+	r.transfers().CleanUp(ctx)
 	if err := r.runAbortable(ctx, seq, r.checkBeforeSteps); err != nil {
 		return r.handleFailure(ctx, seq, 0, err)
 	}
@@ -351,7 +351,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		}
 		reached, left = nil, r.strandedDisks(r.op.To)
 	}
-	r.endConversions(ctx)
+	r.transfers().CleanUp(ctx)
 	for i := len(reached) - 1; i >= 0 && !r.isCommitted(stepUndone); i-- {
 		s := reached[i]
 		if s.Undo == nil || !r.resumed && !r.begun[s.Name] {

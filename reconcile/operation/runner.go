@@ -54,7 +54,6 @@ type Runner struct {
 
 	observed *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
 	route    *hypervisor.Route   // the route of a live migration, once it is found
-	relaying bool                // a cold migration has found that its disks can't go from host to host
 	startErr error               // the error with which a cold migration's destination refused the start
 	snapshot *state.DiskSnapshot // the verified snapshot of the root disk
 	images   []state.DiskImage   // the verified images of a shelved instance's disks

@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // shelveSteps copy an instance's disks into images and remove its domain. The disks are unchanged until finishing the
@@ -86,30 +87,10 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ImagePool())
-	if err != nil {
-		return err
-	}
-	tokens := r.journal().Attempts()
-	token, disks := tokens[len(tokens)-1], r.journal().DataDisks()
+	token, disks := r.lastAttempt(), r.journal().DataDisks()
 	for i, image := range r.journal().DiskImages(token) {
-		from, to := r.refOf(r.inst.Host, disks[i]), disk.At(r.inst.Host, r.op.Pool, image.Path)
-		if !disk.AreFiles(from.Pool, to.Pool) {
-			if err := r.copyStoppedDisk(ctx, disks[i], to, hypervisor.Volume{}); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := r.createEmpty(ctx, to, image.Format, image.Bytes); err != nil {
-			return err
-		}
-		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, to.Path(), func(now hypervisor.JobProgress) {
-			r.reportBytes("copying its "+image.Role+" disk", now)
-		})
-		if err == nil {
-			err = r.takeFingerprint(ctx, from)
-		}
-		if err != nil {
+		to := transfer.Request{To: disk.At(r.inst.Host, r.op.Pool, image.Path), Format: image.Format}
+		if err := r.copyStoppedDisk(ctx, r.inst.Host, disks[i], to); err != nil {
 			return err
 		}
 	}
@@ -135,11 +116,20 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 	}
 	r.images = nil
 	for _, image := range r.journal().DiskImages(tokens[len(tokens)-1]) {
-		read, err := r.verifyCopy(ctx, r.journal().ImagePool(), image)
+		at := disk.At(r.inst.Host, r.op.Pool, image.Path)
+		read, err := r.verifyCopy(ctx, at, image, r.digestsSince(state.LevelDrift))
 		if err != nil {
 			return err
 		}
 		r.images = append(r.images, read)
 	}
 	return nil
+}
+
+// digestsLike returns the algorithm of a shelved image's digest. An image that a guest may have written to has none.
+func (r *Runner) digestsLike(digest string) transfer.Algorithm {
+	if digest == "" {
+		return r.digestsSince(state.LevelDrift)
+	}
+	return transfer.AlgorithmOf(digest)
 }

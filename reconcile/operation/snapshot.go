@@ -3,10 +3,8 @@ package operation
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -141,7 +140,7 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	if !ok {
 		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	read, err := r.verifyOnHost(ctx, r.pool(), image)
+	read, err := r.verifyCopy(ctx, r.refOf(r.inst.Host, image), image, r.digestsSince(state.LevelRealSize))
 	if err != nil {
 		return err
 	}
@@ -175,6 +174,16 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	return r.noteGuest(ctx)
 }
 
+// snapshotDigest returns the digest of a snapshot that its host has read. It repeats the digits of the checksum,
+// unless a cloud client has asked for the snapshot: those compare their downloads with the SHA-256 of the whole file.
+func (r *Runner) snapshotDigest(ctx context.Context, read state.DiskImage) (string, error) {
+	if _, isClients := r.env.Record.State().Objects.Get(string(r.op.Snapshot.Address)); !isClients {
+		return "sha256:" + strings.TrimPrefix(read.Digest, state.PieceDigestPrefix), nil
+	}
+	read, err := r.verifyCopy(ctx, r.refOf(r.inst.Host, read.Disk), read.Disk, transfer.SHA256)
+	return read.Digest, err
+}
+
 // hardwareProperties returns the image properties that a copy of the instance needs to boot. An adopted guest has no
 // image, so its domain tells them.
 func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, error) {
@@ -202,41 +211,6 @@ func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, err
 		properties["hw_disk_bus"] = "sata"
 	}
 	return properties, err
-}
-
-// verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies
-// it from then on. Of a volume that is no file it checks only the size, because its zeros would be read too.
-func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image state.Disk) (state.DiskImage, error) {
-	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
-	if err != nil {
-		return state.DiskImage{}, err
-	}
-	at := disk.Named(r.inst.Host, pool, disk.NameOf(image.Path))
-	v, err := at.Get(ctx, h)
-	if err != nil {
-		return state.DiskImage{}, err
-	}
-	if !disk.AreFiles(pool) {
-		if v.Bytes < image.Bytes {
-			err = fmt.Errorf("the copy of the %s disk has %d bytes, not %d", image.Role, v.Bytes, image.Bytes)
-		}
-		return state.DiskImage{Disk: image, FileBytes: v.FileBytes}, err
-	}
-	sum, head := sha256.New(), &disk.HeaderWriter{}
-	read := &countingWriter{Writer: io.MultiWriter(sum, head)}
-	progress := r.transferProgress("verifying the copy")
-	if err := at.Download(ctx, h, read, func(n int64) { progress(n, v.FileBytes) }); err != nil {
-		return state.DiskImage{}, err
-	}
-	size, err := head.Inspect()
-	switch {
-	case err != nil:
-		return state.DiskImage{}, fmt.Errorf("the copy of the %s disk: %w", image.Role, err)
-	case size != image.Bytes || read.n != v.FileBytes:
-		return state.DiskImage{}, fmt.Errorf("the copy of the %s disk has %d bytes for a disk of %d, not %d for %d",
-			image.Role, read.n, size, v.FileBytes, image.Bytes)
-	}
-	return state.DiskImage{Disk: image, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil)), FileBytes: read.n}, nil
 }
 
 // ensureSnapshotImage makes a snapshot usable as a backing file in the instance's pool on a host. In its own pool the
@@ -274,19 +248,16 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 func (r *Runner) cacheSnapshot(
 	ctx context.Context, h hypervisor.Host, to spec.Address, s *state.DiskSnapshot,
 ) (Image, error) {
-	from, pool := content{disk.At(s.Host, s.Pool, s.Disk.Path), s.Disk.Format}, r.cachePool()
+	pool := r.cachePool()
 	format := disk.TraitsOf(pool).Format
 	// The copy outlasts this call while other operations wait for it, so it gets a runner of its own.
-	copier := *r
-	copier.claimChecked, copier.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
-	copier.inst = nil // Its steps leave the recorded instance alone.
+	own := *r
+	own.claimChecked, own.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
+	own.inst = nil // Its steps leave the recorded instance alone.
 	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
-		var err error
-		if into := (content{disk.Named(to, pool, volume), format}); s.Checksum == "" {
-			err = copier.fillContent(ctx, from, into)
-		} else {
-			err = copier.fillFromPart(ctx, s, s.AllParts()[0], into)
-		}
+		err := own.transfers().Run(ctx, transfer.Request{
+			From: own.snapshotSource(s, s.AllParts()[0]), To: disk.Named(to, pool, volume), Format: format,
+		})
 		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
 			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
 		}
@@ -315,10 +286,7 @@ func (r *Runner) sendSnapshot(
 	if _, err := source.EnsurePool(ctx, at.Pool); err != nil {
 		return Image{}, fmt.Errorf("%s is on %s: %w", s.Address, r.hostName(from), err)
 	}
-	sum, err := hex.DecodeString(strings.TrimPrefix(s.Digest, "sha256:"))
-	if err != nil {
-		return Image{}, fmt.Errorf("%w: checksum of %s: %w", ErrImage, s.Address, err)
-	}
-	file := hypervisor.Volume{Name: at.Name, Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes}
-	return r.sendBase(ctx, h, source, at, file, sum, s.Address)
+	r.warn(transfer.OldDigest.Warning(at.Name))
+	v := hypervisor.Volume{Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes}
+	return r.cacheFile(ctx, h, transfer.AsImage(source, transfer.File{At: at, Volume: v}, s.Digest), at.Name, s.Address)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // snapshotDisksSteps take a snapshot of a whole guest, or of one volume. An unattached volume has no domain.
@@ -52,11 +53,11 @@ func takeParts(ctx context.Context, r *Runner) error {
 	case p.IsInstant():
 		err = h.SnapshotVolume(ctx, r.inst.UUID, p.To.Path())
 	default:
-		err = r.fillContent(ctx, content{p.From, p.Format}, content{p.To, p.Snapshot().Format})
+		err = r.fillPart(ctx, p, p.From, p.Format)
 	}
 	for _, p := range parts {
 		if err == nil && p.Scratch.Name != "" {
-			err = r.fillContent(ctx, content{p.Scratch, disk.CopyFormat}, content{p.To, p.Snapshot().Format})
+			err = r.fillPart(ctx, p, p.Scratch, disk.CopyFormat)
 		}
 		if err == nil && p.Scratch.Name != "" {
 			err = r.deleteFile(ctx, p.Scratch)
@@ -66,6 +67,16 @@ func takeParts(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
+}
+
+// fillPart copies an idle volume of a format into the volume of a part.
+func (r *Runner) fillPart(ctx context.Context, p journal.Part, from disk.Ref, format string) error {
+	d := state.Disk{Format: format}
+	v, err := r.describeDisk(ctx, from, d)
+	if err != nil {
+		return err
+	}
+	return r.transfers().Run(ctx, transfer.Request{From: sourceOf(from, v, d), To: p.To, Format: p.Snapshot().Format})
 }
 
 // beginParts checks the room, commits an attempt, and creates its empty volumes.
@@ -174,7 +185,7 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			taken.Of.Bytes = min(p.Bytes, recorded)
 		}
 		if !p.IsInstant() && !r.op.Snapshot.Temporary {
-			read, err := r.verifyOnHost(ctx, p.To.Pool, taken.Disk)
+			read, err := r.verifyCopy(ctx, p.To, taken.Disk, r.digestsSince(state.LevelRealSize))
 			if err != nil {
 				return fmt.Errorf("%s: %w", p.Name, err)
 			}

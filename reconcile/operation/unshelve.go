@@ -1,17 +1,15 @@
 package operation
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // unshelveSteps restore a shelved instance from its images. Copies are verified against the recorded digests, and the
@@ -100,7 +98,7 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	disks := r.journal().ImageCopies(s, r.lastAttempt())
 	for i, image := range s.Images {
 		at := r.journal().HomeRef(r.inst.Host, disks[i])
-		if err := r.copyImage(ctx, s, image, at); err != nil {
+		if err := r.copyImage(ctx, s, image, disks[i]); err != nil {
 			return nil, err
 		}
 		if err := r.takeFingerprint(ctx, at); err != nil {
@@ -113,61 +111,46 @@ func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]sta
 	return disks, r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
-// imageHost returns a host that can reach the images.
-func (r *Runner) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Host, error) {
-	from := s.Host
+// imageRef refers to an image through a host that reaches it.
+func (r *Runner) imageRef(s *state.Shelved, image state.DiskImage) disk.Ref {
+	at := disk.At(s.Host, s.Pool, image.Disk.Path)
 	if s.Pool.Shared {
-		from = r.inst.Host // Every host can reach a shared pool.
+		at.Host = r.inst.Host
 	}
-	h, err := r.storageHostFor(ctx, from, disk.HostPool(s.Pool))
+	return at
+}
+
+// imageHost returns the host of imageRef.
+func (r *Runner) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Host, error) {
+	at := r.imageRef(s, state.DiskImage{})
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
-		return nil, fmt.Errorf("the images of %s are on %s: %w", r.inst.Address, r.hostName(from), err)
+		return nil, fmt.Errorf("the images of %s are on %s: %w", r.inst.Address, r.hostName(at.Host), err)
 	}
 	return h, nil
 }
 
-// copyImage copies one image to a new file on the instance's host, through this process, and verifies the copy.
-func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.DiskImage, to disk.Ref) error {
-	source, err := r.imageHost(ctx, s)
+// copyImage checks one image against its digest, and copies it to a new disk on the instance's host.
+func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.DiskImage, to state.Disk) error {
+	if _, err := r.imageHost(ctx, s); err != nil {
+		return err
+	}
+	at := r.imageRef(s, image)
+	v, err := r.describeDisk(ctx, at, image.Disk)
 	if err != nil {
 		return err
 	}
-	from := disk.At(s.Host, s.Pool, image.Disk.Path)
-	if r.journal().ConvertsImages() {
-		if image.Digest != "" {
-			sum, _, err := r.hashVolume(ctx, source, from, "verifying "+from.Name)
-			if err := cmp.Or(err, r.checkImageSum(image, sum)); err != nil {
-				return err
+	from := sourceOf(at, v, image.Disk)
+	if image.Digest != "" {
+		from.Verify = func(ctx context.Context, at disk.Ref) error {
+			_, err := r.transfers().Verify(ctx, at, image.Digest)
+			if errors.Is(err, transfer.ErrChanged) {
+				return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %w", ErrImage, at.Path(), r.inst.Address, err)
 			}
+			return err
 		}
-		return r.copyContent(ctx, content{from, image.Disk.Format}, content{to, disk.TraitsOf(to.Pool).Format}, 0)
 	}
-	v, err := from.Get(ctx, source)
-	if err != nil {
-		return err
-	}
-	dest, err := r.storageHost(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	if err := r.createEmpty(ctx, to, v.Format, v.Bytes); err != nil {
-		return err
-	}
-	d := startDownload(ctx, source, from)
-	defer d.Close()
-	sent, progress := sha256.New(), r.transferProgress("copying "+v.Name)
-	if err := to.Upload(ctx, dest, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
-		progress(n, v.FileBytes)
-	}); err != nil {
-		return errors.Join(d.failure(), err)
-	}
-	return r.checkImageSum(image, sent.Sum(nil))
-}
-
-func (r *Runner) checkImageSum(image state.DiskImage, read []byte) error {
-	if sum := fmt.Sprintf("sha256:%x", read); image.Digest != "" && sum != image.Digest {
-		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %s, not %s",
-			ErrImage, image.Disk.Path, r.inst.Address, sum, image.Digest)
-	}
-	return nil
+	return r.transfers().Run(ctx, transfer.Request{
+		From: from, To: r.journal().HomeRef(r.inst.Host, to), Format: to.Format, Create: r.createLike, Exact: true,
+	})
 }

@@ -2,10 +2,8 @@ package operation
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -83,37 +81,21 @@ func (r *Runner) disksMatchImages(ctx context.Context) (bool, error) {
 	if s.InReach(r.inst.Host) {
 		return true, nil
 	}
-	h, err := r.storageHost(ctx, r.inst.Host)
-	if err != nil {
-		return false, err
-	}
 	for _, image := range s.Images {
-		was, err := r.imageDigest(ctx, s, image)
-		if err != nil {
-			return false, err
+		algorithm := r.digestsLike(image.Digest)
+		if image.Digest == "" {
+			read, err := r.transfers().Read(ctx, r.imageRef(s, image), algorithm)
+			if err != nil {
+				return false, err
+			}
+			image.Digest = read.Digest
 		}
 		for _, d := range r.journal().Disks(hypervisor.DiskRole(image.Disk.Role)) {
-			at := r.journal().HomeRef(r.inst.Host, d)
-			sum, _, err := r.hashVolume(ctx, h, at, "looking for changes of "+at.Name)
-			if err != nil || fmt.Sprintf("sha256:%x", sum) != was {
+			read, err := r.transfers().Read(ctx, r.journal().HomeRef(r.inst.Host, d), algorithm)
+			if err != nil || read.Digest != image.Digest {
 				return false, err
 			}
 		}
 	}
 	return true, nil
-}
-
-// imageDigest returns the checksum of an image. It reads the image if the record has no checksum, which is the case
-// when a guest may have written to it.
-func (r *Runner) imageDigest(ctx context.Context, s *state.Shelved, image state.DiskImage) (string, error) {
-	if image.Digest != "" {
-		return image.Digest, nil
-	}
-	h, err := r.imageHost(ctx, s)
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.New()
-	err = disk.At(s.Host, s.Pool, image.Disk.Path).Download(ctx, h, sum, nil)
-	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), err
 }

@@ -51,5 +51,5 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 		return err
 	}
 	one := state.Replacement{From: from, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
-	return r.fetchDisk(ctx, chain, one, at)
+	return r.restoreDisk(ctx, chain, one, at)
 }

@@ -79,7 +79,7 @@ func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
 	}
-	return r.createDisk(ctx, content{at, v.Format}, v.Bytes, got)
+	return r.createDisk(ctx, at, v.Format, v.Bytes, got)
 }
 
 // fetchVolumeContent returns the disk that the volume's block names, or nil if that is blank.

@@ -31,7 +31,7 @@ var layers = []string{
 		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,sweep,trash} internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/{backup/tend,operation/journal}",
+	"reconcile/{backup/tend,operation/journal} reconcile/transfer",
 	"reconcile/{backup,dhcp,fencing/fenceagent,internal} reconcile/disk/{newest,sharedpool} " +
 		"reconcile/observe/{baseline,portability,usage}",
 	"reconcile/disk cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",

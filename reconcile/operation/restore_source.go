@@ -1,0 +1,159 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
+)
+
+// restoreDisk creates the volume that replaces one disk, from the operation's snapshot or from a chain of backups.
+func (r *Runner) restoreDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) (err error) {
+	req := transfer.Request{To: at, Format: disk.TraitsOf(at.Pool).Format, Bytes: one.To.Bytes, Create: r.createLike}
+	if s := r.op.Backup.Snapshot; s != nil {
+		p, _ := s.Part(one.From.Name)
+		req.From = r.snapshotSource(s, p)
+	} else if req.From, err = r.backupSource(ctx, chain, one.From, at); err != nil {
+		return err
+	}
+	err = r.transfers().Run(ctx, req)
+	if damaged, ok := errors.AsType[damagedBackup](err); ok {
+		where := damaged.of.StoreNear(r.op.Backup.Store)
+		if where.Same(damaged.of.Store) { // The next restore then chooses another backup.
+			err = errors.Join(err, r.noteDamage(ctx, damaged.of.ID, damaged.error))
+		}
+		return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
+	}
+	if errors.Is(err, hypervisor.ErrNoSpace) {
+		return fmt.Errorf("%w: %w; a restore keeps the old disks, so free some room: %s shows what can go",
+			ErrInvalid, err, advise.Command("trash list"))
+	}
+	return err
+}
+
+// snapshotSource returns a disk of a snapshot. A file is checked against its recorded digest before it is copied.
+func (r *Runner) snapshotSource(s *state.DiskSnapshot, p state.SnapshotPart) transfer.Source {
+	from := transfer.Volume(disk.At(s.Host, p.Pool, p.Disk.Path), hypervisor.Volume{
+		Format: p.Disk.Format, Bytes: p.Disk.Bytes, FileBytes: p.Of.FileBytes, Allocated: p.Of.FileBytes,
+	})
+	from.ReadOnly = true
+	if !p.Pool.Traits().Files || p.Of.Digest == "" {
+		return from
+	}
+	from.Verify = func(ctx context.Context, at disk.Ref) error {
+		read, err := r.transfers().Verify(ctx, at, p.Of.Digest)
+		switch {
+		case errors.Is(err, hypervisor.ErrNotFound):
+			return fmt.Errorf("%w: the file of %s is gone: %w", ErrInvalid, s.Address, err)
+		case errors.Is(err, transfer.ErrChanged), err == nil && read.CheckStandalone(p.Disk.Bytes) != nil:
+			return fmt.Errorf("%w: %s has changed since %s was taken", ErrInvalid, p.Disk.Path, s.Address)
+		}
+		return err
+	}
+	return from
+}
+
+// backupFile is the file of the n-th disk of a backup.
+type backupFile struct {
+	*state.Backup
+	n int
+}
+
+// filesOf returns the files that make up a disk of the first backup of a chain, down to a full copy.
+func filesOf(chain []*state.Backup, d state.BackupDisk) (all []backupFile, err error) {
+	for _, b := range chain {
+		n := slices.IndexFunc(b.Disks, d.Continues)
+		if n < 0 {
+			break
+		}
+		all = append(all, backupFile{b, n})
+		if !b.Disks[n].Incremental {
+			return all, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: no full copy of it is in the chain of %s", ErrInvalid, chain[0].ID)
+}
+
+// backupSource returns a disk of the first backup of a chain, which is to be restored into a volume.
+func (r *Runner) backupSource(
+	ctx context.Context, chain []*state.Backup, of state.BackupDisk, into disk.Ref,
+) (transfer.Source, error) {
+	files, err := filesOf(chain, of)
+	if err != nil {
+		return transfer.Source{}, err
+	}
+	from := transfer.Source{Name: of.Name, ReadOnly: true}
+	from.Files, from.Detour = r.filesOnHost(files, into)
+	stores := make([]backup.Store, len(files))
+	for i, f := range files {
+		stores[i], err = r.openStore(ctx, f.StoreNear(r.op.Backup.Store), false)
+		if err != nil {
+			return from, f.blame(err)
+		}
+		d := f.Disks[f.n]
+		from.Stored = append(from.Stored, transfer.StoredFile{
+			Bytes: d.Bytes, FileBytes: d.FileBytes, Compressed: d.IsPlain(),
+			Read: func(ctx context.Context, use func(io.Reader) error) error {
+				return f.blame(backup.LoadDisk(ctx, stores[i], backup.FileOf(f.Backup, f.n), d, use))
+			},
+		})
+	}
+	from.Verify = func(ctx context.Context, _ disk.Ref) error {
+		for i, f := range files {
+			if err := backup.VerifyDisk(ctx, stores[i], f.Backup, f.n); err != nil {
+				return f.blame(err)
+			}
+		}
+		return nil
+	}
+	return from, nil
+}
+
+// filesOnHost returns the files of backups as a host can open them. If a host keeps them but can't, it returns why.
+func (r *Runner) filesOnHost(files []backupFile, into disk.Ref) (all []transfer.File, _ transfer.Detour) {
+	for _, f := range files {
+		where, d := f.StoreNear(r.op.Backup.Store), f.Disks[f.n]
+		at := disk.At(where.Host, where.Pool, backup.PlainFile(f.ID, f.n))
+		if where.Pool.Shared {
+			at.Host = into.Host
+		}
+		switch {
+		case !where.InPool():
+			return nil, ""
+		case where.Key != "":
+			return nil, "its backup is encrypted"
+		case !d.IsPlain():
+			return nil, "its backup is in a format that no host can open"
+		case len(all) > 0 && all[0].At.Sibling(at.Name) != at:
+			return nil, "the files of its backup are in several pools"
+		}
+		all = append(all, transfer.File{At: at, Volume: hypervisor.Volume{
+			Format: disk.CopyFormat, Bytes: d.Bytes, FileBytes: d.FileBytes,
+		}})
+	}
+	return all, ""
+}
+
+// damagedBackup is the error of a file of a backup that is missing or corrupt.
+type damagedBackup struct {
+	error
+	of *state.Backup
+}
+
+func (e damagedBackup) Unwrap() error { return e.error }
+
+// blame names the file's backup in an error that says that the file is damaged.
+func (f backupFile) blame(err error) error {
+	if errors.Is(err, backup.ErrDamaged) {
+		return damagedBackup{err, f.Backup}
+	}
+	return err
+}

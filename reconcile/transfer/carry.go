@@ -1,0 +1,178 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// maxFailedSends is how often an operation tries the way between hosts, which may accept connections and then stall.
+const maxFailedSends = 3
+
+// carry fills a volume with the bytes of the i-th file. If the hosts refuse to send that, it is relayed.
+func (t *transfer) carry(ctx context.Context, files []File, i int, to disk.Ref) error {
+	switch t.route.Carrier {
+	case Upload:
+		return t.upload(ctx, t.From.Stored[i], to)
+	case Relay:
+		return t.relay(ctx, files[i], to)
+	}
+	from := files[i].At
+	err := t.send(ctx, files[i], to)
+	if err == nil {
+		return t.Commit(ctx, stepSent+to.Name)
+	}
+	t.Routes.Forget(from.Host, to.Host)
+	if !errors.Is(err, hypervisor.ErrRefused) { // After any other error, a copier may still write to the file.
+		return err
+	}
+	why := fmt.Sprintf("%s can't send it to %s: %v", t.hostName(from.Host), t.hostName(to.Host), err)
+	if from.Host == to.Host {
+		why = fmt.Sprintf("%s can't copy it by itself: %v", t.hostName(from.Host), err)
+	}
+	t.Warn(Detour(why).Warning(t.From.Name))
+	return t.relay(ctx, files[i], to)
+}
+
+// rebase returns the filter that gives an overlay the target's name of its backing image, or nil if none is needed.
+func (t *transfer) rebase(f File) func(io.Reader) (io.Reader, error) {
+	if f.BackingPath == "" || f.BackingPath == t.Backing {
+		return nil
+	}
+	return func(file io.Reader) (io.Reader, error) { return disk.Rebase(file, f.BackingPath, t.Backing) }
+}
+
+func (t *transfer) send(ctx context.Context, f File, to disk.Ref) (err error) {
+	failed := len(t.Steps(stepSending)) - len(t.Steps(stepSent))
+	if failed >= maxFailedSends {
+		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, failed)
+	}
+	if failed > 0 { // A copier that is left would be in the way of the next.
+		t.endCopiers(ctx)
+	}
+	req, verb := hypervisor.SendRequest{}, "copying"
+	if f.At.Host != to.Host {
+		verb = "sending"
+		if req, err = t.Routes.Find(ctx, f.At.Host, to.Host); err != nil {
+			return err
+		}
+	}
+	req.ReadOnly, req.EditHeader = t.From.ReadOnly, t.rebase(f)
+	source, err := t.Pool(ctx, f.At.Host, f.At.Pool)
+	if err == nil {
+		err = t.commitCopiers(ctx, f.At.Host, to.Host)
+	}
+	if err == nil {
+		err = t.Commit(ctx, stepSending+to.Name)
+	}
+	if err != nil {
+		return err
+	}
+	return f.At.Send(ctx, source, t.Copier, to, req, t.copyProgress(verb, t.From.Name))
+}
+
+// relay streams a volume through this process, and reads the copy back.
+func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
+	if f.FileBytes == 0 {
+		found, err := t.describe(ctx, f.At)
+		if err != nil {
+			return err
+		}
+		f.FileBytes = found.FileBytes
+	}
+	source, err := t.Pool(ctx, f.At.Host, f.At.Pool)
+	if err != nil {
+		return err
+	}
+	dest, err := t.Pool(ctx, to.Host, to.Pool)
+	if err != nil {
+		return err
+	}
+	d := startDownload(ctx, source, f.At)
+	defer d.Close()
+	var content io.Reader = d
+	if rebase := t.rebase(f); rebase != nil {
+		if content, err = rebase(d); err != nil {
+			return fmt.Errorf("%s on %s: %w", f.At.Name, t.hostName(f.At.Host), err)
+		}
+	}
+	progress := t.Progress("copying " + t.From.Name)
+	if err := to.Upload(ctx, dest, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) }); err != nil {
+		return errors.Join(d.failure(), err)
+	}
+	return nil
+}
+
+// upload puts a file of a backup into a volume as it is.
+func (t *transfer) upload(ctx context.Context, f StoredFile, to disk.Ref) error {
+	h, err := t.Pool(ctx, to.Host, to.Pool)
+	if err != nil {
+		return err
+	}
+	progress := t.Progress("restoring " + t.From.Name)
+	return f.Read(ctx, func(content io.Reader) error {
+		return to.Upload(ctx, h, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
+	})
+}
+
+// load writes the data of a backup's files straight into the target.
+func (t *transfer) load(ctx context.Context) error {
+	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: t.To.Path(), Format: t.Format}}
+	var total, most int64
+	progress := t.Progress("restoring " + t.From.Name)
+	for _, f := range t.From.Stored {
+		before := total
+		load.Copies = append(load.Copies, func(ctx context.Context, use func(io.Reader) error) error {
+			return f.Read(ctx, func(content io.Reader) error {
+				return use(&progressReader{r: content, length: f.FileBytes, report: func(done int64) {
+					if ctx.Err() == nil {
+						progress(before+done, total)
+					}
+				}})
+			})
+		})
+		total += f.FileBytes
+		most += f.FileBytes
+		if f.Compressed {
+			most += f.Bytes
+		}
+	}
+	// The lengths of the files don't tell how far they overlap. If room is scarce, the host measures their data.
+	free, err := t.freeBytes(ctx, t.To)
+	if err != nil {
+		return err
+	}
+	if room := free - free/100; min(most, t.diskBytes()) > room { // The rest is for the tables of qcow2.
+		load.Room = max(room, 1)
+	}
+	h, err := t.beginWriting(ctx, t.To)
+	if err != nil {
+		return err
+	}
+	err = t.To.Load(ctx, h, load, t.Progress("zeroing the rest of "+t.From.Name))
+	if errors.Is(err, hypervisor.ErrNoSpace) && load.Room > 0 {
+		return fmt.Errorf("%w, and pool %s has %d MiB left", err, t.To.Pool.Path, load.Room/mib)
+	}
+	return err
+}
+
+// progressReader reports every few MiB how much of a file was read.
+type progressReader struct {
+	r                   io.Reader
+	length, done, shown int64
+	report              func(done int64)
+}
+
+func (p *progressReader) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b)
+	p.done += int64(n)
+	if n > 0 && (p.done >= p.shown+4*mib || p.done == p.length) {
+		p.report(p.done)
+		p.shown = p.done
+	}
+	return n, err
+}

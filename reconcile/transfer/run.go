@@ -1,0 +1,169 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// transfer is one call of Run.
+type transfer struct {
+	*Env
+	Request
+	facts Facts
+	route Route
+}
+
+// Run makes a copy, and verifies it. If a pool lacks room, the error wraps hypervisor.ErrNoSpace. After an error that
+// isn't a host's answer, a host may still write to the target until CleanUp, so the next try needs another name.
+func (e *Env) Run(ctx context.Context, req Request) error {
+	t := &transfer{Env: e, Request: req, facts: req.Facts()}
+	t.facts.MaySend, t.facts.MayLoad = e.hasRealSize() || e.CallerEndsCopiers, e.hasRealSize()
+	t.route = Choose(t.facts)
+	if t.facts.Reach == TargetHost {
+		t.From.Files = slices.Clone(t.From.Files)
+		for i := range t.From.Files {
+			t.From.Files[i].At.Host = t.To.Host
+		}
+	}
+	if err := t.prepare(ctx); err != nil {
+		return err
+	}
+	size, err := t.createTarget(ctx)
+	if err != nil {
+		return err
+	}
+	if why := cmp.Or(t.route.Detour, t.From.Detour); why != "" {
+		t.Warn(why.Warning(t.From.Name))
+	}
+	if err := t.fill(ctx); err != nil || size >= t.Bytes {
+		return err
+	}
+	h, err := t.Pool(ctx, t.To.Host, t.To.Pool)
+	if err != nil {
+		return err
+	}
+	return t.To.Grow(ctx, h, t.Bytes)
+}
+
+// prepare checks the room, and then the source, which can take hours.
+func (t *transfer) prepare(ctx context.Context) error {
+	roomErr := t.checkRoom(ctx)
+	if t.From.Verify == nil || t.readsStored() || errors.Is(roomErr, hypervisor.ErrNoSpace) {
+		return roomErr
+	}
+	return cmp.Or(t.From.Verify(ctx, t.From.Files[0].At), roomErr) // A damaged source can't be measured either.
+}
+
+func (t *transfer) readsStored() bool { return t.route.Carrier == Load || t.route.Carrier == Upload }
+
+// diskBytes returns the size of the source's disk. QEMU rounds the length of a raw file up to a sector.
+func (t *transfer) diskBytes() int64 { return (t.From.top().Bytes + 511) &^ 511 }
+
+// createTarget returns the size that it has given the target.
+func (t *transfer) createTarget(ctx context.Context) (int64, error) {
+	like := hypervisor.Volume{Format: t.Format, Bytes: t.diskBytes()}
+	if t.route.KeepsBytes() && t.facts.To.IsFile {
+		like.Bytes, like.BackingPath = t.From.top().Bytes, t.From.top().BackingPath
+	}
+	if !disk.TraitsOf(t.To.Pool).Grows {
+		like.Bytes = max(like.Bytes, t.Bytes)
+	}
+	if t.Request.Create == nil {
+		return like.Bytes, nil
+	}
+	return like.Bytes, t.Request.Create(ctx, t.To, like)
+}
+
+// fill takes the legs of the route.
+func (t *transfer) fill(ctx context.Context) error {
+	if t.route.Carrier == Load {
+		err := t.load(ctx)
+		if !errors.Is(err, hypervisor.ErrUnsupported) {
+			return err
+		}
+		t.Warn("the restore takes room for the backup's files on the host: " + err.Error())
+		t.facts.MayLoad = false
+		t.route = Choose(t.facts)
+		if err := t.checkRoom(ctx); err != nil {
+			return err
+		}
+	}
+	if t.route.Pack || t.route.Convert && t.route.Carrier != NoCarrier {
+		defer t.CleanUp(ctx)
+	}
+	files := t.From.Files
+	if t.route.Pack {
+		packed, err := t.pack(ctx)
+		if err != nil {
+			return err
+		}
+		files = []File{packed}
+	}
+	if !t.route.Convert {
+		return t.carry(ctx, files, 0, t.To)
+	}
+	to := t.To
+	if t.route.Carrier == NoCarrier {
+		to.Host = files[0].At.Host
+		return t.convert(ctx, files, to, t.Format)
+	}
+	arrived := make([]File, max(len(files), len(t.From.Stored)))
+	for i := range arrived {
+		var err error
+		arrived[i], err = t.createTemporary(ctx, to, t.diskBytes())
+		if err == nil {
+			err = t.carry(ctx, files, i, arrived[i].At)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.convert(ctx, arrived, to, t.Format)
+}
+
+// pack copies the source into a temporary file on its host.
+func (t *transfer) pack(ctx context.Context) (File, error) {
+	packed, err := t.createTemporary(ctx, t.From.Files[0].At, t.diskBytes())
+	if err != nil {
+		return File{}, err
+	}
+	return packed, t.convert(ctx, t.From.Files, packed.At, packed.Format)
+}
+
+// convert has the host of a volume fill it from files that this host reaches, and compare the two.
+func (t *transfer) convert(ctx context.Context, files []File, to disk.Ref, format string) error {
+	c := hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: files[0].At.Path(), Format: files[0].Format},
+		To:   hypervisor.Content{Path: to.Path(), Format: format}, Bytes: t.diskBytes(),
+	}
+	for _, f := range files[1:] {
+		c.Below = append(c.Below, f.At.Path())
+	}
+	if _, err := t.Pool(ctx, to.Host, files[0].At.Pool); err != nil {
+		return err
+	}
+	h, err := t.beginWriting(ctx, to)
+	if err != nil {
+		return err
+	}
+	return h.CopyVolume(ctx, to.Copier(), c, t.copyProgress("copying", t.From.Name))
+}
+
+// Compress has a host fill an existing qcow2 file with the compressed twin of another in its pool, for a disk of that
+// many bytes. The caller watches the pool's room, and ends the copier.
+func (e *Env) Compress(ctx context.Context, from, to disk.Ref, name string, bytes int64, isFull bool) error {
+	h, err := e.Pool(ctx, to.Host, to.Pool)
+	if err != nil {
+		return err
+	}
+	return h.CopyVolume(ctx, e.Copier, hypervisor.VolumeCopy{
+		From:  hypervisor.Content{Path: from.Path(), Format: disk.CopyFormat},
+		To:    hypervisor.Content{Path: to.Path(), Format: disk.CopyFormat},
+		Bytes: bytes, Compress: true, Full: isFull, BytesPerSecond: e.BytesPerSecond,
+	}, e.copyProgress("compressing", name))
+}
