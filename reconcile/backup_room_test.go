@@ -65,6 +65,6 @@ func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
 		ceph.Replicas, l.spec.Pools[0].Ceph = 1e5, &ceph
 		l.apply()
 		l.do(restoreLatest)
-		l.wantLastFailure(state.Rebuild, "restoring it takes up to")
+		l.wantLastFailure(state.Rebuild, "copying root takes up to")
 	})
 }

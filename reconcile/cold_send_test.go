@@ -35,7 +35,7 @@ func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
 				progress := l.c.Follow(t.Context())
 				go func() {
 					for p := range progress {
-						if strings.Contains(p.Message, "go through the controller, because kvm1 can't send them") {
+						if strings.Contains(p.Message, "goes through the controller, because kvm1 can't send it") {
 							warned.Store(true)
 						}
 					}

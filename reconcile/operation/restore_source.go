@@ -20,11 +20,13 @@ func (r *Runner) restoreDisk(ctx context.Context, chain []*state.Backup, one sta
 	req := transfer.Request{To: at, Format: disk.TraitsOf(at.Pool).Format, Bytes: one.To.Bytes, Create: r.createLike}
 	if s := r.op.Backup.Snapshot; s != nil {
 		p, _ := s.Part(one.From.Name)
-		req.From = r.snapshotSource(s, p)
-	} else if req.From, err = r.backupSource(ctx, chain, one.From, at); err != nil {
-		return err
+		err = r.copySnapshotPart(ctx, s, p, req)
+	} else {
+		req.From, err = r.backupSource(ctx, chain, one.From, at)
+		if err == nil {
+			err = r.transfers().Run(ctx, req)
+		}
 	}
-	err = r.transfers().Run(ctx, req)
 	if damaged, ok := errors.AsType[damagedBackup](err); ok {
 		where := damaged.of.StoreNear(r.op.Backup.Store)
 		if where.Same(damaged.of.Store) { // The next restore then chooses another backup.
@@ -39,26 +41,25 @@ func (r *Runner) restoreDisk(ctx context.Context, chain []*state.Backup, one sta
 	return err
 }
 
-// snapshotSource returns a disk of a snapshot. A file is checked against its recorded digest before it is copied.
-func (r *Runner) snapshotSource(s *state.DiskSnapshot, p state.SnapshotPart) transfer.Source {
-	from := transfer.Volume(disk.At(s.Host, p.Pool, p.Disk.Path), hypervisor.Volume{
+// copySnapshotPart makes the copy that req describes of a disk of a snapshot.
+func (r *Runner) copySnapshotPart(
+	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, req transfer.Request,
+) error {
+	req.From = transfer.Volume(disk.At(s.Host, p.Pool, p.Disk.Path), hypervisor.Volume{
 		Format: p.Disk.Format, Bytes: p.Disk.Bytes, FileBytes: p.Of.FileBytes, Allocated: p.Of.FileBytes,
 	})
-	from.ReadOnly = true
-	if !p.Pool.Traits().Files || p.Of.Digest == "" {
-		return from
+	req.From.ReadOnly = true
+	if p.Pool.Traits().Files { // The digest of any other volume only names it.
+		req.From.Digest = p.Of.Digest
 	}
-	from.Verify = func(ctx context.Context, at disk.Ref) error {
-		read, err := r.transfers().Verify(ctx, at, p.Of.Digest)
-		switch {
-		case errors.Is(err, hypervisor.ErrNotFound):
-			return fmt.Errorf("%w: the file of %s is gone: %w", ErrInvalid, s.Address, err)
-		case errors.Is(err, transfer.ErrChanged), err == nil && read.CheckStandalone(p.Disk.Bytes) != nil:
-			return fmt.Errorf("%w: %s has changed since %s was taken", ErrInvalid, p.Disk.Path, s.Address)
-		}
+	switch err := r.transfers().Run(ctx, req); {
+	case errors.Is(err, transfer.ErrGone):
+		return fmt.Errorf("%w: the file of %s is gone: %w", ErrInvalid, s.Address, hypervisor.ErrNotFound)
+	case errors.Is(err, transfer.ErrChanged):
+		return fmt.Errorf("%w: %s has changed since %s was taken", ErrInvalid, p.Disk.Path, s.Address)
+	default:
 		return err
 	}
-	return from
 }
 
 // backupFile is the file of the n-th disk of a backup.
@@ -106,7 +107,7 @@ func (r *Runner) backupSource(
 			},
 		})
 	}
-	from.Verify = func(ctx context.Context, _ disk.Ref) error {
+	from.Verify = func(ctx context.Context) error {
 		for i, f := range files {
 			if err := backup.VerifyDisk(ctx, stores[i], f.Backup, f.n); err != nil {
 				return f.blame(err)

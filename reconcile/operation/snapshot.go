@@ -255,9 +255,7 @@ func (r *Runner) cacheSnapshot(
 	own.claimChecked, own.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
 	own.inst = nil // Its steps leave the recorded instance alone.
 	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
-		err := own.transfers().Run(ctx, transfer.Request{
-			From: own.snapshotSource(s, s.AllParts()[0]), To: disk.Named(to, pool, volume), Format: format,
-		})
+		err := own.copySnapshotPart(ctx, s, s.AllParts()[0], transfer.Request{To: disk.Named(to, pool, volume), Format: format})
 		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
 			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
 		}

@@ -141,16 +141,12 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 		return err
 	}
 	from := sourceOf(at, v, image.Disk)
-	if image.Digest != "" {
-		from.Verify = func(ctx context.Context, at disk.Ref) error {
-			_, err := r.transfers().Verify(ctx, at, image.Digest)
-			if errors.Is(err, transfer.ErrChanged) {
-				return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %w", ErrImage, at.Path(), r.inst.Address, err)
-			}
-			return err
-		}
-	}
-	return r.transfers().Run(ctx, transfer.Request{
+	from.Digest = image.Digest
+	err = r.transfers().Run(ctx, transfer.Request{
 		From: from, To: r.journal().HomeRef(r.inst.Host, to), Format: to.Format, Create: r.createLike, Exact: true,
 	})
+	if errors.Is(err, transfer.ErrChanged) {
+		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %w", ErrImage, at.Path(), r.inst.Address, err)
+	}
+	return err
 }

@@ -95,14 +95,21 @@ func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 	d := startDownload(ctx, source, f.At)
 	defer d.Close()
 	var content io.Reader = d
+	sum := sha256.New()
+	if t.verifiesInRelay() {
+		content = io.TeeReader(d, sum)
+	}
 	if rebase := t.rebase(f); rebase != nil {
-		if content, err = rebase(d); err != nil {
+		if content, err = rebase(content); err != nil {
 			return fmt.Errorf("%s on %s: %w", f.At.Name, t.hostName(f.At.Host), err)
 		}
 	}
 	progress := t.Progress("copying " + t.From.Name)
 	if err := to.Upload(ctx, dest, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) }); err != nil {
 		return errors.Join(d.failure(), err)
+	}
+	if t.verifiesInRelay() {
+		return t.checkDigest(fmt.Sprintf("%s%x", SHA256, sum.Sum(nil)))
 	}
 	return nil
 }

@@ -13,8 +13,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// ErrChanged means that a file is not the one that was expected.
-var ErrChanged = errors.New("the file has other content")
+// These are the errors of a source that has a Digest.
+var (
+	ErrGone    = errors.New("the file is gone")
+	ErrChanged = errors.New("the file has other content")
+)
 
 // Algorithm is a way to compute a digest. Its value is the prefix of such digests.
 type Algorithm string
@@ -25,8 +28,7 @@ const (
 	Pieces Algorithm = state.PieceDigestPrefix // a host computes it; see hypervisor.FileSum
 )
 
-// OldDigest is the detour of a file whose recorded digest is a SHA256.
-const OldDigest Detour = "no host can compute the kind of checksum that is recorded for it"
+
 
 // AlgorithmOf returns the algorithm of a digest.
 func AlgorithmOf(digest string) Algorithm {
@@ -67,17 +69,7 @@ func (e *Env) Read(ctx context.Context, at disk.Ref, a Algorithm) (r Reading, er
 	return ReadSHA256(ctx, h, at, e.Progress("verifying "+at.Name))
 }
 
-// Verify reads a file that is about to be copied, and returns ErrChanged unless it has a recorded digest.
-func (e *Env) Verify(ctx context.Context, at disk.Ref, digest string) (Reading, error) {
-	if AlgorithmOf(digest) == SHA256 {
-		e.Warn(OldDigest.Warning(at.Name))
-	}
-	r, err := e.Read(ctx, at, AlgorithmOf(digest))
-	if err == nil && r.Digest != digest {
-		err = fmt.Errorf("%w: %s, not %s", ErrChanged, r.Digest, digest)
-	}
-	return r, err
-}
+
 
 // Checksum has a host compute the checksum of a file. If it can't, the controller does so, with a warning.
 func (e *Env) Checksum(ctx context.Context, at disk.Ref) (hypervisor.FileSum, error) {
@@ -105,4 +97,47 @@ func ReadSHA256(ctx context.Context, h hypervisor.Host, at disk.Ref, progress di
 	r.FileBytes, err = Download(ctx, h, at, io.MultiWriter(sum, &r.header), progress)
 	r.Digest = fmt.Sprintf("%s%x", SHA256, sum.Sum(nil))
 	return r, err
+}
+
+// verifiesInRelay reports whether the source's digest is checked while the file is copied, and not before.
+func (t *transfer) verifiesInRelay() bool {
+	return t.facts.NeedsSHA256 && t.route.Carrier == Relay && t.route.KeepsBytes()
+}
+
+// verifySource checks the source before a host's QEMU opens it, so that it names no other file.
+func (t *transfer) verifySource(ctx context.Context) error {
+	switch {
+	case t.readsStored():
+		return nil
+	case t.From.Verify != nil:
+		return t.From.Verify(ctx)
+	case t.From.Digest == "":
+		return nil
+	}
+	f := t.From.Files[0]
+	_, err := t.describe(ctx, f.At)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return fmt.Errorf("%w: %w", ErrGone, err)
+	}
+	if err != nil || t.verifiesInRelay() {
+		return err
+	}
+	if t.facts.NeedsSHA256 {
+		t.Warn(OldDigest.Warning(t.From.Name))
+	}
+	read, err := t.Read(ctx, f.At, AlgorithmOf(t.From.Digest))
+	if err != nil {
+		return err
+	}
+	if err := read.CheckStandalone(f.Bytes); err != nil {
+		return fmt.Errorf("%w: %w", ErrChanged, err)
+	}
+	return t.checkDigest(read.Digest)
+}
+
+func (t *transfer) checkDigest(read string) error {
+	if read != t.From.Digest {
+		return fmt.Errorf("%w: %s, not %s", ErrChanged, read, t.From.Digest)
+	}
+	return nil
 }

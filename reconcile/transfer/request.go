@@ -40,8 +40,10 @@ type Source struct {
 	Detour Detour
 	// ReadOnly lets others read the Files meanwhile. Otherwise QEMU's lock keeps a guest from starting on them.
 	ReadOnly bool
-	// Verify, if set, checks the Files before a host opens them. It gets the first of them, on the host that will.
-	Verify func(context.Context, disk.Ref) error
+	// Digest, if set, is the recorded digest of the only file. Run returns ErrGone or ErrChanged unless that has it.
+	Digest string
+	// Verify, if set, checks the Files of a backup before a host opens them.
+	Verify func(context.Context) error
 }
 
 // File is a volume and what is known of it. Its Format and Bytes must be those that the guest has; see disk.Unmask.
@@ -77,7 +79,8 @@ func (req Request) Facts() Facts {
 	f := Facts{
 		From: End{true, top.Format}, To: End{disk.AreFiles(req.To.Pool), req.Format},
 		OnHost: len(from.Files) > 0, AtController: len(from.Stored) > 0,
-		Exact: req.Exact, Small: req.Small, MaySend: true, MayLoad: true,
+		Exact: req.Exact, Small: req.Small, NeedsSHA256: from.Digest != "" && AlgorithmOf(from.Digest) == SHA256,
+MaySend: true, MayLoad: true,
 	}
 	if f.OnHost {
 		f.From.IsFile, f.Reach = disk.AreFiles(from.Files[0].At.Pool), reachOf(from.Files[0].At, req.To)

@@ -14,6 +14,8 @@ type Facts struct {
 	Exact bool
 	// Small says that the source is copied before a host could have started a copier.
 	Small bool
+	// NeedsSHA256 says that the controller has to read all of the source anyway, to check its digest.
+	NeedsSHA256 bool
 	// MaySend says that the record allows SendVolume, and MayLoad that the target's host has LoadCopies.
 	MaySend, MayLoad bool
 }
@@ -76,6 +78,7 @@ type Detour string
 // The detours that Choose knows of.
 const (
 	NoFile     Detour = "hosts send only files to each other, and no logical volumes"
+	OldDigest Detour = "no host can compute the kind of checksum that is recorded for it"
 	OldRecord  Detour = "the record's feature level is too low for the hosts to copy it"
 	NoFileRoom Detour = "its files would need room on the system disk of the target's host"
 )
@@ -101,6 +104,8 @@ func Choose(f Facts) Route {
 		r.Carrier = Relay
 	case !f.From.IsFile && !r.Pack, !f.To.IsFile && !r.Convert:
 		r.Carrier, r.Detour = Relay, NoFile
+	case f.NeedsSHA256 && f.Reach == Apart && fitsAsItIs:
+		r.Carrier, r.Detour = Relay, OldDigest
 	case !f.MaySend:
 		r.Carrier, r.Detour = Relay, OldRecord
 	default:

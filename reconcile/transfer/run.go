@@ -53,10 +53,10 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 // prepare checks the room, and then the source, which can take hours.
 func (t *transfer) prepare(ctx context.Context) error {
 	roomErr := t.checkRoom(ctx)
-	if t.From.Verify == nil || t.readsStored() || errors.Is(roomErr, hypervisor.ErrNoSpace) {
+	if errors.Is(roomErr, hypervisor.ErrNoSpace) {
 		return roomErr
 	}
-	return cmp.Or(t.From.Verify(ctx, t.From.Files[0].At), roomErr) // A damaged source can't be measured either.
+	return cmp.Or(t.verifySource(ctx), roomErr) // A damaged source can't be measured either.
 }
 
 func (t *transfer) readsStored() bool { return t.route.Carrier == Load || t.route.Carrier == Upload }
