@@ -78,8 +78,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.hosts.unseal = c.unseal
 	c.fleet = &reach.Fleet{
-		Record: rec, Log: opts.Log, Times: opts.Times, Parallel: opts.ParallelHosts, Approving: c.approving,
-		Open: c.hosts.Host, LastObservation: c.LastObservation,
+		Record: rec, Log: opts.Log, Limits: opts.Times.CallLimits(), Parallel: opts.ParallelHosts,
+		Approving: c.approving,
+		Open:      c.hosts.Host, LastObservation: c.LastObservation,
 		Pools: func(st state.State) []spec.Pool { return c.poolsToObserve(st, nil) },
 	}
 	c.site = site.New(site.Env{

@@ -7,8 +7,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/observe/usage"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,7 +23,7 @@ func (c *Controller) NewSampler() *usage.Sampler {
 		if err != nil {
 			return nil, err
 		}
-		all, err := operation.Timed(host, c.opts.Times).GuestUse(ctx)
+		all, err := timed.Wrap(host, c.opts.Times.CallLimits()).GuestUse(ctx)
 		if err != nil {
 			c.log.Debug("no usage of guests", "host", address, "error", err)
 		}

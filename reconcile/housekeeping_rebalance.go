@@ -14,8 +14,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -58,7 +58,7 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 	if err != nil {
 		return nil, err
 	}
-	host = operation.Timed(host, c.opts.Times)
+	host = timed.Wrap(host, c.opts.Times.CallLimits())
 	before, err := host.GuestUse(ctx)
 	if err != nil {
 		return nil, err

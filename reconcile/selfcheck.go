@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -99,7 +99,7 @@ func (c *Controller) TryLogin(ctx context.Context, host *spec.Host) error {
 	h, err := c.hosts.drv.Open(ctx, targetOf(host))
 	if err == nil {
 		defer h.Close()
-		_, err = operation.Timed(h, operation.Times{Call: c.opts.Connect}).GetClaim(ctx)
+		_, err = timed.Wrap(h, timed.Limits{Call: c.opts.Connect}).GetClaim(ctx)
 	}
 	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -57,7 +58,7 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 	if err != nil {
 		return problem
 	}
-	h = operation.Timed(h, operation.Times{Call: c.Timeout})
+	h = timed.Wrap(h, timed.Limits{Call: c.Timeout})
 	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
 	if in.Backup.Elsewhere() {
 		disks = operation.DisksThatMustFit(c.State, have, disks, into, false)

@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/observe/baseline"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -73,7 +73,7 @@ func (c *checker) checkCPUBaseline(
 	req := baseline.Request{Origin: origin.Host, Destinations: compat.Destinations(origin.Host, zone)}
 	req.Connect = func(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
 		h, err := c.hosts.Connect(ctx, blocks[address])
-		return operation.Timed(h, operation.Times{}), err
+		return timed.Wrap(h, timed.Limits{}), err
 	}
 	var got baseline.Result
 	var err error

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,7 +39,7 @@ func (c *checker) checkInvariantTSC(ctx context.Context, s *spec.Host, suspects 
 	if err != nil {
 		return warn(err.Error(), "")
 	}
-	domains, err := operation.Timed(h, operation.Times{Call: c.Timeout}).ListDomains(ctx)
+	domains, err := timed.Wrap(h, timed.Limits{Call: c.Timeout}).ListDomains(ctx)
 	if err != nil {
 		return warn(err.Error(), "")
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -26,7 +26,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 		return failed
 	}
 	defer hypervisor.ShowWait(h, hypervisor.Reading)()
-	h = operation.Timed(h, operation.Times{Call: c.Timeout})
+	h = timed.Wrap(h, timed.Limits{Call: c.Timeout})
 	info, err := h.HostInfo(ctx)
 	if hypervisor.FailedSubdriver(err) != "" {
 		return []planner.Check{c.describeDriver(s, err, planner.CheckFailed, "no guest can be managed")}

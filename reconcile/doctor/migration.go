@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,7 +67,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 	h, err := c.hosts.Connect(ctx, from)
 	if err == nil {
 		defer hypervisor.ShowWait(h, hypervisor.Reading)()
-		h = operation.Timed(h, operation.Times{})
+		h = timed.Wrap(h, timed.Limits{})
 		err = h.CheckPeer(ctx, uri)
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -80,7 +80,7 @@ func (c *checker) try(ctx context.Context, t target) error {
 	case t.Host != nil:
 		h, err := c.hosts.Connect(ctx, t.Host)
 		if err == nil {
-			_, err = operation.Timed(h, operation.Times{Call: c.Timeout}).GetClaim(ctx)
+			_, err = timed.Wrap(h, timed.Limits{Call: c.Timeout}).GetClaim(ctx)
 		}
 		if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
 			return nil

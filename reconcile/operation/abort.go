@@ -3,13 +3,12 @@ package operation
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,7 +80,7 @@ func (r *Runner) isPastReturn(ctx context.Context, seq Sequence) (bool, error) {
 func (r *Runner) runAbortable(ctx context.Context, seq Sequence, work func(context.Context) error) error {
 	during := ctx
 	if !r.isPastFinalStep(seq.Steps) {
-		during = context.WithValue(ctx, abortKey{}, r.aborted)
+		during = timed.WithAbort(ctx, r.aborted, ErrAborted)
 	}
 	err := work(during)
 	// A migration's watcher acts on a cancellation in the record, which the controller may not have passed on yet.
@@ -129,40 +128,6 @@ func (r *Runner) describeAbort() error {
 	return abortError(reason)
 }
 
-// abortKey is the key of the channel in a context that is closed to interrupt its copies.
-type abortKey struct{}
-
-// untilAborted calls work with a context that an abort cancels. Other calls than copies are never interrupted, because
-// that would leave their outcome unknown. The channel is not passed on, since operations may share the work.
-func untilAborted[T any](ctx context.Context, work func(context.Context) (T, error)) (T, error) {
-	aborted, _ := ctx.Value(abortKey{}).(<-chan struct{})
-	if aborted == nil {
-		return work(ctx)
-	}
-	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, abortKey{}, nil))
-	defer cancel(nil)
-	go func() {
-		select {
-		case <-aborted:
-			cancel(ErrAborted)
-		case <-ctx.Done():
-		}
-	}()
-	result, err := work(ctx)
-	if err != nil && errors.Is(context.Cause(ctx), ErrAborted) {
-		err = fmt.Errorf("%w: %w", ErrAborted, err)
-	}
-	return result, err
-}
-
-// doCopy is doUnbounded for a call that an abort interrupts.
-func (t timedHost) doCopy(ctx context.Context, name string, f func(context.Context) error) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, t.doUnbounded(name, func() error { return f(ctx) })
-	})
-	return err
-}
-
 // AbortableImages returns images for which an aborted operation stops waiting. A transfer goes on while another
 // operation needs it.
 func AbortableImages(images Images) Images { return abortableImages{images} }
@@ -172,7 +137,7 @@ type abortableImages struct{ Images }
 func (a abortableImages) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 ) (Image, error) {
-	return untilAborted(ctx, func(ctx context.Context) (Image, error) {
+	return timed.UntilAborted(ctx, func(ctx context.Context) (Image, error) {
 		return a.Images.EnsureImage(ctx, host, pool, image, progress)
 	})
 }
@@ -180,7 +145,7 @@ func (a abortableImages) EnsureImage(
 func (a abortableImages) EnsureFile(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress,
 ) (Image, error) {
-	return untilAborted(ctx, func(ctx context.Context) (Image, error) {
+	return timed.UntilAborted(ctx, func(ctx context.Context) (Image, error) {
 		return a.Images.EnsureFile(ctx, host, pool, file, progress)
 	})
 }
@@ -188,7 +153,7 @@ func (a abortableImages) EnsureFile(
 func (a abortableImages) PutBack(
 	ctx context.Context, host hypervisor.Host, at disk.Ref, from disk.Original, progress Progress,
 ) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
+	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, a.Images.PutBack(ctx, host, at, from, progress)
 	})
 	return err
@@ -197,7 +162,7 @@ func (a abortableImages) PutBack(
 func (a abortableImages) FetchDisk(
 	ctx context.Context, image spec.Image, which string, progress Progress,
 ) (disk.File, error) {
-	return untilAborted(ctx, func(ctx context.Context) (disk.File, error) {
+	return timed.UntilAborted(ctx, func(ctx context.Context) (disk.File, error) {
 		return a.Images.FetchDisk(ctx, image, which, progress)
 	})
 }

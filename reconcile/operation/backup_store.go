@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 )
 
 // openStore opens a store of backups, to write to it or only to read. It encrypts and decrypts if where has a key.
@@ -56,12 +57,14 @@ type abortableStore struct {
 }
 
 func (s abortableStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (any, error) { return nil, s.Store.Put(ctx, name, write) })
+	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
+		return nil, s.Store.Put(ctx, name, write)
+	})
 	return err
 }
 
 func (s abortableStore) Get(ctx context.Context, name string, w io.Writer) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (any, error) {
+	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
 		return nil, s.Store.Get(ctx, name, backup.Pace(ctx, w, s.bandwidth))
 	})
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
@@ -23,7 +24,7 @@ func (r *Runner) streamsBackup() bool {
 // streamBackup compresses the disks into the store as they arrive, and completes b. It reads the files back once the
 // host has let the disks go.
 func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
-	_, err := untilAborted(ctx, func(ctx context.Context) (struct{}, error) {
+	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (struct{}, error) {
 		checks := make([]backup.ReadBack, len(b.Disks))
 		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
 			d := &b.Disks[n]

@@ -80,14 +80,3 @@ func (r *Runner) dropReservations(ctx context.Context, h hypervisor.Host) {
 		r.warn(fmt.Sprintf("DHCP entries may stay in its libvirt networks: %v. `virsh net-edit` removes them.", err))
 	}
 }
-
-// Reserve implements hypervisor.Reserver. It makes a call for each entry that changes.
-func (t timedHost) Reserve(ctx context.Context, want []hypervisor.Reservation) ([]hypervisor.Hindrance, error) {
-	reserver, ok := hypervisor.As[hypervisor.Reserver](t.host)
-	if !ok {
-		return nil, nil
-	}
-	return callWithin(ctx, t, "Reserve", t.slow, func(ctx context.Context) ([]hypervisor.Hindrance, error) {
-		return reserver.Reserve(ctx, want)
-	})
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -136,7 +137,7 @@ type Times struct {
 // DefaultTimes returns the times for real hosts.
 func DefaultTimes() Times {
 	return Times{
-		Call: 30 * time.Second, Slow: 10 * time.Minute, Patience: time.Minute,
+		Call: timed.DefaultCall, Slow: timed.DefaultSlow, Patience: time.Minute,
 		Resend: 10 * time.Second, Poll: 500 * time.Millisecond, Off: 15 * time.Second,
 		Stall: 5 * time.Minute, Lease: 2 * time.Minute,
 	}
@@ -155,6 +156,9 @@ func (t Times) WithDefaults() Times {
 	}
 	return t
 }
+
+// CallLimits returns the timeouts of single calls to a host.
+func (t Times) CallLimits() timed.Limits { return timed.Limits{Call: t.Call, Slow: t.Slow} }
 
 // abortMigration asks a host to abort the domain's migration.
 func (w *Env) abortMigration(ctx context.Context, h hypervisor.Host, uuid string, log *slog.Logger) {

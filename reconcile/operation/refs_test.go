@@ -76,7 +76,7 @@ func TestOperationsLeaveStorageToBackends(t *testing.T) {
 	inJournal, _ := filepath.Glob("journal/*.go")
 	files := token.NewFileSet()
 	for _, name := range append(names, inJournal...) {
-		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "timed") {
+		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)

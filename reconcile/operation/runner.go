@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -121,7 +122,7 @@ func (r *Runner) host(ctx context.Context, address spec.Address) (hypervisor.Hos
 	if err != nil {
 		return nil, err
 	}
-	h = timedWithLog(h, r.times, r.log.With("host", string(address)))
+	h = timed.WrapWithLog(h, r.times.CallLimits(), r.log.With("host", string(address)))
 	r.hosts[address] = h
 	return h, nil
 }

@@ -115,15 +115,6 @@ func (r *Runner) mayClear(ctx context.Context, h hypervisor.Host) (bool, error) 
 	return true, r.checkLeader()
 }
 
-// Tidy implements hypervisor.Tidier. It makes calls for each domain and pool.
-func (t timedHost) Tidy(ctx context.Context) ([]string, error) {
-	tidier, ok := hypervisor.As[hypervisor.Tidier](t.host)
-	if !ok {
-		return nil, nil
-	}
-	return callWithin(ctx, t, "Tidy", t.slow, tidier.Tidy)
-}
-
 // isHostGone reports whether the host being released gave no answer and is written off.
 func (r *Runner) isHostGone(err error) bool {
 	return isSilent(err) && planner.WrittenOff(r.env.Record.State(), r.op.From)

@@ -11,8 +11,8 @@ import (
 var deleters = map[string][]string{
 	"DeleteVolume": {
 		"reconcile/disk/gate.go: Delete",
-		"reconcile/operation/timed.go: DeleteVolume",      // It only adds a deadline.
-		"reconcile/disk/sharedpool/host.go: DeleteVolume", // It only chooses the host.
+		"reconcile/hypervisor/timed/timed.go: DeleteVolume", // It only adds a deadline.
+		"reconcile/disk/sharedpool/host.go: DeleteVolume",   // It only chooses the host.
 	},
 	"StorageVolDelete": {
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: removeImage",
@@ -31,7 +31,7 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: cloneOrCopy", // It deletes the base of a clone that was never made.
 	},
 	"SwapTPM": {
-		"reconcile/operation/tpm.go: writeTPM", "reconcile/operation/timed_tpm.go: SwapTPM",
+		"reconcile/operation/tpm.go: writeTPM", "reconcile/hypervisor/timed/tpm.go: SwapTPM",
 		"reconcile/housekeeping/trash/purge.go: deleteTPM",
 	},
 	"deleteVolumeRef": {
@@ -40,7 +40,9 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
 	},
-	"DeleteSnapshot":        {"reconcile/disk/gate.go: Delete", "reconcile/operation/timed_snapshots.go: DeleteSnapshot"},
+	"DeleteSnapshot": {
+		"reconcile/disk/gate.go: Delete", "reconcile/hypervisor/timed/snapshots.go: DeleteSnapshot",
+	},
 	"deleteLogical":         {"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume"},
 	"StorageVolWipe":        nil,
 	"StorageVolWipePattern": nil,

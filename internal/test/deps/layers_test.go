@@ -34,7 +34,7 @@ var layers = []string{
 	"reconcile/{backup/tend,operation/journal} reconcile/transfer",
 	"reconcile/{backup,dhcp,fencing/fenceagent,internal} reconcile/disk/{newest,sharedpool} " +
 		"reconcile/observe/{baseline,portability,usage}",
-	"reconcile/disk cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",
+	"reconcile/{disk,hypervisor/timed} cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",
 
 	"planner",
 	"planner/internal",

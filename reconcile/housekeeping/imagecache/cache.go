@@ -18,9 +18,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -273,7 +273,7 @@ func (s *imageScan) listPool(
 			last = err
 			continue
 		}
-		volumes, err := operation.Timed(h, s.c.Times).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
+		volumes, err := timed.Wrap(h, s.c.Limits).SelectVolumes(ctx, disk.HostPool(at.Pool), describe)
 		if errors.Is(err, hypervisor.ErrNotFound) { // A reinstalled host gets its pools when something needs them.
 			continue
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -68,7 +68,7 @@ func (c *Cache) statCopies(
 	if err != nil {
 		return nil, err
 	}
-	h = operation.Timed(h, c.Times)
+	h = timed.Wrap(h, c.Limits)
 	hasKey := func(name string) bool {
 		digest, owner := disk.KeyOf(name)
 		return digest+owner == key

@@ -12,9 +12,9 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,7 +124,7 @@ func (c *Cache) fileUsersOn(
 	if err != nil {
 		return nil, err
 	}
-	h = operation.Timed(h, c.Times)
+	h = timed.Wrap(h, c.Limits)
 	users := map[string]string{}
 	for _, p := range c.Pools(st) {
 		volumes, err := search.list(ctx, h, disk.HostPool(state.NewPool(p)))

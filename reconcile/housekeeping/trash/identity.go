@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // The names that novaplan gives are unique. A found disk has a name that its owner may give to another file, so the
@@ -89,7 +89,7 @@ func (b *Bin) readIdentities(
 	if err != nil {
 		return nil
 	}
-	infos, err := operation.Timed(h, b.Times).StatFiles(ctx, paths)
+	infos, err := timed.Wrap(h, b.Limits).StatFiles(ctx, paths)
 	if err != nil {
 		b.Log.Info("files in the trash can't be identified yet", "of", string(trash.Instance), "error", err)
 	}

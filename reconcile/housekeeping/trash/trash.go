@@ -16,9 +16,9 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -87,7 +87,7 @@ func (b *Bin) sizesInTrash(ctx context.Context, st state.State) map[string]map[s
 			return
 		}
 		for _, trash := range at[a] {
-			volumes, err := operation.Timed(h, b.Times).SelectVolumes(ctx, disk.HostPool(trash.Pool),
+			volumes, err := timed.Wrap(h, b.Limits).SelectVolumes(ctx, disk.HostPool(trash.Pool),
 				func(name string) bool { return trashed[name] })
 			if err != nil {
 				continue // The virtual size is shown instead.

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,7 +25,7 @@ func (f *Fleet) Gate(ctx context.Context, st state.State) (gate disk.Gate) {
 		v, o := disk.Viewer{Name: HostName(st, address), Err: hypervisor.ErrUnreachable}, seen.Hosts[address]
 		if o != nil && o.Reachable {
 			v.Host, v.Err = f.Open(ctx, address)
-			v.Host = operation.Timed(v.Host, f.Times)
+			v.Host = timed.Wrap(v.Host, f.Limits)
 		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) && !o.IsSlow() {
 			continue
 		} else if !o.HasSpoken() {

@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,7 +23,7 @@ import (
 type Fleet struct {
 	Record   Record
 	Log      *slog.Logger
-	Times    operation.Times
+	Limits   timed.Limits
 	Parallel int // limit on hosts that are queried at once
 
 	Open            func(context.Context, spec.Address) (hypervisor.Host, error)
@@ -79,7 +79,7 @@ func (f *Fleet) OpenClaimed(
 	if err != nil {
 		return nil, err
 	}
-	h = operation.Timed(h, f.Times)
+	h = timed.Wrap(h, f.Limits)
 	claim, err := h.GetClaim(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", HostName(st, address), err)

@@ -146,7 +146,7 @@ func (r *Resolver) excludeOperations(ctx context.Context, instance spec.Address)
 		defer r.mu.Unlock()
 		delete(r.resolving, instance)
 	}
-	times := r.Times.WithDefaults()
+	times := r.Env.Times.WithDefaults()
 	// A run gives a silent host its patience in a step, and again in the undo.
 	for until := time.Now().Add(3 * (times.Patience + times.Call)); r.hasWorker(instance); time.Sleep(times.Poll) {
 		if ctx.Err() != nil || time.Now().After(until) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -70,7 +70,7 @@ func (t *takeover) takeHost(ctx context.Context, s *spec.Host) error {
 	if err != nil {
 		return err
 	}
-	h = operation.Timed(h, t.Times)
+	h = timed.Wrap(h, t.Times.CallLimits())
 	domains, err := h.ListDomains(ctx)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (t *takeover) confirmHostGone(ctx context.Context, host spec.Address) {
 	h, err := t.Hosts.Open(ctx, host)
 	var domains []hypervisor.Domain
 	if err == nil {
-		domains, err = operation.Timed(h, t.Times).ListDomains(ctx)
+		domains, err = timed.Wrap(h, t.Times.CallLimits()).ListDomains(ctx)
 	}
 	if err != nil {
 		t.survey.Gone = append(t.survey.Gone, host)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -46,7 +46,7 @@ func (e Env) findActiveGuest(ctx context.Context, st state.State, block *spec.Ho
 	if err != nil {
 		return "", nil
 	}
-	h = operation.Timed(h, e.Times)
+	h = timed.Wrap(h, e.Times.CallLimits())
 	recorded, _ := st.Hosts.Get(string(block.Address))
 	if info, err := h.HostInfo(ctx); err != nil || info.UUID != recorded.Inventory.UUID {
 		return "", nil // For a silent machine, the operator's word counts.

@@ -1,4 +1,4 @@
-package operation
+package timed
 
 import (
 	"context"
@@ -17,7 +17,7 @@ func (t timedHost) doUnbounded(name string, f func() error) error {
 	return err
 }
 
-// Runner.callOnMemory limits the next four.
+// The time of the next four calls depends on the guest's memory, so their caller sets the deadline.
 
 func (t timedHost) StartDomain(ctx context.Context, uuid string) error {
 	return t.doUnbounded("StartDomain", func() error { return t.host.StartDomain(ctx, uuid) })

@@ -1,6 +1,11 @@
-package operation
+// Package timed wraps a host so that each short call has a deadline. Begin at [Wrap].
+//
+// Transfers, migrations, consoles and events have no deadline: they end with their context, or when their connection
+// does. The caller can also interrupt the calls that copy data; see [WithAbort].
+package timed
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -10,15 +15,26 @@ import (
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
-// Timed returns host with a deadline on each short call. Transfers, migrations, consoles and events
-// have none: they end with their context, or when their connection does.
-func Timed(host hypervisor.Host, times Times) hypervisor.Host { return timedWithLog(host, times, nil) }
+// The defaults of Limits, which suit real hosts.
+const (
+	DefaultCall = 30 * time.Second
+	DefaultSlow = 10 * time.Minute
+)
 
-// timedWithLog is Timed, and also logs each call. The attributes of log identify the request.
-func timedWithLog(host hypervisor.Host, times Times, log *slog.Logger) hypervisor.Host {
-	times = times.WithDefaults()
-	return timedHost{host: host, call: hypervisor.Allow(host, times.Call), slow: hypervisor.Allow(host, times.Slow),
-		log: log}
+// Limits are the timeouts of calls. A field that isn't positive takes its default. A host with longer timeouts of its
+// own gets enough time for those; see [hypervisor.Allow].
+type Limits struct {
+	Call time.Duration // timeout of a short call
+	Slow time.Duration // timeout of a call that may take minutes, such as a pivot
+}
+
+// Wrap returns host with a deadline on each short call.
+func Wrap(host hypervisor.Host, limits Limits) hypervisor.Host { return WrapWithLog(host, limits, nil) }
+
+// WrapWithLog is Wrap, and also logs each call at debug level. The attributes of log identify the request.
+func WrapWithLog(host hypervisor.Host, limits Limits, log *slog.Logger) hypervisor.Host {
+	call, slow := cmp.Or(max(limits.Call, 0), DefaultCall), cmp.Or(max(limits.Slow, 0), DefaultSlow)
+	return timedHost{host: host, call: hypervisor.Allow(host, call), slow: hypervisor.Allow(host, slow), log: log}
 }
 
 // timedHost doesn't embed the host, so that a new method of hypervisor.Host can't lack a deadline unnoticed.
@@ -28,7 +44,7 @@ type timedHost struct {
 	log        *slog.Logger // nil disables logging
 }
 
-// Connection serves hypervisor.IdentityOf.
+// Connection returns the wrapped host, for hypervisor.IdentityOf.
 func (t timedHost) Connection() hypervisor.Host { return t.host }
 
 // callWithin calls f with timeout d and logs the call.
@@ -55,7 +71,7 @@ func (t timedHost) do(ctx context.Context, name string, d time.Duration, f func(
 	return err
 }
 
-// Timeouts lets hypervisor.Allow see those of the host.
+// Timeouts returns the wrapped host's own timeouts, for hypervisor.Allow.
 func (t timedHost) Timeouts() hypervisor.Timeouts {
 	if remote, ok := hypervisor.As[hypervisor.Remote](t.host); ok {
 		return remote.Timeouts()
@@ -363,4 +379,24 @@ func (t timedHost) SetFilters(ctx context.Context, uuid string, nics []hyperviso
 
 func (t timedHost) DropFilters(ctx context.Context, uuid string) error {
 	return t.do(ctx, "DropFilters", t.call, func(ctx context.Context) error { return t.host.DropFilters(ctx, uuid) })
+}
+
+// Reserve implements hypervisor.Reserver. It makes a call for each entry that changes.
+func (t timedHost) Reserve(ctx context.Context, want []hypervisor.Reservation) ([]hypervisor.Hindrance, error) {
+	reserver, ok := hypervisor.As[hypervisor.Reserver](t.host)
+	if !ok {
+		return nil, nil
+	}
+	return callWithin(ctx, t, "Reserve", t.slow, func(ctx context.Context) ([]hypervisor.Hindrance, error) {
+		return reserver.Reserve(ctx, want)
+	})
+}
+
+// Tidy implements hypervisor.Tidier. It makes calls for each domain and pool.
+func (t timedHost) Tidy(ctx context.Context) ([]string, error) {
+	tidier, ok := hypervisor.As[hypervisor.Tidier](t.host)
+	if !ok {
+		return nil, nil
+	}
+	return callWithin(ctx, t, "Tidy", t.slow, tidier.Tidy)
 }
