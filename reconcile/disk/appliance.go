@@ -48,11 +48,11 @@ func readAppliance(l layer, r *io.SectionReader) (*appliance, error) {
 	case err != nil:
 		return nil, err
 	case l.format == spec.FormatOVF && recognise(head).name != "":
-		err = contradiction("an OVF", head)
+		err = wrongFormatError("an OVF", head)
 	case l.format == spec.FormatOVF:
 		err = a.readFolder()
 	case recognise(head).kind != "ova":
-		err = contradiction("an OVA, which is a tar archive", head)
+		err = wrongFormatError("an OVA, which is a tar archive", head)
 	default:
 		a.Appliance, err = foreign.OVA(r)
 	}

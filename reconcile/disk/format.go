@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"path"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -29,7 +30,7 @@ func Unmask(v hypervisor.Volume, format string) hypervisor.Volume {
 
 // FitsNVRAM reports whether UEFI variables have the format that libvirt expects of an NVRAM file of this name.
 func FitsNVRAM(name string, variables []byte) bool {
-	return bytes.HasPrefix(variables, []byte(qcow2Magic)) == (path.Ext(name) == ".qcow2")
+	return bytes.HasPrefix(variables, []byte(qcow2.Magic)) == (path.Ext(name) == ".qcow2")
 }
 
 // VersionOf returns a file's time of last write. For a volume that has none, it returns what identifies the volume.

@@ -8,8 +8,23 @@ import (
 	"testing"
 )
 
-// qcow2 returns the header of a 1 GiB image, modified by change.
-func qcow2(change func(head []byte)) []byte {
+// These are offsets in a qcow2 header.
+const (
+	qcow2Version       = 4
+	qcow2Backing       = 8
+	qcow2BackingLen    = 16
+	qcow2ClusterBits   = 20
+	qcow2Size          = 24
+	qcow2Crypt         = 32
+	qcow2L1Size        = 36
+	qcow2L1            = 40
+	qcow2Refcounts     = 48
+	qcow2RefcountsSize = 56
+	qcow2Incompat      = 72
+)
+
+// qcow2With returns the header of a 1 GiB image, modified by change.
+func qcow2With(change func(head []byte)) []byte {
 	head := append(emptyQcow2(1<<30), make([]byte, 1024)...)
 	change(head)
 	return head
@@ -31,9 +46,9 @@ func TestInspectAccepts(t *testing.T) {
 		format  string
 		virtual int64
 	}{
-		"version 3":       {qcow2(keep), "qcow2", 1 << 30},
-		"version 2":       {qcow2(put32(qcow2Version, 2)), "qcow2", 1 << 30},
-		"dirty, zstd, l2": {qcow2(put64(qcow2Incompat, 1|1<<3|1<<4)), "qcow2", 1 << 30},
+		"version 3":       {qcow2With(keep), "qcow2", 1 << 30},
+		"version 2":       {qcow2With(put32(qcow2Version, 2)), "qcow2", 1 << 30},
+		"dirty, zstd, l2": {qcow2With(put64(qcow2Incompat, 1|1<<3|1<<4)), "qcow2", 1 << 30},
 		"raw":             {make([]byte, 4096), "raw", 4096},
 		"raw, odd size":   {make([]byte, 1000), "raw", 1024},
 		"raw, tiny":       {[]byte{0}, "raw", 512},
@@ -56,21 +71,21 @@ func TestInspectRefuses(t *testing.T) {
 		format  string
 		says    string
 	}{
-		"backing file":    {qcow2(put64(qcow2Backing, 512)), "qcow2", "backing file"},
-		"data file":       {qcow2(put64(qcow2Incompat, 1<<2)), "qcow2", "external file"},
-		"corrupt":         {qcow2(put64(qcow2Incompat, 1<<1)), "qcow2", "corrupt"},
-		"unknown feature": {qcow2(put64(qcow2Incompat, 1<<9)), "qcow2", "0x200"},
-		"AES":             {qcow2(put32(qcow2Crypt, 1)), "qcow2", "encrypted"},
-		"LUKS in qcow2":   {qcow2(put32(qcow2Crypt, 2)), "qcow2", "encrypted"},
-		"version 4":       {qcow2(put32(qcow2Version, 4)), "qcow2", "version 4"},
-		"cluster size":    {qcow2(put32(qcow2ClusterBits, 60)), "qcow2", "cluster size"},
-		"no size":         {qcow2(put64(qcow2Size, 0)), "qcow2", "0 bytes"},
-		"absurd size":     {qcow2(put64(qcow2Size, 1<<63)), "qcow2", "bytes"},
-		"cut off":         {qcow2(keep)[:80], "qcow2", "cut off"},
-		"cut off early":   {qcow2(keep)[:20], "qcow2", "cut off"},
+		"backing file":    {qcow2With(put64(qcow2Backing, 512)), "qcow2", "backing file"},
+		"data file":       {qcow2With(put64(qcow2Incompat, 1<<2)), "qcow2", "external file"},
+		"corrupt":         {qcow2With(put64(qcow2Incompat, 1<<1)), "qcow2", "corrupt"},
+		"unknown feature": {qcow2With(put64(qcow2Incompat, 1<<9)), "qcow2", "0x200"},
+		"AES":             {qcow2With(put32(qcow2Crypt, 1)), "qcow2", "encrypted"},
+		"LUKS in qcow2":   {qcow2With(put32(qcow2Crypt, 2)), "qcow2", "encrypted"},
+		"version 4":       {qcow2With(put32(qcow2Version, 4)), "qcow2", "version 4"},
+		"cluster size":    {qcow2With(put32(qcow2ClusterBits, 60)), "qcow2", "cluster size"},
+		"no size":         {qcow2With(put64(qcow2Size, 0)), "qcow2", "0 bytes"},
+		"absurd size":     {qcow2With(put64(qcow2Size, 1<<63)), "qcow2", "bytes"},
+		"cut off":         {qcow2With(keep)[:80], "qcow2", "cut off"},
+		"cut off early":   {qcow2With(keep)[:20], "qcow2", "cut off"},
 		"raw as qcow2":    {make([]byte, 4096), "qcow2", "not a qcow2 file"},
 		"vmdk as qcow2":   {at(0, "KDMV"), "qcow2", "looks like vmdk"},
-		"qcow2 as raw":    {qcow2(keep), "raw", "looks like qcow2"},
+		"qcow2 as raw":    {qcow2With(keep), "raw", "looks like qcow2"},
 		"vmdk as raw":     {at(0, "KDMV"), "raw", "vmdk"},
 		"vhdx as raw":     {at(0, "vhdxfile"), "raw", "vhdx"},
 		"vdi as raw":      {at(64, "\x7f\x10\xda\xbe"), "raw", "vdi"},
@@ -99,7 +114,7 @@ func TestInspectRefuses(t *testing.T) {
 
 // No content makes the reader panic, and what is accepted has a size that a disk can have.
 func FuzzInspect(f *testing.F) {
-	f.Add(qcow2(keep), true)
+	f.Add(qcow2With(keep), true)
 	f.Add([]byte("raw"), false)
 	f.Fuzz(func(t *testing.T, content []byte, isQcow2 bool) {
 		format := map[bool]string{true: "qcow2", false: "raw"}[isQcow2]

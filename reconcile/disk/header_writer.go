@@ -15,9 +15,9 @@ func (h *HeaderWriter) Write(p []byte) (int, error) {
 
 // Inspect returns the virtual size of a qcow2 file, which must have no backing file. Its errors wrap ErrFormat.
 func (h *HeaderWriter) Inspect() (int64, error) {
-	size, err := inspectQcow2(h.kept)
+	header, err := inspectQcow2(h.kept)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	return size, nil
+	return int64(header.Size), nil
 }

@@ -71,7 +71,7 @@ func inspectPacked(r *io.SectionReader, format, compression string) (int64, erro
 	if kind := recognise(head).kind; kind == format || kind == "" && (format == "raw" || format == spec.FormatISO) {
 		return 0, fmt.Errorf("%w: not %s: its compression is %q", ErrFormat, said, spec.Uncompressed)
 	}
-	return 0, fmt.Errorf("%w: %w", ErrFormat, contradiction(said, head))
+	return 0, fmt.Errorf("%w: %w", ErrFormat, wrongFormatError(said, head))
 }
 
 // inspectForeign is Inspect for the disks of other hypervisors.
@@ -83,7 +83,7 @@ func inspectForeign(r *io.SectionReader, head []byte, format string) (int64, err
 	case read == nil:
 		return 0, fmt.Errorf("%q is no known format", format)
 	case kind.kind != format && (format != "vhd" || kind.name != ""): // A fixed VHD has only a footer.
-		return 0, contradiction("a "+format+" file", head)
+		return 0, wrongFormatError("a "+format+" file", head)
 	}
 	return read(r)
 }

@@ -4,42 +4,24 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
-// These are further offsets in the qcow2 header, and the flags and limits of its tables; see docs/interop/qcow2 in
-// QEMU.
-const (
-	qcow2L1Size         = 36 // entries
-	qcow2L1             = 40
-	qcow2Refcounts      = 48
-	qcow2RefcountsSize  = 56 // clusters
-	incompatExtendedL2  = 1 << 4
-	qcow2OffsetMask     = 0x00ff_ffff_ffff_fe00
-	qcow2Compressed     = 1 << 62
-	qcow2ReadsAsZero    = 1
-	qcow2MaxL1          = 32 << 20 / 8 // entries; QEMU's own limit
-	qcow2MaxTablesBytes = 1 << 30      // L2 bytes checked at most; covers 8 TiB with the default cluster size
-)
+// maxTablesBytes limits the L2 tables that are checked. It covers 8 TiB with the default cluster size.
+const maxTablesBytes = 1 << 30
 
 // inspectTables checks that every offset in a qcow2 file's tables lies within the file. The header alone doesn't reveal
 // a truncated download.
-func inspectTables(r io.ReaderAt, head []byte, size int64) error {
-	bits := binary.BigEndian.Uint32(head[qcow2ClusterBits:])
-	stride := uint64(8)
-	if len(head) >= qcow2HeadV3 && binary.BigEndian.Uint32(head[qcow2Version:]) == 3 &&
-		binary.BigEndian.Uint64(head[qcow2Incompat:])&incompatExtendedL2 != 0 {
-		stride = 16
+func inspectTables(r io.ReaderAt, h qcow2.Header, size int64) error {
+	if h.L1Entries > qcow2.MaxL1Entries {
+		return fmt.Errorf("qcow2 says that its L1 table has %d entries", h.L1Entries)
 	}
-	entries := binary.BigEndian.Uint32(head[qcow2L1Size:])
-	if entries > qcow2MaxL1 {
-		return fmt.Errorf("qcow2 says that its L1 table has %d entries", entries)
+	t := tableChecker{r: r, size: uint64(size), clusterBits: h.ClusterBits, stride: uint64(h.L2EntryBytes())}
+	if h.RefcountClusters > 0 && h.RefcountOffset >= t.size {
+		return t.truncatedError("its refcount table", h.RefcountOffset)
 	}
-	t := tableChecker{r: r, size: uint64(size), clusterBits: bits, stride: stride}
-	refcounts := binary.BigEndian.Uint64(head[qcow2Refcounts:])
-	if binary.BigEndian.Uint32(head[qcow2RefcountsSize:]) > 0 && refcounts >= t.size {
-		return t.truncatedError("its refcount table", refcounts)
-	}
-	return t.walk(binary.BigEndian.Uint64(head[qcow2L1:]), uint64(entries))
+	return t.walk(h.L1Offset, uint64(h.L1Entries))
 }
 
 // tableChecker walks the L1 and L2 tables of a qcow2 file of size bytes.
@@ -58,11 +40,11 @@ func (t *tableChecker) walk(at, entries uint64) error {
 	cluster := uint64(1) << t.clusterBits
 	read := uint64(0)
 	for i := uint64(0); i < entries; i++ {
-		l2 := binary.BigEndian.Uint64(l1[i*8:]) & qcow2OffsetMask
+		l2 := binary.BigEndian.Uint64(l1[i*8:]) & qcow2.OffsetMask
 		if l2 == 0 {
 			continue
 		}
-		if read += cluster; read > qcow2MaxTablesBytes {
+		if read += cluster; read > maxTablesBytes {
 			return nil
 		}
 		table, err := t.read(l2, cluster, "an L2 table")
@@ -81,11 +63,11 @@ func (t *tableChecker) checkClusters(table []byte) error {
 	compressedMask := uint64(1)<<(62-(t.clusterBits-8)) - 1
 	for at := uint64(0); at+t.stride <= uint64(len(table)); at += t.stride {
 		entry := binary.BigEndian.Uint64(table[at:])
-		offset := entry & qcow2OffsetMask
+		offset := entry & qcow2.OffsetMask
 		switch {
-		case entry&qcow2Compressed != 0:
+		case entry&qcow2.Compressed != 0:
 			offset = entry & compressedMask
-		case t.stride == 8 && entry&qcow2ReadsAsZero != 0:
+		case t.stride == 8 && entry&qcow2.ReadsAsZero != 0:
 			continue
 		}
 		if offset >= t.size {

@@ -13,7 +13,7 @@ import (
 func filledQcow2(version uint32) []byte {
 	const cluster = 1 << 16
 	file := make([]byte, 6*cluster)
-	copy(file, qcow2(func(head []byte) {
+	copy(file, qcow2With(func(head []byte) {
 		binary.BigEndian.PutUint32(head[qcow2Version:], version)
 		binary.BigEndian.PutUint32(head[qcow2ClusterBits:], 16)
 		binary.BigEndian.PutUint32(head[qcow2L1Size:], 2)

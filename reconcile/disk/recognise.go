@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,7 +22,7 @@ type signature struct {
 
 // signatures are tried in order, so that no file is taken for two formats: pools know it by its digest alone.
 var signatures = []signature{
-	{0, qcow2Magic, "qcow2", `qcow2: its format is "qcow2"`},
+	{0, qcow2.Magic, "qcow2", `qcow2: its format is "qcow2"`},
 	{0, "KDMV", "vmdk", `vmdk: its format is "vmdk"`},
 	{0, "COWD", "vmdk", "a snapshot of a vmdk"},
 	{0, "\xbe\xba\xfe\xca\x00\x00\x00\x00", "vmdk", "a snapshot of a vmdk"},
@@ -83,13 +84,14 @@ func refusePlaceholder(r io.ReaderAt) error {
 	return nil
 }
 
-// contradiction is the error for a file whose content doesn't match its declared format.
-func contradiction(said string, head []byte) error {
+// wrongFormatError returns the error for a file whose first bytes don't match its declared format, which is given as a
+// phrase such as "a raw disk".
+func wrongFormatError(declared string, head []byte) error {
 	switch like := recognise(head).name; {
 	case like != "":
-		return fmt.Errorf("not %s, it looks like %s", said, like)
+		return fmt.Errorf("not %s, it looks like %s", declared, like)
 	case len(head) == sector && string(head[sector-2:]) == "\x55\xaa":
-		return fmt.Errorf(`not %s, it looks like a disk with a partition table: its format is "raw"`, said)
+		return fmt.Errorf(`not %s, it looks like a disk with a partition table: its format is "raw"`, declared)
 	}
-	return fmt.Errorf("not %s", said)
+	return fmt.Errorf("not %s", declared)
 }

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -77,13 +77,7 @@ func (s Simulated) size() int64 {
 
 // emptyQcow2 returns the header of a qcow2 file, version 3, that holds nothing.
 func emptyQcow2(virtual int64) []byte {
-	head := make([]byte, qcow2HeadV3)
-	copy(head, qcow2Magic)
-	binary.BigEndian.PutUint32(head[qcow2Version:], 3)
-	binary.BigEndian.PutUint32(head[qcow2ClusterBits:], 16)
-	binary.BigEndian.PutUint64(head[qcow2Size:], uint64(virtual))
-	binary.BigEndian.PutUint32(head[100:], qcow2HeadV3) // header_length
-	return head
+	return qcow2.Header{Version: 3, ClusterBits: 16, Size: uint64(virtual), Length: qcow2.HeaderBytes}.Encode()
 }
 
 // zeroPaddedReader reads as head followed by an endless run of zeros.

@@ -71,7 +71,7 @@ func TestSizeOf(t *testing.T) {
 
 // The size of a downloaded image is known without asking its server.
 func TestSizeOfDownload(t *testing.T) {
-	content := qcow2(keep)
+	content := qcow2With(keep)
 	server := serve(t, content)
 	dir := t.TempDir()
 	store, err := NewStore(dir, StoreOptions{})

@@ -183,7 +183,7 @@ func TestDownloadTakesUpAnEarlierOne(t *testing.T) {
 func TestDownloadRefusals(t *testing.T) {
 	content := testImage()
 	big := make([]byte, 1<<20+1)
-	backed := qcow2(put64(qcow2Backing, 512))
+	backed := qcow2With(put64(qcow2Backing, 512))
 	for name, tc := range map[string]struct {
 		content  []byte
 		checksum string

@@ -44,7 +44,7 @@ var layers = []string{
 	"cluster/{pki,seal,state}",
 	"internal/attribute reconcile/hypervisor",
 	"spec cluster/api/wire",
-	"internal/{advise,alike,durable,escape,loop,mutant,task,textdiff,textfile,throughput,xmlpatch}",
+	"internal/{advise,alike,durable,escape,loop,mutant,qcow2,task,textdiff,textfile,throughput,xmlpatch}",
 	"internal/platform",
 }
 

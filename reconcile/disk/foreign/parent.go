@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"regexp"
+
+	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
 // These are offsets of the UUIDs in the header of a VDI.
@@ -17,10 +19,10 @@ var parentHint = regexp.MustCompile(`parentFileNameHint\s*=\s*"([^"]*)"`)
 // ParentName returns the path under which a qcow2 file or a vmdk names its parent, or "". It is only for comparing.
 func ParentName(r *io.SectionReader) string {
 	head, err := read(r, 0, min(uint64(r.Size()), 64<<10), "")
-	switch {
+	switch h, errHeader := qcow2.Parse(head); {
 	case err != nil || len(head) < 20:
-	case bytes.HasPrefix(head, []byte("QFI\xfb")):
-		name, _ := read(r, big.Uint64(head[8:]), uint64(min(big.Uint32(head[16:]), 1023)), "")
+	case errHeader == nil:
+		name, _ := read(r, h.BackingOffset, uint64(min(h.BackingLength, qcow2.MaxPath)), "")
 		return string(name)
 	case bytes.HasPrefix(head, []byte("KDMV")), head[0] == '#':
 		if m := parentHint.FindSubmatch(head); m != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -62,31 +63,27 @@ func (h *host) measureCephCopy(ctx context.Context, pool hypervisor.Pool, name s
 }
 
 // savedByCompression returns by how many bytes the compressed clusters of a qcow2 file are shorter than their data, or
-// 0 for any other file. read returns less than it is asked for at the end of the file. The format is described in
-// docs/interop/qcow2 of QEMU.
+// 0 for any other file. read returns less than it is asked for at the end of the file.
 func savedByCompression(read func(offset, length uint64) ([]byte, error)) (saved int64, err error) {
-	const headerBytes, sector, maxL1Entries = 80, 512, 4 << 20
-	const extendedL2, compressed, offsetMask = 1 << 4, 1 << 62, 0x00ff_ffff_ffff_fe00
+	const sector = 512
 	be := binary.BigEndian
-	head, err := read(0, headerBytes)
-	if err != nil || len(head) < headerBytes || string(head[:4]) != "QFI\xfb" {
+	head, err := read(0, qcow2.HeaderBytes)
+	if err != nil {
 		return 0, err
 	}
-	bits, entries, stride := be.Uint32(head[20:]), be.Uint32(head[36:]), 8
-	if bits < 9 || bits > 21 || entries == 0 || entries > maxL1Entries {
+	h, err := qcow2.Parse(head)
+	if err != nil || !h.HasValidClusterSize() || h.L1Entries == 0 || h.L1Entries > qcow2.MaxL1Entries {
 		return 0, nil
 	}
-	if be.Uint32(head[4:]) >= 3 && be.Uint64(head[72:])&extendedL2 != 0 {
-		stride = 16
-	}
-	l1, err := read(be.Uint64(head[40:]), 8*uint64(entries))
+	bits, stride := h.ClusterBits, h.L2EntryBytes()
+	l1, err := read(h.L1Offset, 8*uint64(h.L1Entries))
 	for ; err == nil && len(l1) >= 8; l1 = l1[8:] {
 		var l2 []byte
-		if at := be.Uint64(l1) & offsetMask; at != 0 {
+		if at := be.Uint64(l1) & qcow2.OffsetMask; at != 0 {
 			l2, err = read(at, 1<<bits)
 		}
 		for ; len(l2) >= stride; l2 = l2[stride:] {
-			if entry := be.Uint64(l2); entry&compressed != 0 {
+			if entry := be.Uint64(l2); entry&qcow2.Compressed != 0 {
 				// The entry counts the sectors after the first. The first and the last may be shared with others.
 				further := int64(entry >> (70 - bits) & (1<<(bits-8) - 1))
 				saved += max(0, 1<<bits-max(0, further-1)*sector)

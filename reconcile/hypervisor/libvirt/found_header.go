@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"path"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
@@ -24,6 +24,7 @@ const headBytes = 64 << 10
 type imageFile struct {
 	hypervisor.FoundFile
 	head          []byte
+	header        qcow2.Header // zero unless head begins with one
 	backingFormat string
 	dataFile      string
 	snapshots     int
@@ -32,10 +33,13 @@ type imageFile struct {
 // sample returns the hypervisor.FoundDisk.Sample of the file.
 func (f *imageFile) sample() string { return fmt.Sprintf("%d %x", f.FileBytes, sha256.Sum256(f.head)) }
 
+// isQcow2 reports whether the file begins like a qcow2 file. Version 1 is the older format qcow.
+func (f *imageFile) isQcow2() bool { return f.header.Version >= 2 && len(f.head) >= qcow2.HeaderBytes }
+
 // isPreallocated reports whether a qcow2 file has holes in place of unallocated clusters, as virt-install makes it.
 // QEMU's mirror copies those as data.
 func (f *imageFile) isPreallocated() bool {
-	return isQcow2(f.head) && f.FileBytes >= f.Bytes && f.Allocated < f.Bytes
+	return f.isQcow2() && f.FileBytes >= f.Bytes && f.Allocated < f.Bytes
 }
 
 // SampleFile implements hypervisor.DomainInspector.
@@ -81,59 +85,34 @@ func (h *host) readImage(ctx context.Context, name, format string) (f imageFile,
 			return read(ref)
 		})
 	}
+	f.header, _ = qcow2.Parse(f.head)
 	switch {
-	case format == "raw", f.Format == "qcow2" && !isQcow2(f.head):
+	case format == "raw", f.Format == "qcow2" && !f.isQcow2():
 		f.Bytes, f.BackingPath = f.FileBytes, ""
-	case isQcow2(f.head):
+	case f.isQcow2():
 		f.readQcow2(path.Dir(name))
 	}
 	return f, err
 }
 
-// The layout of a qcow2 header, from QEMU's docs/interop/qcow2.
-const (
-	qcow2Magic         = "QFI\xfb"
-	qcow2HeaderBytes   = 104 // of version 3; version 2 has qcow2V2HeaderBytes
-	qcow2V2HeaderBytes = 72
-	featureDataFile    = 1 << 2
-	extensionFormat    = 0xe2792aca
-	extensionDataFile  = 0x44415441
-)
-
 // unnamedDataFile stands for a data file whose name the header doesn't have.
 const unnamedDataFile = "that its header doesn't name"
 
-func isQcow2(head []byte) bool {
-	return len(head) >= qcow2HeaderBytes && bytes.HasPrefix(head, []byte(qcow2Magic)) &&
-		binary.BigEndian.Uint32(head[4:]) >= 2
-}
-
-// readQcow2 parses the header into f. Names in it are relative to dir.
+// readQcow2 copies into f what its header says. Names in the header are relative to dir.
 func (f *imageFile) readQcow2(dir string) {
-	be := binary.BigEndian
-	text := func(at, n uint64) string {
-		if size := uint64(len(f.head)); at > size || n > size-at {
-			return ""
-		}
-		return string(f.head[at : at+n])
+	f.Bytes, f.snapshots = int64(f.header.Size), int(f.header.Snapshots)
+	backing, _ := f.header.BackingPath(f.head)
+	f.BackingPath = resolveHeaderName(dir, backing)
+	if f.header.Features&qcow2.DataFile != 0 {
+		f.dataFile = unnamedDataFile
 	}
-	f.Bytes, f.snapshots = int64(be.Uint64(f.head[24:])), int(be.Uint32(f.head[60:]))
-	f.BackingPath = resolveHeaderName(dir, text(be.Uint64(f.head[8:]), uint64(be.Uint32(f.head[16:]))))
-	at := uint64(qcow2V2HeaderBytes)
-	if be.Uint32(f.head[4:]) >= 3 {
-		if at = uint64(be.Uint32(f.head[100:])); be.Uint64(f.head[72:])&featureDataFile != 0 {
-			f.dataFile = unnamedDataFile
-		}
-	}
-	for at+8 <= uint64(len(f.head)) && be.Uint32(f.head[at:]) != 0 {
-		n := uint64(be.Uint32(f.head[at+4:]))
-		switch kind, value := be.Uint32(f.head[at:]), text(at+8, n); {
-		case kind == extensionFormat:
+	for kind, value := range f.header.Extensions(f.head) {
+		switch {
+		case kind == qcow2.BackingFormatExtension:
 			f.backingFormat = value
-		case kind == extensionDataFile && f.dataFile != "" && value != "":
+		case kind == qcow2.DataFileExtension && f.dataFile != "" && value != "":
 			f.dataFile = resolveHeaderName(dir, value)
 		}
-		at += 8 + (n+7)&^7
 	}
 }
 

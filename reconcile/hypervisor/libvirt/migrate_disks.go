@@ -2,7 +2,6 @@ package libvirt
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -71,7 +70,7 @@ func (m *migratedDisks) add(dev string, disk domainxml.LiveDisk, f *imageFile, r
 		return
 	}
 	// Before version 3, a cluster that the guest zeroes is deallocated, and would keep the data of an earlier try.
-	m.standAlone = m.standAlone && disk.StandsAlone && isQcow2(f.head) && binary.BigEndian.Uint32(f.head[4:]) >= 3
+	m.standAlone = m.standAlone && disk.StandsAlone && f.header.Version >= 3
 	if disk.Format == "qcow2" {
 		m.qcow2Nodes = append(m.qcow2Nodes, disk.Node)
 	}

@@ -5,17 +5,15 @@ import (
 	"encoding/binary"
 	"io"
 	"iter"
+
+	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
 // The file is qcow2 of version 3; see docs/interop/qcow2 in QEMU. It has the header, the L1 table, the refcount table
 // and its blocks, and then each L2 table followed by its data.
-const (
-	headerBytes   = 104
-	refcountOrder = 4 // 16 bits
-	perBlock      = cluster / 2
-	usedOnce      = 1 << 63
-	readsAsZero   = 1
-)
+
+// perBlock is the number of reference counts in a block. Each has 16 bits.
+const perBlock = cluster / 2
 
 var be = binary.BigEndian
 
@@ -120,9 +118,9 @@ func (l *Layout) encodeTable(p []byte, table, at int64) {
 	for i := range int64(perTable) {
 		if n := table*perTable + i; l.data.has(n) {
 			at++
-			be.PutUint64(p[8*i:], usedOnce|uint64(at*cluster))
+			be.PutUint64(p[8*i:], qcow2.UsedOnce|uint64(at*cluster))
 		} else if l.changed.has(n) {
-			be.PutUint64(p[8*i:], readsAsZero)
+			be.PutUint64(p[8*i:], qcow2.ReadsAsZero)
 		}
 	}
 }
@@ -130,19 +128,14 @@ func (l *Layout) encodeTable(p []byte, table, at int64) {
 // writeHead writes all that precedes the first L2 table.
 func (l *Layout) writeHead(w io.Writer, s sections) error {
 	head := make([]byte, s.blocks*cluster)
-	copy(head, "QFI\xfb\x00\x00\x00\x03")
-	be.PutUint32(head[20:], clusterBits)
-	be.PutUint64(head[24:], uint64(l.size))
-	be.PutUint32(head[36:], uint32(len(l.data))) // the entries of the L1 table, and its offset
-	be.PutUint64(head[40:], cluster)
-	be.PutUint64(head[48:], uint64(s.refcounts*cluster))
-	be.PutUint32(head[56:], uint32(s.blocks-s.refcounts))
-	be.PutUint32(head[96:], refcountOrder)
-	be.PutUint32(head[100:], headerBytes)
+	h := qcow2.New(clusterBits, uint64(l.size))
+	h.L1Offset, h.L1Entries = cluster, uint32(len(l.data))
+	h.RefcountOffset, h.RefcountClusters = uint64(s.refcounts*cluster), uint32(s.blocks-s.refcounts)
+	copy(head, h.Encode())
 	at := s.tables
 	for table := range int64(len(l.data)) {
 		if n := l.clustersOf(table); n > 0 {
-			be.PutUint64(head[cluster+8*table:], usedOnce|uint64(at*cluster))
+			be.PutUint64(head[cluster+8*table:], qcow2.UsedOnce|uint64(at*cluster))
 			at += n
 		}
 	}

@@ -11,20 +11,11 @@ import (
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
-// These are values of the format; see docs/interop/qcow2 in QEMU.
-const (
-	sector         = 512
-	headerBytes    = 105
-	maxL1Entries   = 4 << 20
-	offsetMask     = 1<<56 - sector
-	zeroFlag       = 1
-	compressedFlag = 1 << 62
-
-	dirtyFeature       = 1 << 0 // It concerns only the reference counts.
-	compressionFeature = 1 << 3
-)
+const sector = 512
 
 type runKind uint8
 
@@ -119,28 +110,23 @@ func (f *file) sweep(r io.Reader) error {
 }
 
 func (f *file) readHeader(w *window) error {
-	head, err := w.read(0, headerBytes)
+	head, err := w.read(0, qcow2.HeaderBytes)
 	if err != nil {
 		return err
 	}
-	u32 := func(at int) uint32 { return binary.BigEndian.Uint32(head[at:]) }
-	i64 := func(at int) int64 { return int64(binary.BigEndian.Uint64(head[at:])) }
-	version, backing, encryption, l1Size, l1, features := u32(4), i64(8), u32(32), int64(u32(36)), i64(40), i64(72)
-	f.clusterBits, f.size = u32(20), i64(24)
-	if version == 2 {
-		features = 0
-	}
+	h, err := qcow2.Parse(head)
+	f.clusterBits, f.size = h.ClusterBits, int64(h.Size)
 	switch {
-	case string(head[:4]) != "QFI\xfb" || version != 2 && version != 3 || f.clusterBits < 9 || f.clusterBits > 21:
+	case err != nil || !h.HasKnownVersion() || !h.HasValidClusterSize():
 		return fmt.Errorf("%w: it has no valid header", ErrFormat)
-	case backing != 0 || encryption != 0 || features&^(dirtyFeature|compressionFeature) != 0:
-		return fmt.Errorf("%w: it has a backing file, encryption, or the features %#x", ErrFormat, features)
+	case h.BackingOffset != 0 || h.Encryption != 0 || h.Features&^(qcow2.Dirty|qcow2.CompressionType) != 0:
+		return fmt.Errorf("%w: it has a backing file, encryption, or the features %#x", ErrFormat, h.Features)
 	case f.size <= 0 || f.size > f.disk.size:
 		return fmt.Errorf("%w: its %d bytes don't fit a disk of %d", ErrFormat, f.size, f.disk.size)
 	}
 	f.cluster = 1 << f.clusterBits
-	entries := (f.size-1)/f.tableSpan() + 1
-	if entries > min(l1Size, maxL1Entries) || l1 <= 0 || l1 > offsetMask || l1%f.cluster != 0 {
+	l1, entries := int64(h.L1Offset), (f.size-1)/f.tableSpan()+1
+	if entries > int64(min(h.L1Entries, qcow2.MaxL1Entries)) || l1 <= 0 || l1 > qcow2.OffsetMask || l1%f.cluster != 0 {
 		return fmt.Errorf("%w: it has no valid L1 table", ErrFormat)
 	}
 	for n := int64(0); n < entries; n += f.cluster / 8 {
@@ -148,7 +134,7 @@ func (f *file) readHeader(w *window) error {
 	}
 	f.disk.refine(f.cluster)
 	f.unpacked = make([]byte, f.cluster)
-	if features&compressionFeature != 0 {
+	if h.Features&qcow2.CompressionType != 0 {
 		f.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(4*MaxWrite))
 	}
 	return err
@@ -188,7 +174,7 @@ func (f *file) readRun(w *window, r run) error {
 
 func (f *file) parseL1(entries []byte, offset int64) (tables []run) {
 	for ; len(entries) > 0; entries, offset = entries[8:], offset+f.tableSpan() {
-		if at := int64(binary.BigEndian.Uint64(entries) & offsetMask); at != 0 {
+		if at := int64(binary.BigEndian.Uint64(entries) & qcow2.OffsetMask); at != 0 {
 			tables = append(tables, run{at, offset, int32(f.cluster), l2Table})
 		}
 	}
@@ -199,12 +185,12 @@ func (f *file) parseL1(entries []byte, offset int64) (tables []run) {
 func (f *file) parseL2(entries []byte, offset int64) (runs []run) {
 	for ; len(entries) > 0 && offset < f.size; entries, offset = entries[8:], offset+f.cluster {
 		entry := int64(binary.BigEndian.Uint64(entries))
-		switch at, last := entry&offsetMask, len(runs)-1; {
-		case entry&compressedFlag != 0:
+		switch at, last := entry&qcow2.OffsetMask, len(runs)-1; {
+		case entry&qcow2.Compressed != 0:
 			offsetBits := 70 - f.clusterBits
-			at, sectors := entry&(1<<offsetBits-1), entry&(compressedFlag-1)>>offsetBits+1
+			at, sectors := entry&(1<<offsetBits-1), entry&(qcow2.Compressed-1)>>offsetBits+1
 			runs = append(runs, run{at, offset, int32(sectors*sector - at%sector), compressedCluster})
-		case entry&zeroFlag != 0:
+		case entry&qcow2.ReadsAsZero != 0:
 			f.disk.putZeros(offset, f.cluster)
 		case at == 0:
 		case last >= 0 && runs[last].continuesAt(at, offset):

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -20,7 +21,7 @@ const (
 // Frame returns a qcow2 overlay that covers the first HeadBytes of its backing file with the tables of an inner qcow2
 // image. The bitmap "piece" of that image is the next length bytes, in whole sectors and at most PieceBytes.
 func Frame(length int64) []byte {
-	const readsAsZero, bitmapsExtension, dirtyTracking, granularityBits = 1, 0x23852875, 1, 9
+	const dirtyTracking, granularityBits = 1, 9
 	frame := make([]byte, FrameBytes)
 	put := func(cluster int, values ...any) {
 		at := frame[cluster*frameCluster:][:0]
@@ -30,12 +31,12 @@ func Frame(length int64) []byte {
 	}
 	var l2 [hypervisor.HeadBytes / frameCluster]uint64
 	for i := range l2 {
-		l2[i] = readsAsZero
+		l2[i] = qcow2.ReadsAsZero
 	}
 	// The inner clusters are the header, zeros for its L1 and refcount tables, and the bitmap's entry and table.
 	const ratio = innerCluster / frameCluster
 	l2[0], l2[2*ratio], l2[3*ratio] = 4*frameCluster, 5*frameCluster, 6*frameCluster
-	put(0, newHeader(12, hypervisor.HeadBytes+hypervisor.PieceBytes, frameCluster, 3*frameCluster))
+	put(0, newHeader(12, hypervisor.HeadBytes+hypervisor.PieceBytes, frameCluster, 3*frameCluster).Encode())
 	put(1, uint64(2*frameCluster))
 	put(2, l2)
 
@@ -44,35 +45,20 @@ func Frame(length int64) []byte {
 		table = append(table, hypervisor.HeadBytes+at)
 	}
 	inner := newHeader(16, uint64(length)*8<<granularityBits, innerCluster, innerCluster)
-	inner.Autoclear = 1 // The bitmaps are valid.
+	inner.AutoclearFeatures = 1 // The bitmaps are valid.
 	// The extension has 24 bytes, and names one bitmap in a directory of 32 bytes.
-	put(4, inner, []uint32{bitmapsExtension, 24, 1, 0}, []uint64{32, 2 * innerCluster})
+	put(4, inner.Encode(), []uint32{qcow2.BitmapsExtension, 24, 1, 0}, []uint64{32, 2 * innerCluster})
 	put(5, uint64(3*innerCluster), []uint32{uint32(len(table)), 0}, []byte{dirtyTracking, granularityBits},
 		uint16(len("piece")), uint32(0), []byte("piece"))
 	put(6, table)
 	return frame
 }
 
-// qcow2Header is the header of version 3.
-type qcow2Header struct {
-	Magic, Version        uint32
-	_                     [12]byte // the backing file
-	ClusterBits           uint32
-	Size                  uint64
-	_, L1Entries          uint32
-	L1, Refcounts         uint64
-	RefcountClusters      uint32
-	_                     [28]byte // snapshots and features
-	Autoclear             uint64
-	RefcountOrder, Length uint32
-}
-
-func newHeader(clusterBits uint32, size, l1, refcounts uint64) qcow2Header {
-	return qcow2Header{
-		Magic: 0x514649fb, Version: 3, ClusterBits: clusterBits, Size: size,
-		L1Entries: uint32(size>>(2*clusterBits-3)) + 1,
-		L1:        l1, Refcounts: refcounts, RefcountClusters: 1, RefcountOrder: 4, Length: 104,
-	}
+func newHeader(clusterBits uint32, size, l1, refcounts uint64) qcow2.Header {
+	h := qcow2.New(clusterBits, size)
+	h.L1Offset, h.L1Entries = l1, uint32(size>>(2*clusterBits-3))+1
+	h.RefcountOffset, h.RefcountClusters = refcounts, 1
+	return h
 }
 
 // HashPiece returns the SHA-256 of the piece of a node that begins at offset, which is HeadBytes or more. Its length is
