@@ -157,10 +157,10 @@ func (s folderStore) Delete(_ context.Context, name string) error {
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }
 
 // InPool returns the store of a pool that is active on a host.
-func InPool(h hypervisor.Host, pool hypervisor.Pool) Store { return poolStore{h, pool} }
+func InPool(h disk.Host, pool hypervisor.Pool) Store { return poolStore{h, pool} }
 
 type poolStore struct {
-	host hypervisor.Host
+	host disk.Host
 	pool hypervisor.Pool
 }
 

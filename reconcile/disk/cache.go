@@ -64,7 +64,7 @@ func NewCache(opts CacheOptions) *Cache {
 //   - Evict retires the slot of a long-unused image by growing its marker.
 //   - A volume that was deleted from outside is filled again under its name if overlays need it; see PutBack.
 type slot struct {
-	host           hypervisor.Host
+	host           Host
 	pool           hypervisor.Pool
 	volume, marker string
 	digest         string
@@ -102,7 +102,7 @@ func IsFirstUpload(volume string) bool {
 	return !strings.Contains(strings.TrimPrefix(volume, "np-image-"), "-")
 }
 
-func newSlot(host hypervisor.Host, pool hypervisor.Pool, key, format string, n int) slot {
+func newSlot(host Host, pool hypervisor.Pool, key, format string, n int) slot {
 	digest, _, _ := strings.Cut(key, "_")
 	s := slot{host: host, pool: pool, digest: digest}
 	s.volume, s.marker = slotNames(key, formatIn(pool, format), n)
@@ -148,7 +148,7 @@ func (s slot) observe(ctx context.Context) (slotState, hypervisor.Volume, error)
 
 // Lookup returns the image if the pool has a complete copy, or else an error that wraps hypervisor.ErrNotFound.
 func (c *Cache) Lookup(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, key, format string,
+	ctx context.Context, host Host, pool hypervisor.Pool, key, format string,
 ) (Image, error) {
 	if len(key) < len("sha256:")+12 {
 		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, key)
@@ -174,7 +174,7 @@ func (s slot) image(v hypervisor.Volume) Image {
 // EnsureImage returns the image's volume in the pool, and uploads the file if necessary. A volume without a marker
 // counts as another process's upload while it grows, and as abandoned once it stops growing.
 func (c *Cache) EnsureImage(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
+	ctx context.Context, host Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
 	key := cacheKey{
 		hypervisor.IdentityOf(host), pool.Path, spec.CacheKey(file.Of, file.Digest), formatIn(pool, file.Format),
@@ -198,7 +198,7 @@ func (c *Cache) EnsureImage(
 
 // ensure tries the image's slots in order until one holds the image.
 func (c *Cache) ensure(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
+	ctx context.Context, host Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
 	space, err := host.EnsurePool(ctx, pool)
 	if err != nil {

@@ -41,7 +41,7 @@ func IsCopyOf(volume, digest string) bool {
 // findVerified returns the copy of an image of the host stack that an earlier version has cached, if reading it gives
 // the whole digest.
 func (c *Cache) findVerified(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image,
+	ctx context.Context, host Host, pool hypervisor.Pool, image spec.Image,
 ) (Image, bool) {
 	if image.Address.Tenant() != "" {
 		return Image{}, false
@@ -59,7 +59,7 @@ func (c *Cache) findVerified(
 const maxTenantFiles = 1000
 
 // checkShare fails if a file would bring its tenant's copies in a pool over their limits.
-func checkShare(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File) error {
+func checkShare(ctx context.Context, host hypervisor.Storage, pool hypervisor.Pool, file File) error {
 	if file.poolQuota == nil {
 		return nil
 	}

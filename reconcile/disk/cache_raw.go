@@ -69,7 +69,7 @@ func (s slot) deleteTemporaries(ctx context.Context) error {
 
 // dropEarlierStages deletes the files that interrupted uploads of an image have left on a host. Another host may have
 // retired their slots. After a failure, the image's next user tries again.
-func (c *Cache) dropEarlierStages(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, got Image) {
+func (c *Cache) dropEarlierStages(ctx context.Context, host Host, pool hypervisor.Pool, got Image) {
 	name := NameOf(got.Path)
 	digest, owner := KeyOf(name)
 	if TraitsOf(pool).Files || digest == "" {

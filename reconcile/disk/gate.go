@@ -24,7 +24,7 @@ var (
 // Viewer is a host whose domains may use a file.
 type Viewer struct {
 	Name string // for messages; unique in a Gate
-	Host hypervisor.Host
+	Host Host
 	Err  error // why the host is known not to answer
 }
 
@@ -58,7 +58,7 @@ type Gate struct {
 }
 
 // Delete deletes one file that only its own host is expected to use.
-func Delete(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) error {
+func Delete(ctx context.Context, host Host, pool hypervisor.Pool, name string) error {
 	f := &Target{Through: Viewer{Name: "its host", Host: host}, Pool: pool, Name: name}
 	return Gate{}.Open(f).Delete(ctx, f)
 }

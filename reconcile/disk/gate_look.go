@@ -113,7 +113,7 @@ func (l *look) stat(ctx context.Context, v Viewer, files []*Target) error {
 // statTargets describes those of the files that exist. Config drives get the zero FileInfo, which takes no scan.
 // So do instant snapshots, which never change and have no other names.
 func (l *look) statTargets(
-	ctx context.Context, h hypervisor.Host, files ...*Target,
+	ctx context.Context, h hypervisor.Files, files ...*Target,
 ) (map[string]hypervisor.FileInfo, error) {
 	var paths []string
 	infos := map[string]hypervisor.FileInfo{}
@@ -218,7 +218,7 @@ func (l *look) fileAt(v Viewer, at string) *Target {
 }
 
 // domainReferences returns every file that the domains of a host use, now or from their next start.
-func (l *look) domainReferences(ctx context.Context, h hypervisor.Host) ([]reference, error) {
+func (l *look) domainReferences(ctx context.Context, h Host) ([]reference, error) {
 	domains, err := h.ListDomains(ctx)
 	var refs []reference
 	for i := range domains {

@@ -231,7 +231,7 @@ func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, p
 // Fill creates a volume of a new name as a copy of the file that depends on no other, and compares the upload. The
 // volume has at least the given size.
 func (f File) Fill(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, bytes int64, progress Progress,
+	ctx context.Context, host Host, pool hypervisor.Pool, name string, bytes int64, progress Progress,
 ) (hypervisor.Volume, error) {
 	at, size := Ref{Pool: pool, Name: name}, f.VirtualSize
 	if !TraitsOf(pool).Grows {

@@ -53,7 +53,7 @@ func ImageOfLabel(name string) (image string, ok bool) {
 }
 
 // ReadLabel returns a label's text. It returns ErrImage if the label is damaged or has an unknown format.
-func ReadLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) ([]byte, error) {
+func ReadLabel(ctx context.Context, host hypervisor.Storage, pool hypervisor.Pool, name string) ([]byte, error) {
 	v, err := host.GetVolume(ctx, pool, name)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (w *labelWriter) Write(p []byte) (int, error) {
 // is complete, so finding several means that the write must be repeated. All texts written under one name must have the
 // same length.
 func WriteLabel(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image, name string, text []byte,
+	ctx context.Context, host Host, pool hypervisor.Pool, image, name string, text []byte,
 ) error {
 	others, err := listLabels(ctx, host, pool, image)
 	if err != nil {
@@ -124,7 +124,9 @@ func WriteLabel(
 }
 
 // ensureRawVolume creates a raw volume unless it exists.
-func ensureRawVolume(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, size int64) error {
+func ensureRawVolume(
+	ctx context.Context, host hypervisor.Storage, pool hypervisor.Pool, name string, size int64,
+) error {
 	_, err := host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: size})
 	if errors.Is(err, hypervisor.ErrExists) {
 		return nil
@@ -133,7 +135,7 @@ func ensureRawVolume(ctx context.Context, host hypervisor.Host, pool hypervisor.
 }
 
 // DropLabels deletes the labels of the given images. Call it before the images are deleted or become writable.
-func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) error {
+func DropLabels(ctx context.Context, host Host, pool hypervisor.Pool, images ...string) error {
 	labels, err := listLabels(ctx, host, pool, images...)
 	if err != nil {
 		return err
@@ -149,7 +151,7 @@ func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 
 // retireLabels deletes labels, and reports whether any is kept, as Ceph does if somebody has taken a snapshot of it. Such
 // a label is overwritten, so that no takeover believes it. A placeholder keeps WriteLabel from taking it for complete.
-func retireLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) (bool, error) {
+func retireLabels(ctx context.Context, host Host, pool hypervisor.Pool, names []string) (bool, error) {
 	placeholders := map[string]bool{}
 	for _, name := range slices.Sorted(slices.Values(names)) { // A placeholder comes after the labels of its image.
 		if placeholders[name] {
@@ -172,7 +174,7 @@ func retireLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Poo
 }
 
 // deleteVolumes deletes temporary volumes, except those that the storage keeps for a snapshot.
-func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) error {
+func deleteVolumes(ctx context.Context, host Host, pool hypervisor.Pool, names []string) error {
 	for _, name := range names {
 		if err := Delete(ctx, host, pool, name); err != nil && !errors.Is(err, ErrInUse) {
 			return err
@@ -182,7 +184,9 @@ func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Po
 }
 
 // listLabels lists the labels of images in a pool.
-func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) ([]string, error) {
+func listLabels(
+	ctx context.Context, host hypervisor.Storage, pool hypervisor.Pool, images ...string,
+) ([]string, error) {
 	volumes, err := host.SelectVolumes(ctx, pool, hypervisor.NamesOnly)
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ type Original struct {
 }
 
 // slotAt returns the slot of a cached image's volume.
-func slotAt(host hypervisor.Host, at Ref) slot {
+func slotAt(host Host, at Ref) slot {
 	return slot{host: host, pool: at.Pool, volume: at.Name, marker: MarkerOf(at.Name)}
 }
 
@@ -38,7 +38,7 @@ func IsSameCopy(a, b string) bool {
 }
 
 // IsIntact reports whether a cached image is there, and known to be complete.
-func IsIntact(ctx context.Context, host hypervisor.Host, at Ref) (bool, error) {
+func IsIntact(ctx context.Context, host Host, at Ref) (bool, error) {
 	state, v, err := slotAt(host, at).observe(ctx)
 	return state == slotComplete || state == slotRetired && v.Name != "", err
 }

@@ -15,7 +15,7 @@ type rawVolumes struct{ directory }
 
 // Upload zeroes the rest of a larger volume.
 func (b rawVolumes) Upload(
-	ctx context.Context, h hypervisor.Host, at Ref, r io.Reader, size int64, progress func(int64),
+	ctx context.Context, h hypervisor.Storage, at Ref, r io.Reader, size int64, progress func(int64),
 ) error {
 	v, err := at.Get(ctx, h)
 	if err != nil {
@@ -33,7 +33,7 @@ type rbd struct{ rawVolumes }
 
 func (rbd) Traits() spec.PoolTraits { return spec.PoolRBD.Traits() }
 
-func (b rbd) Complete(ctx context.Context, h hypervisor.Host, at Ref, want Volume, got hypervisor.Volume) error {
+func (b rbd) Complete(ctx context.Context, h Host, at Ref, want Volume, got hypervisor.Volume) error {
 	if got.Bytes < want.Bytes && got.Bytes == want.Backing.Bytes { // It was cloned, but not grown.
 		return b.Grow(ctx, h, at, want.Bytes)
 	}
@@ -47,13 +47,13 @@ type logical struct{ rawVolumes }
 func (logical) Traits() spec.PoolTraits { return spec.PoolLogical.Traits() }
 
 func (b logical) Create(
-	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, v Volume,
+	ctx context.Context, h hypervisor.Storage, pool hypervisor.Pool, v Volume,
 ) (hypervisor.Volume, error) {
 	v.Backing = Image{}
 	return b.rawVolumes.Create(ctx, h, pool, v)
 }
 
-func (logical) Complete(ctx context.Context, h hypervisor.Host, at Ref, want Volume, got hypervisor.Volume) error {
+func (logical) Complete(ctx context.Context, h Host, at Ref, want Volume, got hypervisor.Volume) error {
 	if got.Bytes < want.Bytes {
 		return want.check(got)
 	}
@@ -62,7 +62,7 @@ func (logical) Complete(ctx context.Context, h hypervisor.Host, at Ref, want Vol
 }
 
 // Grow only checks the size, because libvirt can't extend a logical volume.
-func (logical) Grow(ctx context.Context, h hypervisor.Host, at Ref, bytes int64) error {
+func (logical) Grow(ctx context.Context, h hypervisor.Storage, at Ref, bytes int64) error {
 	v, err := at.Get(ctx, h)
 	if err != nil || v.Bytes >= bytes {
 		return err

@@ -64,18 +64,18 @@ func (at Ref) Backing(v hypervisor.Volume) Ref {
 }
 
 // Get describes the volume, or returns hypervisor.ErrNotFound. For a disk that a guest writes to, see Unmask.
-func (at Ref) Get(ctx context.Context, h hypervisor.Host) (hypervisor.Volume, error) {
+func (at Ref) Get(ctx context.Context, h hypervisor.Storage) (hypervisor.Volume, error) {
 	return h.GetVolume(ctx, at.Pool, at.Name)
 }
 
 // Create makes the volume for a copy to fill. It is blank only in a Thin pool, and may be larger in any other.
-func (at Ref) Create(ctx context.Context, h hypervisor.Host, format string, bytes int64) (hypervisor.Volume, error) {
+func (at Ref) Create(ctx context.Context, h hypervisor.Storage, format string, bytes int64) (hypervisor.Volume, error) {
 	return backendOf(at.Pool).Create(ctx, h, at.Pool, Volume{Name: at.Name, Format: format, Bytes: bytes})
 }
 
 // Clone makes the volume with the content of an image in its pool, or blank for the zero Image; see Backend.
 func (at Ref) Clone(
-	ctx context.Context, h hypervisor.Host, of Image, format string, bytes int64,
+	ctx context.Context, h Host, of Image, format string, bytes int64,
 ) (hypervisor.Volume, error) {
 	want := Volume{Name: at.Name, Format: format, Bytes: bytes, Backing: of}
 	got, err := backendOf(at.Pool).Create(ctx, h, at.Pool, want)
@@ -86,22 +86,22 @@ func (at Ref) Clone(
 }
 
 // Grow enlarges the volume; see Backend.
-func (at Ref) Grow(ctx context.Context, h hypervisor.Host, bytes int64) error {
+func (at Ref) Grow(ctx context.Context, h hypervisor.Storage, bytes int64) error {
 	return backendOf(at.Pool).Grow(ctx, h, at, bytes)
 }
 
 // Upload fills the volume and verifies it; see Backend.
-func (at Ref) Upload(ctx context.Context, h hypervisor.Host, r io.Reader, size int64, progress func(int64)) error {
+func (at Ref) Upload(ctx context.Context, h hypervisor.Storage, r io.Reader, size int64, progress func(int64)) error {
 	return backendOf(at.Pool).Upload(ctx, h, at, r, size, progress)
 }
 
 // Download writes the volume's content to w; see Backend.
-func (at Ref) Download(ctx context.Context, h hypervisor.Host, w io.Writer, progress func(int64)) error {
+func (at Ref) Download(ctx context.Context, h hypervisor.Storage, w io.Writer, progress func(int64)) error {
 	return backendOf(at.Pool).Download(ctx, h, at, w, progress)
 }
 
 // WriteFile overwrites a file whose content can be generated again, such as a config drive. It doesn't verify it.
-func (at Ref) WriteFile(ctx context.Context, h hypervisor.Host, content *io.SectionReader) error {
+func (at Ref) WriteFile(ctx context.Context, h hypervisor.Storage, content *io.SectionReader) error {
 	if !TraitsOf(at.Pool).Files {
 		return fmt.Errorf("%w: pool %s can't hold the file %s", hypervisor.ErrUnsupported, at.Pool.Path, at.Name)
 	}
@@ -110,7 +110,7 @@ func (at Ref) WriteFile(ctx context.Context, h hypervisor.Host, content *io.Sect
 
 // Send copies the volume into one on another host, on the way that req describes; see hypervisor.Migration.SendVolume.
 func (at Ref) Send(
-	ctx context.Context, h hypervisor.Host, uuid string, to Ref, req hypervisor.SendRequest,
+	ctx context.Context, h hypervisor.Migration, uuid string, to Ref, req hypervisor.SendRequest,
 	progress func(hypervisor.SendProgress),
 ) error {
 	if !TraitsOf(at.Pool).Files || !TraitsOf(to.Pool).Files {

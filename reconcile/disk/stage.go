@@ -9,20 +9,20 @@ import (
 
 // CopyFrom has the host give the volume, which has a format, the content of another; see hypervisor.RawPools.
 func (at Ref) CopyFrom(
-	ctx context.Context, h hypervisor.Host, from hypervisor.Content, format string, progress Progress,
+	ctx context.Context, h hypervisor.RawPools, from hypervisor.Content, format string, progress Progress,
 ) error {
 	c := hypervisor.VolumeCopy{From: from, To: hypervisor.Content{Path: at.Path(), Format: format}}
 	return h.CopyVolume(ctx, at.Copier(), c, func(now hypervisor.SendProgress) { progress.report(now.Done, now.Total) })
 }
 
 // Load fills the volume, which load names, from the files of a backup; see hypervisor.Loads.
-func (at Ref) Load(ctx context.Context, h hypervisor.Host, load hypervisor.LoadRequest, zeroing Progress) error {
+func (at Ref) Load(ctx context.Context, h hypervisor.Loads, load hypervisor.LoadRequest, zeroing Progress) error {
 	return h.LoadCopies(ctx, at.Copier(), load,
 		func(now hypervisor.JobProgress) { zeroing.report(now.BytesDone, now.BytesTotal) })
 }
 
 // EndCopy ends a Load or a CopyFrom whose caller is gone.
-func (at Ref) EndCopy(ctx context.Context, h hypervisor.Host) error {
+func (at Ref) EndCopy(ctx context.Context, h Host) error {
 	return h.EndCopy(ctx, at.Copier())
 }
 
@@ -44,7 +44,7 @@ func (at Ref) FileBeside(name string) Ref {
 func (at Ref) stage() Ref { return at.FileBeside("np-" + hashedName(at.Path()) + ".layer") }
 
 // DropStage deletes the temporary file that an interrupted upload of an image into the volume has left on a host.
-func (at Ref) DropStage(ctx context.Context, h hypervisor.Host) error {
+func (at Ref) DropStage(ctx context.Context, h Host) error {
 	if TraitsOf(at.Pool).Files {
 		return nil
 	}

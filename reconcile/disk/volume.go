@@ -87,7 +87,7 @@ func extension(format string) string {
 // backing file is left alone, and the result is hypervisor.ErrExists. After ErrNoSpace no file remains, unless the
 // name is Unique. In a pool that isn't Thin it always writes the volume, so no guest may have had that.
 func EnsureVolume(
-	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
+	ctx context.Context, host Host, pool hypervisor.Pool, want Volume,
 ) (hypervisor.Volume, error) {
 	backend, at := backendOf(pool), Ref{Pool: pool, Name: want.Name}
 	if !want.Unique {
@@ -125,7 +125,7 @@ func MayBeOverlay(name string) bool {
 }
 
 // FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none.
-func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
+func FindOverlay(ctx context.Context, host hypervisor.Storage, pool hypervisor.Pool, name string) (string, error) {
 	if !TraitsOf(pool).Overlays {
 		return "", nil
 	}

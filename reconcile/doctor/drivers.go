@@ -27,7 +27,7 @@ var subdrivers = []struct {
 
 // checkDrivers reports each driver of libvirt that doesn't answer, and whether the host has the essential ones.
 func (c *checker) checkDrivers(
-	ctx context.Context, s *spec.Host, h hypervisor.Host,
+	ctx context.Context, s *spec.Host, h hypervisor.Facts,
 ) (checks []planner.Check, usable bool) {
 	usable = true
 	for _, d := range subdrivers {

@@ -94,7 +94,7 @@ func (c *checker) checkLockManager(s *spec.Host, info hypervisor.HostInfo) plann
 			advice.SetQEMU(`lock_manager = "lockd"`))
 }
 
-func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {
+func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Claims) planner.Check {
 	claim, err := h.GetClaim(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):

@@ -16,7 +16,7 @@ import (
 // checkVirtualisation checks that the host can run guests. A /dev/kvm that opens doesn't prove that, least of all in a
 // virtual machine, so a test guest has to run with it.
 func (c *checker) checkVirtualisation(
-	ctx context.Context, s *spec.Host, h hypervisor.Host, info hypervisor.HostInfo,
+	ctx context.Context, s *spec.Host, h hypervisor.Facts, info hypervisor.HostInfo,
 ) planner.Check {
 	const name, validate = "virtualisation", "virt-host-validate qemu"
 	usable, hasKVM := strings.Join(info.VirtTypes, ", "), slices.Contains(info.VirtTypes, "kvm")

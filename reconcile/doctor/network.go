@@ -97,7 +97,7 @@ func checkDevice(s *spec.Host, name string, n *spec.Network, device string, devi
 }
 
 // withSwitch adds a bridge of Open vSwitch to the listed devices if the host has it.
-func withSwitch(ctx context.Context, h hypervisor.Host, n *spec.Network, bridge string, devices []string) []string {
+func withSwitch(ctx context.Context, h hypervisor.Storage, n *spec.Network, bridge string, devices []string) []string {
 	if !n.OpenVSwitch || devices == nil || slices.Contains(devices, bridge) {
 		return devices
 	}
@@ -125,7 +125,7 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
 // bridge, and a peek at it as a shared pool shows whether it exists.
 func (c *checker) checkUnlistedBridge(
-	ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string,
+	ctx context.Context, s *spec.Host, h hypervisor.Storage, name, bridge string,
 ) planner.Check {
 	_, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", bridge, "brif"), Shared: true})
 	switch {

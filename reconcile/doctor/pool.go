@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
+func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Storage, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
 	info, err := observe.PeekPool(ctx, h, disk.HostPool(state.NewPool(*p)))
 	info = observe.UsableSpace(p, info)

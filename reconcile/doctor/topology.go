@@ -52,7 +52,7 @@ func checkCPUSets(s *spec.Host, t *hardware.Topology) []planner.Check {
 }
 
 // checkIntruders warns of guests that float over the dedicated CPUs, and so take time from pinned ones.
-func (c *checker) checkIntruders(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
+func (c *checker) checkIntruders(ctx context.Context, s *spec.Host, h hypervisor.Domains) []planner.Check {
 	const name = "dedicated cpus"
 	if len(s.Hardware.DedicatedSet) == 0 {
 		return nil

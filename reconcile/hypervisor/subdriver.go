@@ -65,7 +65,7 @@ type NetworkSurvey struct {
 }
 
 // CheckSubdriver is Modular.CheckSubdriver for any host.
-func CheckSubdriver(ctx context.Context, h Host, subdriver Subdriver) error {
+func CheckSubdriver(ctx context.Context, h Facts, subdriver Subdriver) error {
 	if m, ok := As[Modular](h); ok {
 		return m.CheckSubdriver(ctx, subdriver)
 	}
@@ -73,7 +73,7 @@ func CheckSubdriver(ctx context.Context, h Host, subdriver Subdriver) error {
 }
 
 // SurveyNetworks is Modular.SurveyNetworks for any host.
-func SurveyNetworks(ctx context.Context, h Host) (NetworkSurvey, error) {
+func SurveyNetworks(ctx context.Context, h Facts) (NetworkSurvey, error) {
 	if m, ok := As[Modular](h); ok {
 		return m.SurveyNetworks(ctx)
 	}

@@ -53,7 +53,7 @@ func LogicalPath(device string) (string, bool) {
 // IdentityOf returns a comparable value by which two callers can tell that they use the same host. That is what a
 // wrapper's method Identity says, which holds across connections, or else the connection beneath all wrappers. A
 // wrapper that hides its host's optional interfaces has a method Connection instead of Unwrap.
-func IdentityOf(h Host) any {
+func IdentityOf(h any) any {
 	switch wrapper := h.(type) {
 	case interface{ Identity() string }:
 		return wrapper.Identity()
@@ -65,8 +65,9 @@ func IdentityOf(h Host) any {
 	return h
 }
 
-// As returns an optional interface of a host, or of the host that it wraps and returns from a method Unwrap.
-func As[T any](h Facts) (T, bool) {
+// As returns an optional interface of a host, or of the host that it wraps and returns from a method Unwrap. h is a
+// Host, which the caller may know by any of its parts.
+func As[T any](h any) (T, bool) {
 	found, ok := h.(T)
 	if wrapper, wraps := h.(interface{ Unwrap() Host }); wraps && !ok {
 		return As[T](wrapper.Unwrap())

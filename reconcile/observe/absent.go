@@ -40,7 +40,7 @@ func RecordedCopies(st state.State) func(spec.Address, spec.Pool) map[string]boo
 
 // peek lists the pool. A reinstalled host may have the recorded files in a folder that is no libvirt pool yet.
 func (s *observedPool) peek(
-	ctx context.Context, conn hypervisor.Host, describe hypervisor.Selection,
+	ctx context.Context, conn hypervisor.Storage, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
 	volumes, err := peekVolumes(ctx, conn, s.port(), describe)
 	surveyor, can := conn.(hypervisor.StorageSurveyor)

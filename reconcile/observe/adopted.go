@@ -96,7 +96,7 @@ func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found 
 
 // inspectDomains fills in Inspected. It fails only if the host doesn't respond.
 func (ob Observer) inspectDomains(
-	ctx context.Context, h *spec.Host, conn hypervisor.Host, domains []hypervisor.Domain, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn domainReader, domains []hypervisor.Domain, o *planner.HostObservation,
 ) error {
 	for i := range domains {
 		generation, selected := ob.Adoptions.selects(h, &domains[i], ob.Brief)

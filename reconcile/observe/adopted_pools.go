@@ -10,7 +10,7 @@ import (
 )
 
 // measurePooled asks the pools for the sizes that a domain can't tell while it is off.
-func (ob Observer) measurePooled(ctx context.Context, conn hypervisor.Host, disks []hypervisor.FoundDisk) error {
+func (ob Observer) measurePooled(ctx context.Context, conn domainReader, disks []hypervisor.FoundDisk) error {
 	for i := range disks {
 		d := &disks[i]
 		if p := portability.PoolOfDevice(ob.Pools, *d); p != nil && d.Bytes == 0 {

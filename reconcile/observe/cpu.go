@@ -13,7 +13,7 @@ import (
 // its software stay the same. A host without KVM is asked only about flavors' choices, because no instance that needs
 // its processor is placed there.
 func (ob Observer) compareCPUs(
-	ctx context.Context, h hypervisor.Host, qemu int, before, now *planner.HostObservation,
+	ctx context.Context, h hypervisor.Facts, qemu int, before, now *planner.HostObservation,
 ) error {
 	if len(ob.CPUs) == 0 {
 		return nil

@@ -56,7 +56,7 @@ func (ob Observer) readInventory(
 }
 
 // PeekPool returns the size of a pool. It avoids creating the pool if the driver is a PoolPeeker.
-func PeekPool(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
+func PeekPool(ctx context.Context, h hypervisor.Storage, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	if p, ok := hypervisor.As[PoolPeeker](h); ok {
 		return p.PeekPool(ctx, pool)
 	}

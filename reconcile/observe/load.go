@@ -12,7 +12,7 @@ import (
 const loadTimeout = time.Second
 
 // readLoad adds the host's real use, as far as it can be read. It comes last, so that it can't use up the deadline.
-func readLoad(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) {
+func readLoad(ctx context.Context, h hypervisor.Facts, o *planner.HostObservation) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	load := h.HostLoad(ctx)

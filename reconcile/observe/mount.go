@@ -21,7 +21,7 @@ type RootSizer interface {
 // checkPoolMounted decides whether the storage of a pool of known size is present. If so, it allows the driver to start
 // an inactive pool. It fails only if the host doesn't respond.
 func (ob Observer) checkPoolMounted(
-	ctx context.Context, address spec.Address, conn hypervisor.Host, s *observedPool,
+	ctx context.Context, address spec.Address, conn hypervisor.Storage, s *observedPool,
 ) error {
 	e := mountEvidence{
 		idle: s.info.Idle, size: s.info.Capacity >> 20,

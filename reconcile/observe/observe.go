@@ -240,7 +240,7 @@ func (ob Observer) lastObservation(address spec.Address) *planner.HostObservatio
 	return ob.Last.Hosts[address]
 }
 
-func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
+func (ob Observer) readClaim(ctx context.Context, h hypervisor.Claims, o *planner.HostObservation) error {
 	claim, err := h.GetClaim(ctx)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
@@ -256,9 +256,16 @@ func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.
 	return nil
 }
 
+// domainReader is the part of a host that describes its domains and their disks.
+type domainReader interface {
+	hypervisor.DomainInspector
+	ListDomains(ctx context.Context) ([]hypervisor.Domain, error)
+	GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error)
+}
+
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
-	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn domainReader, o *planner.HostObservation,
 ) ([]hypervisor.Domain, error) {
 	domains, err := conn.ListDomains(hypervisor.WithMaxAge(ctx, ob.FullRound))
 	if err != nil {

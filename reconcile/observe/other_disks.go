@@ -11,7 +11,7 @@ import (
 )
 
 // readBacking fills in Backing for the domains that need it. It fails only if the host doesn't respond.
-func (ob Observer) readBacking(ctx context.Context, conn hypervisor.Host, o *planner.HostObservation) error {
+func (ob Observer) readBacking(ctx context.Context, conn domainReader, o *planner.HostObservation) error {
 	for i := range o.Domains {
 		d := &o.Domains[i]
 		if !ob.Adoptions.needsBacking(d) {

@@ -188,7 +188,7 @@ func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) ob
 
 // listFiles fills in the files of a pool. It reads only the markers of images, and the recorded files that sizes lacks.
 // It fails only if the host doesn't respond.
-func listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool, sizes map[string]int64) error {
+func listFiles(ctx context.Context, conn hypervisor.Storage, seen *observedPool, sizes map[string]int64) error {
 	if !seen.pool.Traits().Files {
 		sizes = nil // For a device, QEMU knows only how far it has written.
 	}
@@ -216,7 +216,7 @@ func isUnresponsive(err error) bool {
 }
 
 func peekVolumes(
-	ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool, describe hypervisor.Selection,
+	ctx context.Context, conn hypervisor.Storage, pool hypervisor.Pool, describe hypervisor.Selection,
 ) ([]hypervisor.Volume, error) {
 	if p, ok := conn.(VolumePeeker); ok {
 		return p.PeekVolumes(ctx, pool, describe)

@@ -13,7 +13,7 @@ import (
 
 // HasDevice asks the kernel whether a host has a network device. libvirt lists no tap devices, and a bridge of Open
 // vSwitch with the userspace datapath is one. A peek at the device's directory as a shared pool shows that it exists.
-func HasDevice(ctx context.Context, h hypervisor.Host, name string) (bool, error) {
+func HasDevice(ctx context.Context, h hypervisor.Storage, name string) (bool, error) {
 	_, err := PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", name, "statistics"), Shared: true})
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return false, nil
@@ -23,7 +23,7 @@ func HasDevice(ctx context.Context, h hypervisor.Host, name string) (bool, error
 
 // withSwitches returns the listed devices of a host, and those bridges of Open vSwitch in ob.Specs that it has or may
 // have although libvirt doesn't list them.
-func (ob Observer) withSwitches(ctx context.Context, h *spec.Host, conn hypervisor.Host, devices []string) []string {
+func (ob Observer) withSwitches(ctx context.Context, h *spec.Host, conn hypervisor.Storage, devices []string) []string {
 	for _, s := range ob.Specs {
 		for i := 0; s != nil && devices != nil && i < len(s.Networks); i++ {
 			n := &s.Networks[i]

@@ -28,7 +28,7 @@ type host struct {
 
 // reading is the last answer of a host.
 type reading struct {
-	conn    hypervisor.Host // nil until it has answered
+	conn    hypervisor.Domains // nil until it has answered
 	asked   time.Time
 	at      time.Time // of the answer, or when the shutdown began
 	domains []hypervisor.Domain
@@ -58,7 +58,7 @@ func (m *Manager) watch(ctx context.Context, h *host) {
 }
 
 // markBoot reports whether it has marked a host. It spares one whose reboot a roll is waiting for.
-func markBoot(ctx context.Context, st state.State, address spec.Address, conn hypervisor.Host) bool {
+func markBoot(ctx context.Context, st state.State, address spec.Address, conn hypervisor.Boots) bool {
 	if st.Roll != nil && st.Roll.StageOf(st.Desired.Index.Hosts[address]) == state.RollEmpty {
 		return false
 	}

@@ -185,7 +185,7 @@ func TestAnUnansweredChangeKeepsItsHost(t *testing.T) {
 
 func TestAChangeDoesNotReachALaterBoot(t *testing.T) {
 	withRig(t, func(r *rig) {
-		r.want(r.guard.change(r.Context(), r.block("a"), san, func(ctx context.Context, h hypervisor.Host) error {
+		r.want(r.guard.change(r.Context(), r.block("a"), san, func(ctx context.Context, h hypervisor.Storage) error {
 			r.world.SetCondition("a", sim.Down)
 			r.world.SetCondition("a", sim.Up)
 			return h.DeleteVolume(ctx, san, "v")

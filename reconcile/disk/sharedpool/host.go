@@ -30,7 +30,9 @@ func (h host) Unwrap() hypervisor.Host { return h.Host }
 func (h host) Identity() string { return h.block.Name + " " + h.block.URI }
 
 // change makes a call on this host, or for a guarded pool on its manager.
-func (h host) change(ctx context.Context, pool hypervisor.Pool, call func(context.Context, hypervisor.Host) error) error {
+func (h host) change(
+	ctx context.Context, pool hypervisor.Pool, call func(context.Context, hypervisor.Storage) error,
+) error {
 	if !isGuarded(pool) && (pool.Type().Traits().Arbitrates || !guardedPools(h.guard.Record.State())[pool.Path]) {
 		return call(ctx, h.Host)
 	}
@@ -45,7 +47,7 @@ func (h host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, want hypervisor.VolumeSpec,
 ) (v hypervisor.Volume, err error) {
 	isElsewhere := false
-	err = h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) (err error) {
+	err = h.change(ctx, pool, func(ctx context.Context, through hypervisor.Storage) (err error) {
 		v, err = through.CreateVolume(ctx, pool, want)
 		isElsewhere = hypervisor.RequiredBoot(ctx) != "" && through != h.Host
 		return err
@@ -60,7 +62,7 @@ func (h host) CreateVolume(
 }
 
 func (h host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
-	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Storage) error {
 		return through.DeleteVolume(ctx, pool, name)
 	})
 }
@@ -70,7 +72,7 @@ func (h host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name strin
 func (h host) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Storage) error {
 		return through.UploadVolume(ctx, pool, name, r, size, progress)
 	})
 }
@@ -78,7 +80,7 @@ func (h host) UploadVolume(
 func (h host) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Host) error {
+	return h.change(ctx, pool, func(ctx context.Context, through hypervisor.Storage) error {
 		return through.UploadCompared(ctx, pool, name, r, size, progress)
 	})
 }
@@ -92,7 +94,9 @@ func (h host) CopyVolume(
 	return h.Host.CopyVolume(ctx, uuid, c, progress)
 }
 
-func (h host) CopyDisk(ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress)) (bool, error) {
+func (h host) CopyDisk(
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
+) (bool, error) {
 	if err := h.admit(ctx, disk, to); err != nil {
 		return false, err
 	}

@@ -26,7 +26,7 @@ type manager struct {
 
 // change makes one call on the pool's manager. Without a usable one, the caller's host takes over if that is safe.
 func (g *Guard) change(
-	ctx context.Context, caller *spec.Host, pool hypervisor.Pool, call func(context.Context, hypervisor.Host) error,
+	ctx context.Context, caller *spec.Host, pool hypervisor.Pool, call func(context.Context, hypervisor.Storage) error,
 ) error {
 	m, err := g.begin(ctx, caller, pool)
 	if err != nil {

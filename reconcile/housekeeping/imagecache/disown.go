@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
@@ -46,7 +47,7 @@ func (c *Cache) Disown(ctx context.Context, address spec.Address, h hypervisor.H
 
 // namesUsedOn returns the names of the files that a host's domains use, now or from their next start. A domain whose
 // disks can't be read doesn't keep its host in the fleet, so its backing files may be missing.
-func (c *Cache) namesUsedOn(ctx context.Context, h hypervisor.Host) (map[string]bool, error) {
+func (c *Cache) namesUsedOn(ctx context.Context, h disk.Host) (map[string]bool, error) {
 	domains, err := h.ListDomains(ctx)
 	if err != nil {
 		return nil, err

@@ -98,7 +98,9 @@ type overlaySearch struct {
 }
 
 // list returns the files of a pool, or none if another host has answered for it.
-func (s *overlaySearch) list(ctx context.Context, h hypervisor.Host, p hypervisor.Pool) ([]hypervisor.Volume, error) {
+func (s *overlaySearch) list(
+	ctx context.Context, h hypervisor.Storage, p hypervisor.Pool,
+) ([]hypervisor.Volume, error) {
 	if !disk.TraitsOf(p).Overlays {
 		return nil, nil
 	}

@@ -90,7 +90,7 @@ func isDissolving(st state.State) bool {
 type vacating struct {
 	c       *Cache
 	address spec.Address
-	host    hypervisor.Host
+	host    disk.Host
 	pool    state.Pool
 	kept    map[reason][]string // the names of the files that stay
 }

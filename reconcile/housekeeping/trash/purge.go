@@ -187,11 +187,11 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
 	v, known := p.opened[at]
 	if !known {
-		v.Name = reach.HostName(p.st, at.host)
-		v.Host, v.Err = p.bin.OpenClaimed(ctx, p.st, at.host)
-		if v.Err == nil {
-			v.Err = p.ensurePool(ctx, v.Host, at)
+		h, err := p.bin.OpenClaimed(ctx, p.st, at.host)
+		if err == nil {
+			err = p.ensurePool(ctx, h, at)
 		}
+		v = disk.Viewer{Name: reach.HostName(p.st, at.host), Host: h, Err: err}
 		p.opened[at] = v
 	}
 	return v

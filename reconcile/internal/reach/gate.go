@@ -24,8 +24,8 @@ func (f *Fleet) Gate(ctx context.Context, st state.State) (gate disk.Gate) {
 	for _, address := range KnownHosts(st) {
 		v, o := disk.Viewer{Name: HostName(st, address), Err: hypervisor.ErrUnreachable}, seen.Hosts[address]
 		if o != nil && o.Reachable {
-			v.Host, v.Err = f.Open(ctx, address)
-			v.Host = timed.Wrap(v.Host, f.Limits)
+			h, err := f.Open(ctx, address)
+			v.Host, v.Err = timed.Wrap(h, f.Limits), err
 		} else if planner.WrittenOff(st, address) && !mayReturnWithForeignDomains(st, address) && !o.IsSlow() {
 			continue
 		} else if !o.HasSpoken() {

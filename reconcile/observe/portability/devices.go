@@ -63,7 +63,9 @@ func (g *Guest) checkDevices(ctx context.Context, to *Destination, all *refusals
 }
 
 // compareDevice tries several times, because the guest may write to the device's beginning between two looks.
-func (g *Guest) compareDevice(ctx context.Context, to hypervisor.Host, d hypervisor.FoundDisk, all *refusals) error {
+func (g *Guest) compareDevice(
+	ctx context.Context, to hypervisor.DomainInspector, d hypervisor.FoundDisk, all *refusals,
+) error {
 	if d.Sample == "" || g.Source == nil {
 		return nil // See deviceObstacles.
 	}

@@ -14,13 +14,19 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
+// FileReader is the part of a host by which its files are compared with those of another host.
+type FileReader interface {
+	hypervisor.Files
+	SampleFile(ctx context.Context, path string) (string, error)
+}
+
 // Guest is a domain to judge.
 type Guest struct {
 	Domain  hypervisor.Domain // only its UUID, name and NVRAM count
 	Found   hypervisor.Found
 	Adopted bool // or about to be
 	// Source is the host that it is on, or nil if that is dead.
-	Source hypervisor.Host
+	Source FileReader
 	// IsShared reports whether other hosts see a file, so that a migration doesn't copy it.
 	IsShared func(file string) bool
 	Volumes  []string // the paths of its attached volumes

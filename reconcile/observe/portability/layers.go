@@ -45,7 +45,7 @@ func (g *Guest) checkLayers(ctx context.Context, to *Destination, all *refusals)
 }
 
 // statOn returns a file's metadata on each host, or nil if a host lacks the file.
-func statOn(ctx context.Context, file string, hosts ...hypervisor.Host) (all []hypervisor.FileInfo, _ error) {
+func statOn(ctx context.Context, file string, hosts ...hypervisor.Files) (all []hypervisor.FileInfo, _ error) {
 	for _, h := range hosts {
 		infos, err := h.StatFiles(ctx, []string{file})
 		info, exists := infos[file]
@@ -59,7 +59,7 @@ func statOn(ctx context.Context, file string, hosts ...hypervisor.Host) (all []h
 
 // hasOtherBase reports whether a host's file is neither the source's nor a copy of it. Two versions of an image often
 // have the same length and beginning, so a copy must have kept the time of the last write too.
-func (g *Guest) hasOtherBase(ctx context.Context, to hypervisor.Host, file string) (bool, error) {
+func (g *Guest) hasOtherBase(ctx context.Context, to FileReader, file string) (bool, error) {
 	infos, err := statOn(ctx, file, g.Source, to)
 	if infos == nil || infos[0] == infos[1] {
 		return false, err
@@ -75,7 +75,7 @@ func (g *Guest) hasOtherBase(ctx context.Context, to hypervisor.Host, file strin
 
 // hasOtherDataFile reports whether a host's file is not the very one of the source. The guest writes to it, so no copy
 // will do, and its times may advance between the looks.
-func (g *Guest) hasOtherDataFile(ctx context.Context, to hypervisor.Host, file string) (bool, error) {
+func (g *Guest) hasOtherDataFile(ctx context.Context, to FileReader, file string) (bool, error) {
 	infos, err := statOn(ctx, file, g.Source, to, g.Source)
 	if infos == nil {
 		return false, err

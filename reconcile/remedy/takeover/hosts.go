@@ -99,7 +99,7 @@ func (t *takeover) takeHost(ctx context.Context, s *spec.Host) error {
 }
 
 // claimHost writes our claim, replacing that of a former cluster of the same fleet.
-func (t *takeover) claimHost(ctx context.Context, h hypervisor.Host) error {
+func (t *takeover) claimHost(ctx context.Context, h hypervisor.Claims) error {
 	claim, err := h.GetClaim(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):

@@ -12,21 +12,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// domainHost is the part of a host that a takeover needs for the domains that it has found there.
+type domainHost interface {
+	hypervisor.Domains
+	hypervisor.Files
+}
+
 // foundInstance is an instance that was found by its stamp.
 type foundInstance struct {
 	inst        *state.Instance
-	host        hypervisor.Host // nil if no host has its domain
-	active      []string        // hosts where it is active
-	definitions int             // number of hosts that define it
-	running     bool            // it is running, so its location is certain
-	asRecorded  bool            // it is active on its recorded host
-	movedFrom   string          // its recorded host, if it seems to have been moved by hand
+	host        domainHost // nil if no host has its domain
+	active      []string   // hosts where it is active
+	definitions int        // number of hosts that define it
+	running     bool       // it is running, so its location is certain
+	asRecorded  bool       // it is active on its recorded host
+	movedFrom   string     // its recorded host, if it seems to have been moved by hand
 }
 
 // collectInstance notes the instance in a domain's stamp. Among several domains an active one wins, then the highest
 // generation; an instance that is active twice is frozen. An inactive domain that is no newer than the record is
 // ignored, unless the instance is frozen.
-func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) error {
+func (t *takeover) collectInstance(s *spec.Host, h domainHost, d *hypervisor.Domain) error {
 	inst, err := operation.DecodeStamp(*d.Stamp)
 	if err != nil {
 		return err
@@ -94,7 +100,7 @@ func (t *takeover) checkKeptSource(in *state.Instance) {
 	}
 }
 
-func (t *takeover) collectOrSkip(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) {
+func (t *takeover) collectOrSkip(s *spec.Host, h domainHost, d *hypervisor.Domain) {
 	if err := t.collectInstance(s, h, d); err != nil {
 		t.skipDomain(s.Address, fmt.Errorf("%s: domain %s: %w", s.Name, d.Name, err))
 	}

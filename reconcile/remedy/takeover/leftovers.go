@@ -18,7 +18,7 @@ import (
 // on another host that is no newer than the record is one too: all hosts that a migration tries get one generation.
 type leftover struct {
 	spec   *spec.Host
-	host   hypervisor.Host
+	host   domainHost
 	domain *hypervisor.Domain
 }
 
