@@ -107,19 +107,6 @@ func assumesDirectory(node ast.Node) bool {
 	return false
 }
 
-func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
-	for pool, want := range map[state.Pool]string{
-		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
-		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
-	} {
-		r := &Runner{inst: &state.Instance{UUID: "u", Pool: pool}}
-		d := r.journal().NewDisk(hypervisor.DiskConfig, 1)
-		if at := r.refOf("host.a", d); d.Path != want || at.Path() != want || at != r.journal().HomeRef("host.a", d) {
-			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)
-		}
-	}
-}
-
 // A host that dies during a move between pools leaves its instance with disks in both.
 func TestDiskOutsideItsInstancesPool(t *testing.T) {
 	swap := state.Disk{Role: "swap", Path: "/new/swap", Format: "qcow2", Bytes: mib, Pool: state.Pool{Path: "/new"}}

@@ -9,7 +9,17 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// ScratchPool returns the pool of the temporary files. If it can be helped, that is not one that guests write to.
+// Subject returns what is backed up: the instance, or one volume in the form of an instance. If Journal.Instance has a
+// domain, that domain has the subject's disks open.
+func (j Journal) Subject() *state.Instance {
+	if j.Op.Volume != nil {
+		return j.Op.Volume.AsInstance()
+	}
+	return j.Instance
+}
+
+// ScratchPool returns the pool of a backup's temporary files. That is the store's pool if there is one, so that they
+// don't fill a pool that guests write to.
 func (j Journal) ScratchPool() hypervisor.Pool {
 	if where := j.Op.Backup.Store; where.InPool() {
 		return disk.HostPool(where.Pool)
@@ -22,22 +32,9 @@ func (j Journal) ScratchRef(token string, n int) disk.Ref {
 	return disk.Named(j.Instance.Host, j.ScratchPool(), disk.ScratchName(j.Instance.UUID, token, n))
 }
 
-// unpackedFiles returns the plain files of backups that the host has not finished. Finished ones belong to the store,
-// where only package tend deletes them.
-func (j Journal) unpackedFiles() (files []File) {
-	for _, id := range j.StepsWith(StepPacking) {
-		if j.IsCommitted(StepPacked + id) {
-			continue
-		}
-		for n := range j.Subject().BackedUpDisks() {
-			files = append(files, scratchFile(disk.Named(j.Instance.Host, j.ScratchPool(), backup.PlainFile(id, n))))
-		}
-	}
-	return files
-}
-
-// StreamRefs returns the file for the blocks that the guest overwrites in the n-th disk while an attempt streams it,
-// and the disk's instant snapshot, if the attempt takes one. The file lies beside a disk that is a file itself.
+// StreamRefs returns the temporary volumes of an attempt that streams the n-th disk. scratch keeps the blocks that the
+// guest overwrites meanwhile, and lies beside the disk if that is a file. snapshot is the disk's instant snapshot, or
+// the zero Ref if the attempt takes none.
 func (j Journal) StreamRefs(token string, n int) (scratch, snapshot disk.Ref) {
 	d, name := j.Subject().BackedUpDisks()[n].Disk, disk.ScratchName(j.Instance.UUID, token, n)
 	switch at := j.RefOf(j.Instance.Host, d); {
@@ -65,10 +62,16 @@ func (j Journal) streamFiles(token string) (files []File) {
 	return files
 }
 
-// Subject returns what a backup is of: the instance, or one volume. The domain of j.Instance, if any, has its disks open.
-func (j Journal) Subject() *state.Instance {
-	if j.Op.Volume != nil {
-		return j.Op.Volume.AsInstance()
+// unpackedFiles returns the plain files of the backups that the host has not finished. The files of a finished backup
+// belong to the store, and are deleted only with that backup.
+func (j Journal) unpackedFiles() (files []File) {
+	for _, id := range j.StepsWith(StepPacking) {
+		if j.IsCommitted(StepPacked + id) {
+			continue
+		}
+		for n := range j.Subject().BackedUpDisks() {
+			files = append(files, scratchFile(disk.Named(j.Instance.Host, j.ScratchPool(), backup.PlainFile(id, n))))
+		}
 	}
-	return j.Instance
+	return files
 }

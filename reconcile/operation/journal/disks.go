@@ -11,12 +11,40 @@ import (
 
 const mib = 1 << 20
 
+// Disks returns the instance's disks that have one of the roles, or all its disks if no role is given.
+func (j Journal) Disks(roles ...hypervisor.DiskRole) []state.Disk {
+	var disks []state.Disk
+	for _, d := range j.Instance.Disks {
+		for _, role := range roles {
+			if d.Role == string(role) {
+				disks = append(disks, d)
+			}
+		}
+		if len(roles) == 0 {
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}
+
+// IsDisk reports whether a file is a disk of the working copy.
+func (j Journal) IsDisk(at disk.Ref) bool {
+	return j.Instance != nil &&
+		slices.ContainsFunc(j.Instance.Disks, func(d state.Disk) bool { return j.RefOf(j.Instance.Host, d) == at })
+}
+
+// Pool returns the pool of the instance's disks.
+func (j Journal) Pool() hypervisor.Pool {
+	return disk.HostPool(j.Instance.Pool)
+}
+
 // RefOf returns where a host has, or would have, a disk of the instance.
 func (j Journal) RefOf(host spec.Address, d state.Disk) disk.Ref {
 	return disk.At(host, j.Instance.PoolOf(d), d.Path)
 }
 
-// HomeRef is RefOf in the pool where disks of its role are created, whichever pool the record has for d.
+// HomeRef returns where a host has d in the pool that new disks of its role go to. Unlike RefOf, it ignores the pool
+// that the record has for d.
 func (j Journal) HomeRef(host spec.Address, d state.Disk) disk.Ref {
 	pool, _ := j.poolFor(hypervisor.DiskRole(d.Role))
 	return disk.At(host, pool, d.Path)
@@ -25,20 +53,6 @@ func (j Journal) HomeRef(host spec.Address, d state.Disk) disk.Ref {
 // InPool refers to a volume in the instance's pool on a host.
 func (j Journal) InPool(host spec.Address, name string) disk.Ref {
 	return disk.Named(host, j.Pool(), name)
-}
-
-// Pool returns the pool of the instance's disks.
-func (j Journal) Pool() hypervisor.Pool {
-	return disk.HostPool(j.Instance.Pool)
-}
-
-// poolFor returns the pool in which the instance gets new disks of a role, and their format. A config drive is a file,
-// so it goes to the host's default directory if the instance's pool holds none.
-func (j Journal) poolFor(role hypervisor.DiskRole) (pool state.Pool, format string) {
-	if role == hypervisor.DiskConfig {
-		return j.Instance.Pool.FilePool(), disk.FileFormat
-	}
-	return j.Instance.Pool, j.Instance.Pool.Traits().Format
 }
 
 // NewDisk describes a disk to create. Its name is derived only here; afterwards the recorded path is used. Each host
@@ -63,11 +77,20 @@ func (j Journal) NewDisks(rootBytes int64) (disks []state.Disk) {
 	return disks
 }
 
-// AttemptDisk describes a disk that an attempt adds or replaces. It needs a new name, because a late deletion may still
-// hit an old one.
+// AttemptDisk describes a disk that an attempt adds or replaces. The disk needs a new name, because a late deletion may
+// still hit the old name.
 func (j Journal) AttemptDisk(role hypervisor.DiskRole, token string, bytes int64) state.Disk {
 	_, format := j.poolFor(role)
 	return j.namedDisk(role, disk.MovedName(j.Instance.UUID, role, j.Instance.Generation, token, format), bytes)
+}
+
+// poolFor returns the pool in which the instance gets new disks of a role, and their format. A config drive is a file,
+// so it goes to the host's default directory if the instance's pool holds none.
+func (j Journal) poolFor(role hypervisor.DiskRole) (pool state.Pool, format string) {
+	if role == hypervisor.DiskConfig {
+		return j.Instance.Pool.FilePool(), disk.FileFormat
+	}
+	return j.Instance.Pool, j.Instance.Pool.Traits().Format
 }
 
 func (j Journal) namedDisk(role hypervisor.DiskRole, name string, bytes int64) state.Disk {
@@ -86,6 +109,8 @@ type DiskSize struct {
 	MiB  int64
 }
 
+// WantedDiskSizes returns the sizes of the root, ephemeral and swap disks after the operation. For an adopted guest it
+// returns nothing, unless the root disk is to grow.
 func (j Journal) WantedDiskSizes() []DiskSize {
 	s := j.Op.Size
 	if j.Instance.Found != nil && s.DiskMiB <= j.Op.Was.DiskMiB { // Its owner may have given it another root disk.
@@ -96,6 +121,9 @@ func (j Journal) WantedDiskSizes() []DiskSize {
 	}
 }
 
+// NeedsNewDisks reports whether the new size has a disk that the instance lacks.
+func (j Journal) NeedsNewDisks() bool { return len(j.addedDisks("")) > 0 }
+
 // addedDisks returns the disks that the new size has and the old size lacks, with the names of an attempt.
 func (j Journal) addedDisks(token string) (added []state.Disk) {
 	for _, want := range j.WantedDiskSizes() {
@@ -104,28 +132,4 @@ func (j Journal) addedDisks(token string) (added []state.Disk) {
 		}
 	}
 	return added
-}
-
-func (j Journal) NeedsNewDisks() bool { return len(j.addedDisks("")) > 0 }
-
-// Disks returns the recorded disks of these roles, all when none is given.
-func (j Journal) Disks(roles ...hypervisor.DiskRole) []state.Disk {
-	var disks []state.Disk
-	for _, d := range j.Instance.Disks {
-		for _, role := range roles {
-			if d.Role == string(role) {
-				disks = append(disks, d)
-			}
-		}
-		if len(roles) == 0 {
-			disks = append(disks, d)
-		}
-	}
-	return disks
-}
-
-// IsDisk reports whether a file is a disk of the working copy.
-func (j Journal) IsDisk(at disk.Ref) bool {
-	return j.Instance != nil &&
-		slices.ContainsFunc(j.Instance.Disks, func(d state.Disk) bool { return j.RefOf(j.Instance.Host, d) == at })
 }

@@ -16,7 +16,7 @@ func (j Journal) RestoredName(d state.NamedDisk, token, format string) string {
 	return disk.MovedName(j.Instance.UUID, hypervisor.DiskRole(d.Name), j.Instance.Generation, token, format)
 }
 
-// RelocatedRef refers to the file that an attempt makes for disk i in its new pool.
+// RelocatedRef refers to the file that an attempt makes for disk i, when a recovery takes the disk out of a lost pool.
 func (j Journal) RelocatedRef(i int, token string) disk.Ref {
 	d := j.Instance.Disks[i]
 	named := state.NamedDisk{Name: d.Role, Disk: d}
@@ -28,21 +28,14 @@ func (j Journal) RelocatedRef(i int, token string) disk.Ref {
 	return disk.Named(j.Instance.Host, disk.HostPool(j.Instance.PoolOf(d)), j.RestoredName(named, token, d.Format))
 }
 
-// withRelocatedFiles adds the files that remakeRelocated may have made to those of an attempt.
-func (j Journal) withRelocatedFiles(files []File, token string, stage Stage) []File {
-	if !j.Op.Recovery.LeavesPool() {
-		return files
-	}
-	for i, d := range j.Instance.Disks {
-		if at := j.RelocatedRef(i, token); !d.Borrowed &&
-			!slices.ContainsFunc(files, func(f File) bool { return f.Ref == at }) {
-			files = append(files, newFile(at, d, stage, StartsBlank))
-		}
-	}
-	return files
+// HasRecordedReplacements reports whether an operation that exchanges disks, such as a rebuild, has committed the
+// instance with its new disks.
+func (j Journal) HasRecordedReplacements() bool {
+	return j.Op.Action.ExchangesDisks() && (j.IsCommitted("disks") || j.IsCommitted(state.StepCopied))
 }
 
-// replacementFiles returns the files of an exchange of disks. Its domain is defined with them only after "cut".
+// replacementFiles returns the files of an attempt to exchange the disks. The domain is defined with these files only
+// after the step "cut".
 func (j Journal) replacementFiles(token string) (files []File) {
 	stage := Intended
 	if token == j.LastAttempt() && j.HasRecordedReplacements() {
@@ -70,7 +63,16 @@ func (j Journal) replacementFiles(token string) (files []File) {
 	return slices.DeleteFunc(files, func(f File) bool { return stage > Intended && !j.IsDisk(f.Ref) })
 }
 
-// HasRecordedReplacements reports whether an exchange has committed the instance with its new disks.
-func (j Journal) HasRecordedReplacements() bool {
-	return j.Op.Action.ExchangesDisks() && (j.IsCommitted("disks") || j.IsCommitted(state.StepCopied))
+// withRelocatedFiles adds to an attempt's files the blank disks that it may have made in place of those in a lost pool.
+func (j Journal) withRelocatedFiles(files []File, token string, stage Stage) []File {
+	if !j.Op.Recovery.LeavesPool() {
+		return files
+	}
+	for i, d := range j.Instance.Disks {
+		if at := j.RelocatedRef(i, token); !d.Borrowed &&
+			!slices.ContainsFunc(files, func(f File) bool { return f.Ref == at }) {
+			files = append(files, newFile(at, d, stage, StartsBlank))
+		}
+	}
+	return files
 }

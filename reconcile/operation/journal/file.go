@@ -1,8 +1,6 @@
 package journal
 
 import (
-	"slices"
-
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -11,7 +9,7 @@ import (
 // Stage says how far a file has come.
 type Stage int
 
-// The stages, in the order in which a file passes them.
+// These are the stages, in the order in which a file passes them.
 const (
 	Intended Stage = iota // the file may exist, with any content
 	Filled                // it is complete, and no domain has had it
@@ -21,13 +19,13 @@ const (
 
 // File is an entry of a journal: a file that the operation may have made.
 type File struct {
-	Disk    state.Disk
-	Ref     disk.Ref
-	Of      int    // the position of the instance's disk that it is to replace, or -1
-	Attempt string // the token of the attempt that made it, if any
-	Latest  bool   // no later attempt has replaced it
+	Disk    state.Disk // the file as the record would describe it
+	Ref     disk.Ref   // its host, pool and name
+	Of      int        // the position of the instance's disk that it is to replace, or -1
+	Attempt string     // the token of the attempt that made it, if any
+	Latest  bool       // no later attempt has replaced it
 	Stage   Stage
-	// Fingerprints are those that its attempt has committed, of the copies and of their sources.
+	// Fingerprints are the fingerprints of the copies and their sources that the file's attempt has committed.
 	Fingerprints []string
 
 	traits Traits
@@ -36,14 +34,14 @@ type File struct {
 // Traits say what has to be considered besides a file's stage, before it is deleted.
 type Traits uint8
 
-// The traits.
+// These are the traits that a file can have.
 const (
 	StartsBlank Traits = 1 << iota // any write of the guest makes the file longer
 	JobTarget                      // a block job of its host may be copying into it
 	Labelled                       // it may have a label
 	Layered                        // it may have temporary files that it was being merged from
 	Staged                         // it may have a temporary file that an image was being uploaded to
-	Namesake                       // it has an adopted disk's path, so the name doesn't prove that it is ours
+	Namesake                       // it has an adopted disk's path, which doesn't prove that the operation made it
 )
 
 // Is reports whether the file has any of these traits.
@@ -55,36 +53,23 @@ func (f File) HoldsData() bool {
 	return role != hypervisor.DiskConfig && role != roleFlat && !disk.IsAuxiliary(f.Ref.Name)
 }
 
-// stageAfter returns the last stage whose step is committed. An empty name means that no step leads to that stage.
-func (j Journal) stageAfter(filled, offered, current string) Stage {
-	switch {
-	case j.IsCommitted(current):
-		return Current
-	case j.IsCommitted(offered):
-		return Offered
-	case j.IsCommitted(filled):
-		return Filled
-	}
-	return Intended
+// newFile returns the entry of a file that replaces no disk and belongs to the latest attempt.
+func newFile(at disk.Ref, d state.Disk, stage Stage, traits Traits) File {
+	d.Path = at.Path()
+	return File{Disk: d, Ref: at, Of: -1, Latest: true, Stage: stage, traits: traits}
 }
 
-// FilesWhere returns the entries for which keep holds.
-func (j Journal) FilesWhere(keep func(File) bool) []File {
-	return slices.DeleteFunc(j.Files(), func(f File) bool { return !keep(f) })
+// ownFile returns the entry of a disk on the instance's host.
+func (j Journal) ownFile(d state.Disk, stage Stage, traits Traits) File {
+	return newFile(j.RefOf(j.Instance.Host, d), d, stage, traits)
 }
 
-// EntryOf returns the entry of a file. One that the operation hasn't made counts as offered to the guest, with the
-// fingerprints of the last complete copy, unless libvirt has carried all its writes to a migration's destination.
-func (j Journal) EntryOf(at disk.Ref) (f File, made bool) {
-	if all := j.FilesWhere(func(f File) bool { return f.Ref == at }); len(all) > 0 {
-		return all[len(all)-1], true
-	}
-	f = File{Ref: at, Of: -1, Stage: Offered}
-	if j.Op.Kind == state.Live && !j.IsCommitted(StepRanAtSource) {
-		f.Stage = Filled
-	}
-	for _, token := range j.StepsWith(StepCopied) {
-		f.Attempt, f.Fingerprints = token, j.CommittedFingerprints(token)
-	}
-	return f, false
+// scratchFile returns the entry of a temporary file that a disk is copied into.
+func scratchFile(at disk.Ref) File {
+	return newFile(at, state.Disk{Role: "scratch", Format: disk.CopyFormat}, Intended, JobTarget)
+}
+
+// probeFile returns the entry of a probe file; see ProbeName.
+func probeFile(at disk.Ref) File {
+	return newFile(at, state.Disk{Role: string(roleProbe), Format: disk.FileFormat}, Intended, 0)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Files returns the files that the operation may have made on its present hosts. Those of one disk are in the order of
-// their attempts. Only the host knows which of them exist.
+// Files returns the files that the operation may have made on its present hosts. The files of one disk are in the order
+// of their attempts. Only a host knows which of its files exist.
 func (j Journal) Files() []File {
 	files := slices.Concat(j.createdFiles(), j.FilledFiles(), j.MovedFiles(), j.SharedProbes(), j.unpackedFiles())
 	for _, token := range j.Attempts() {
@@ -28,21 +28,26 @@ func (j Journal) Files() []File {
 	return files
 }
 
-func newFile(at disk.Ref, d state.Disk, stage Stage, traits Traits) File {
-	d.Path = at.Path()
-	return File{Disk: d, Ref: at, Of: -1, Latest: true, Stage: stage, traits: traits}
+// FilesWhere returns the entries of Files for which keep returns true.
+func (j Journal) FilesWhere(keep func(File) bool) []File {
+	return slices.DeleteFunc(j.Files(), func(f File) bool { return !keep(f) })
 }
 
-func (j Journal) ownFile(d state.Disk, stage Stage, traits Traits) File {
-	return newFile(j.RefOf(j.Instance.Host, d), d, stage, traits)
-}
-
-func scratchFile(at disk.Ref) File {
-	return newFile(at, state.Disk{Role: "scratch", Format: disk.CopyFormat}, Intended, JobTarget)
-}
-
-func probeFile(at disk.Ref) File {
-	return newFile(at, state.Disk{Role: string(roleProbe), Format: disk.FileFormat}, Intended, 0)
+// EntryOf returns the entry of a file, and whether the operation has made the file. Any other file gets an entry in the
+// stage Offered, with the fingerprints of the last complete copy. In a live migration that stage is Filled, because
+// libvirt has carried all writes to the destination, unless the guest has run at the source again.
+func (j Journal) EntryOf(at disk.Ref) (f File, made bool) {
+	if all := j.FilesWhere(func(f File) bool { return f.Ref == at }); len(all) > 0 {
+		return all[len(all)-1], true
+	}
+	f = File{Ref: at, Of: -1, Stage: Offered}
+	if j.Op.Kind == state.Live && !j.IsCommitted(StepRanAtSource) {
+		f.Stage = Filled
+	}
+	for _, token := range j.StepsWith(StepCopied) {
+		f.Attempt, f.Fingerprints = token, j.CommittedFingerprints(token)
+	}
+	return f, false
 }
 
 // createdFiles returns the disks of a new instance. A create commits nothing before it defines the domain.
@@ -67,7 +72,8 @@ func (j Journal) FilledFiles() (files []File) {
 		}
 		f.Latest = n == len(names)-1
 		if j.Op.Action == state.CreateVolume && j.Op.Kind == "" && v.Pool.Traits().Thin {
-			f.Stage, f.traits = Offered, StartsBlank|Labelled // Its name has no token, so only its content proves it new.
+			// The volume's name has no token, so only its content proves that it is new.
+			f.Stage, f.traits = Offered, StartsBlank|Labelled
 		} else if f.Latest {
 			f.Stage = j.stageAfter("fill", "", "")
 		}
@@ -114,4 +120,17 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		}
 	}
 	return files
+}
+
+// stageAfter returns the last stage whose step is committed. An empty name means that no step leads to that stage.
+func (j Journal) stageAfter(filled, offered, current string) Stage {
+	switch {
+	case j.IsCommitted(current):
+		return Current
+	case j.IsCommitted(offered):
+		return Offered
+	case j.IsCommitted(filled):
+		return Filled
+	}
+	return Intended
 }

@@ -7,6 +7,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
+// LoneVolume returns a made-up instance whose only disk is the operation's volume. It stands in as the working copy for
+// a volume that no instance has.
+func LoneVolume(op state.Operation) *state.Instance {
+	v := op.Volume
+	return &state.Instance{
+		Address: v.Address, UUID: v.UUID, Host: op.From, Pool: v.Pool, Disks: []state.Disk{v.DiskFor(nil)},
+	}
+}
+
 // workingCopy returns a copy of the instance that op works on, with the changes that op is to make. A Redefine
 // takes only the traffic filter and the NIC models from op.Build.
 func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
@@ -91,14 +100,6 @@ func createdInstance(op state.Operation, known *state.Instance) *state.Instance 
 	c.Host, c.Assignment = op.To, op.Assignment
 	c.Generation = op.Build.Generation + uint64(len(op.Tried))
 	return &c
-}
-
-// LoneVolume returns a volume that no instance has as the only disk of a made-up one.
-func LoneVolume(op state.Operation) *state.Instance {
-	v := op.Volume
-	return &state.Instance{
-		Address: v.Address, UUID: v.UUID, Host: op.From, Pool: v.Pool, Disks: []state.Disk{v.DiskFor(nil)},
-	}
 }
 
 // replicatedInstance returns the working copy of a Replicate. Its host is the one that gets files.

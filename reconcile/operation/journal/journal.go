@@ -1,6 +1,9 @@
 // Package journal reads the steps that an operation has committed, and derives from them the files that it may have
 // made, and how far each has come. It asks no host. Begin at [Journal.Files].
 //
+// An attempt is one try at making a set of files. It has a unique token, which is part of their names. Each kind of
+// operation has a source file here that derives those names.
+//
 // The steps (steps.go) and the names of the files are stored formats: an operation that an earlier release left open
 // must find its files again.
 package journal
@@ -16,7 +19,7 @@ import (
 
 // Journal is a view of an operation's committed steps.
 type Journal struct {
-	Op *state.Operation
+	Op *state.Operation // the operation, with the steps that are committed so far
 	// Instance is the working copy: the recorded instance with the changes that the operation is to make. It is nil for
 	// an operation on a host.
 	Instance *state.Instance
@@ -49,14 +52,11 @@ func Open(st state.State, op state.Operation) (Journal, error) {
 // StepsOf returns a journal without an instance, which knows the steps but not the files.
 func StepsOf(op state.Operation) Journal { return Journal{Op: &op} }
 
-// IsCommitted reports whether the step was committed, in this epoch or an earlier one.
+// IsCommitted reports whether the step was committed, by this leader or an earlier one.
 func (j Journal) IsCommitted(step string) bool { return slices.Contains(j.Op.Steps, step) }
 
 // HasSteps reports whether any step was committed.
 func (j Journal) HasSteps() bool { return len(j.Op.Steps) > 0 }
-
-// AddStep notes a step that the record has accepted.
-func (j Journal) AddStep(step string) { j.Op.Steps = append(slices.Clip(j.Op.Steps), step) }
 
 // StepsWith returns the rest of each step that begins with one of the prefixes, oldest first.
 func (j Journal) StepsWith(prefixes ...string) (all []string) {
@@ -70,8 +70,11 @@ func (j Journal) StepsWith(prefixes ...string) (all []string) {
 	return all
 }
 
-// Attempts returns the tokens of the attempts at this destination, oldest first. A migration that an older novaplan
-// began has none: its files have the source's names.
+// AddStep adds to the operation a step that the record has accepted.
+func (j Journal) AddStep(step string) { j.Op.Steps = append(slices.Clip(j.Op.Steps), step) }
+
+// Attempts returns the tokens of the attempts at the present destination, oldest first. A migration that an older
+// release began has no attempts, because its files have the source's names.
 func (j Journal) Attempts() []string { return j.StepsWith(StepAttempt) }
 
 // LastAttempt returns the token of the latest attempt, which must exist.

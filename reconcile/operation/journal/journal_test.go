@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 func journalOf(action state.Action, kind state.Kind, steps string) Journal {
@@ -37,7 +38,8 @@ func TestJournalOfStoredSteps(t *testing.T) {
 			copied + " current 1 2"},
 		{state.Migrate, state.Cold, "apart,files x,copied x,files y,copied y,moved",
 			copied + " offered, b/p/np-u-root-g2-y.qcow2 current"},
-		{state.Migrate, state.Cold, "apart,files x,flat 0 x", "a/p/np-u-flat0-g2-x.qcow2 intended, " + copied + " intended"},
+		{state.Migrate, state.Cold, "apart,files x,flat 0 x",
+			"a/p/np-u-flat0-g2-x.qcow2 intended, " + copied + " intended"},
 		{state.Migrate, state.Live, "apart,files x,landed", copied + " offered"},
 		{state.Migrate, state.Live, "apart,files x,free 0 x,files y,free 0 y", "b/p/np-u-root-g1-x.qcow2 intended"},
 		{state.Migrate, state.Live, "apart,files x,free 0 x,made 0 x,released 0 x", ""},
@@ -70,6 +72,19 @@ func TestSourceOfLiveMigrationCountsOnceItHasRunAgain(t *testing.T) {
 		j := journalOf(state.Migrate, state.Live, steps)
 		if f, made := j.EntryOf(j.RefOf("host.a", j.Instance.Disks[0])); made || f.Stage != want {
 			t.Errorf("after %s: got %+v, want stage %d", steps, f, want)
+		}
+	}
+}
+
+func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
+	for pool, want := range map[state.Pool]string{
+		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
+		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
+	} {
+		j := Journal{Op: &state.Operation{}, Instance: &state.Instance{UUID: "u", Pool: pool}}
+		d := j.NewDisk(hypervisor.DiskConfig, 1)
+		if at := j.RefOf("host.a", d); d.Path != want || at.Path() != want || at != j.HomeRef("host.a", d) {
+			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)
 		}
 	}
 }

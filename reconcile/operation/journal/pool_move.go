@@ -9,6 +9,17 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
+// PoolCopy is a file in the new pool that a disk is copied into.
+type PoolCopy struct {
+	state.Disk
+	Token    string // of its attempt
+	Mirrored bool   // it was begun while the guest ran
+}
+
+// TakesWrites reports whether a copy is a mirror, which may get writes of the guest that the original lacks. No guest
+// writes to a config drive.
+func (c PoolCopy) TakesWrites() bool { return c.Mirrored && c.Role != string(hypervisor.DiskConfig) }
+
 // MovingDisks returns the positions of the disks to move. The root disk is last, so that the instance counts as being
 // in the old pool until all of it has left.
 func (j Journal) MovingDisks() []int {
@@ -17,14 +28,8 @@ func (j Journal) MovingDisks() []int {
 		slices.Reverse(at)
 		return at
 	}
-	return []int{slices.IndexFunc(j.Instance.Disks, func(d state.Disk) bool { return d.Volume.UUID == j.Op.Volume.UUID })}
-}
-
-// PoolCopy is a file in the new pool that a disk is copied into.
-type PoolCopy struct {
-	state.Disk
-	Token    string // of its attempt
-	Mirrored bool   // it was begun while the guest ran
+	isMoved := func(d state.Disk) bool { return d.Volume.UUID == j.Op.Volume.UUID }
+	return []int{slices.IndexFunc(j.Instance.Disks, isMoved)}
 }
 
 // PoolCopies returns the copies of disk i, oldest first.
@@ -55,17 +60,15 @@ func (j Journal) LatestCopy(i int) PoolCopy {
 	return PoolCopy{}
 }
 
+// CopyRef refers to the file of a copy, on the host that makes it.
 func (j Journal) CopyRef(c PoolCopy) disk.Ref {
 	return j.RefOf(cmp.Or(j.Op.To, j.Instance.Host), c.Disk)
 }
 
-// HasFingerprint reports whether a copy was completed while nothing used its disk.
+// HasFingerprint reports whether a copy was completed while nothing used its original.
 func (j Journal) HasFingerprint(c PoolCopy) bool {
 	return len(j.StepsWith(StepFingerprints+c.Token+" ")) > 0
 }
-
-// TakesWrites reports whether a copy is a mirror that may get ahead of its disk. No guest writes to a config drive.
-func (c PoolCopy) TakesWrites() bool { return c.Mirrored && c.Role != string(hypervisor.DiskConfig) }
 
 // MovedFiles returns the copies of a move between pools.
 func (j Journal) MovedFiles() (files []File) {

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// ImagePool returns the pool that receives the disk images.
+// ImagePool returns the pool that receives the images of the disks, which a shelve or a revertible resize keeps.
 func (j Journal) ImagePool() hypervisor.Pool { return disk.HostPool(j.Op.Pool) }
 
 // DataDisks returns the disks whose content must be kept: the instance's own, except the config drive, which can be
@@ -27,7 +27,8 @@ func (j Journal) DiskImages(token string) []state.Disk {
 	return images
 }
 
-// ImageCopies returns the disks of an attempt, in the order of the images.
+// ImageCopies returns the disks that an attempt makes from the images of a shelved instance, in the order of the
+// images.
 func (j Journal) ImageCopies(s *state.Shelved, token string) (disks []state.Disk) {
 	for _, image := range s.Images {
 		d := image.Disk
@@ -40,12 +41,14 @@ func (j Journal) ImageCopies(s *state.Shelved, token string) (disks []state.Disk
 
 // ConvertsImages reports whether an unshelve makes disks that can't be compared with its images byte for byte.
 func (j Journal) ConvertsImages() bool {
-	return j.Shelved != nil && !j.Shelved.InReach(j.Instance.Host) && !disk.AreFiles(disk.HostPool(j.Shelved.Pool), j.Pool())
+	return j.Shelved != nil && !j.Shelved.InReach(j.Instance.Host) &&
+		!disk.AreFiles(disk.HostPool(j.Shelved.Pool), j.Pool())
 }
 
 // imageCopyRef refers to an attempt's image of a disk, or its copy of such an image.
 func (j Journal) imageCopyRef(pool hypervisor.Pool, role, token string) disk.Ref {
-	name := disk.MovedName(j.Instance.UUID, hypervisor.DiskRole(role), j.Instance.Generation, token, disk.TraitsOf(pool).Format)
+	format := disk.TraitsOf(pool).Format
+	name := disk.MovedName(j.Instance.UUID, hypervisor.DiskRole(role), j.Instance.Generation, token, format)
 	return disk.Named(j.Instance.Host, pool, name)
 }
 
@@ -54,7 +57,7 @@ func (j Journal) returningFiles(token string) (files []File) {
 	stage := j.stageAfter(StepCopied+token, "", "")
 	if j.Op.Action == state.Create {
 		files = append(files, j.ownFile(j.AttemptDisk(hypervisor.DiskConfig, token, 0), Offered, 0))
-		// After "define", an undo begins only once startUnshelved has found the copies equal to the images.
+		// After "define", an undo begins only once the copies were found equal to the images.
 		isCompared := j.IsCommitted("define") && j.UndoCause() != nil && !j.ConvertsImages()
 		if stage == Filled && !isCompared {
 			stage = j.stageAfter("", StepCopied+token, "define")

@@ -8,16 +8,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-func (j Journal) SnapshotFile(root state.Disk, token string) state.Disk {
-	format := j.Instance.Pool.Traits().Format
-	at := j.InPool(j.Instance.Host, disk.WithFormat(disk.SnapshotName(j.Instance.UUID, token), format))
-	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
-}
-
 // Part is a disk, and the snapshot that an attempt takes of it.
 type Part struct {
 	state.NamedDisk
-	From, To disk.Ref
+	From, To disk.Ref // the disk and its snapshot
 	// Scratch is the file that a copy passes through, if any: QEMU copies several disks at once only into files.
 	Scratch disk.Ref
 }
@@ -30,14 +24,25 @@ func (p Part) Snapshot() state.Disk {
 	return state.Disk{Role: "snapshot", Path: p.To.Path(), Format: disk.TraitsOf(p.To.Pool).Format, Bytes: p.Bytes}
 }
 
-// Parts returns the disks that the operation takes, with the names and sizes of an attempt.
+// Volumes returns the volumes that have to be created for the part.
+func (p Part) Volumes() []disk.Ref {
+	switch {
+	case p.IsInstant():
+		return nil
+	case p.Scratch.Name == "":
+		return []disk.Ref{p.To}
+	}
+	return []disk.Ref{p.To, p.Scratch}
+}
+
+// Parts returns the disks that a snapshot of a guest or a volume includes, with the names and sizes of an attempt.
 func (j Journal) Parts(token string) (all []Part) {
 	disks := slices.DeleteFunc(j.Instance.BackedUpDisks(), func(d state.NamedDisk) bool {
 		return j.Op.Volume != nil && d.Volume.UUID != j.Op.Volume.UUID
 	})
 	var sizes []int64
 	for _, text := range j.StepsWith(StepSizes + token + " ") {
-		_ = json.Unmarshal([]byte(text), &sizes) // beginParts has encoded them.
+		_ = json.Unmarshal([]byte(text), &sizes) // The operation itself has encoded them.
 	}
 	for n, d := range disks {
 		p := Part{NamedDisk: d, From: j.RefOf(j.Instance.Host, d.Disk)}
@@ -53,13 +58,9 @@ func (j Journal) Parts(token string) (all []Part) {
 	return all
 }
 
-// Volumes returns the volumes that have to be created for the part.
-func (p Part) Volumes() []disk.Ref {
-	switch {
-	case p.IsInstant():
-		return nil
-	case p.Scratch.Name == "":
-		return []disk.Ref{p.To}
-	}
-	return []disk.Ref{p.To, p.Scratch}
+// SnapshotFile describes the file into which an attempt copies the root disk, for a snapshot of only that disk.
+func (j Journal) SnapshotFile(root state.Disk, token string) state.Disk {
+	format := j.Instance.Pool.Traits().Format
+	at := j.InPool(j.Instance.Host, disk.WithFormat(disk.SnapshotName(j.Instance.UUID, token), format))
+	return state.Disk{Role: root.Role, Path: at.Path(), Format: format, Bytes: root.Bytes}
 }
