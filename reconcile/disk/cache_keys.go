@@ -38,8 +38,8 @@ func IsCopyOf(volume, digest string) bool {
 	return has != "" && (has == digest || has == ShortKey(digest)) && strings.HasSuffix(volume, ".raw")
 }
 
-// findVerified returns the copy of an image of the host stack that an earlier version has cached, if reading it gives
-// the whole digest.
+// findVerified looks for a copy of an image that an earlier version has cached under a shortened key. It downloads the
+// copy, and returns it only if its SHA-256 equals the image's full digest. It ignores the images of tenants.
 func (c *Cache) findVerified(
 	ctx context.Context, host Host, pool hypervisor.Pool, image spec.Image,
 ) (Image, bool) {

@@ -58,12 +58,12 @@ func (v *View) Networks() Items[spec.Network] {
 	return visible(v, v.Spec().Networks, func(b *spec.Network) spec.Sharing { return b.Sharing })
 }
 
-// Keypairs is like Networks.
+// Keypairs returns the keypairs of the project, and those that other stacks share.
 func (v *View) Keypairs() Items[spec.Keypair] {
 	return visible(v, v.Spec().Keypairs, func(b *spec.Keypair) spec.Sharing { return b.Sharing })
 }
 
-// ServerGroups is like Networks.
+// ServerGroups returns the server groups of the project, and those that other stacks share.
 func (v *View) ServerGroups() Items[spec.ServerGroup] {
 	return visible(v, v.Spec().Groups, func(b *spec.ServerGroup) spec.Sharing { return b.Sharing })
 }

@@ -25,7 +25,8 @@ func (c *conn) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 	})
 }
 
-// modified returns the time of a file's last write. A file that was stored without one gets its own, long ago.
+// modified returns the time of a file's last write, in nanoseconds since 1970. For a file that was stored without that
+// time, it derives an instant in early 1970 from the host and path, so that two such files differ.
 func (f file) modified() int64 {
 	if f.Modified != 0 {
 		return f.Modified

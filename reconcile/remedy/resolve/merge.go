@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
-// prepareMerges names the new disks of a copy's merges, by position. They begin in the trash, so that the record knows
-// them whatever happens.
+// prepareMerges returns a new disk for each file in c.merges, by its position among the instance's disks. It adds the
+// new disks to the command's litter, which goes to the trash, so that the record knows them even if the merge fails.
 func (s *survey) prepareMerges(ctx context.Context, c *guestCopy, command *state.Resolve) (map[int]state.Disk, error) {
 	targets := map[int]state.Disk{}
 	for _, i := range slices.Sorted(maps.Keys(c.merges)) {
