@@ -172,8 +172,8 @@ func (a Action) isRolling() bool { return bool(a.traits().rolling) }
 // IgnoresDisks reports whether an action works whichever disks of its own an adopted guest has.
 func (a Action) IgnoresDisks() bool { return a.traits().disks == ignoresDisks }
 
-// UsesRecordedDisks reports whether an action copies, grows or trashes an adopted guest's own disks, and gives it no
-// others on its host.
+// UsesRecordedDisks reports whether an action copies, grows or trashes the disks that the record has for an adopted
+// guest, without replacing them by new disks on the same host. The domain must then still use those disks.
 func (a Action) UsesRecordedDisks() bool { return a.traits().disks == usesRecordedDisks }
 
 // Activity returns the state that an instance shows during an action, or "" for the state of its domain. That state

@@ -161,7 +161,8 @@ func (t *transition) editFirstBoots(tenant string, edit func(*Instance) *FirstBo
 }
 
 // noteFirstEdits begins to track the guests whose first boot is not recorded, once their user data or key is edited or
-// their block leaves its address. Nothing is known of earlier edits, so the previous block stands for what they have.
+// their block leaves its address. Nothing is known of earlier edits, so such a guest is presumed to have first booted
+// with the user data and key of its block in the previous spec.
 func (t *transition) noteFirstEdits(tenant string) {
 	if t.Level < LevelRealSize || t.previousSpec == nil {
 		return

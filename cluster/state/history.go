@@ -102,8 +102,8 @@ func (t *transition) tenantFromLevelTeams(tenant string) string {
 
 func eventKey(seq uint64) string { return fmt.Sprintf("%020d", seq) }
 
-// HistoryOf describes the events of the stacks that includes selects: none is missing from the number first on, and at
-// most kept are there.
+// HistoryOf describes the history of the stacks for which includes returns true. Their events are complete from the
+// sequence number first on, and kept is an upper limit on the number of their events.
 func (st State) HistoryOf(includes func(tenant string) bool) (first uint64, kept int) {
 	first, kept = st.OldestEvent(), st.History.Len()
 	for _, part := range st.HistoryParts.All() {

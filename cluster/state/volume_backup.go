@@ -68,7 +68,8 @@ func (t *transition) noteRestoredVolume(op *Operation, v *Volume) {
 	}
 }
 
-// AsSnapshot returns an entry with RestoredOver as a snapshot of that volume. Being temporary, it has no checksum.
+// AsSnapshot describes a trash entry as a temporary snapshot of v, so that v can be restored from it. The entry must be
+// the file that a restore took from v; see Trash.RestoredOver. The snapshot has no checksum.
 func (trash *Trash) AsSnapshot(v *Volume) *DiskSnapshot {
 	d := trash.Disks[0]
 	of := BackupDisk{Name: string(v.Address.Local()), Path: d.Path, Volume: v.UUID, Bytes: d.Bytes}

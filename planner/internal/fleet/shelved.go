@@ -20,8 +20,8 @@ func (hs *Hosts) LacksImages(set state.ImageSet) bool {
 		func(image state.DiskImage) bool { return hs.Lacks(set.Host, image.Disk.Path) })
 }
 
-// Readable returns a shelved instance as an operation reads it, or nil if no host that has its images answers. Its
-// replica is promoted if that is on the better host.
+// Readable returns s with the set of images that an operation should read as its first set. That is the replica if its
+// host is more usable, or if the first set is missing. It returns nil if no host that has the images answers.
 func (hs *Hosts) Readable(s *state.Shelved) *state.Shelved {
 	rank := func(a spec.Address) int {
 		h := hs.Get(a)

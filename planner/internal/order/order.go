@@ -104,8 +104,9 @@ func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 	return 6
 }
 
-// waitForRoom makes an arrival wait for the guests that were moved off its host beforehand, to make room or by a
-// rebalance. They may be in its way by a rule that the simulation doesn't check, such as different_host.
+// waitForRoom makes a guest that arrives on a host wait for the guests that the plan moves off that host beforehand, to
+// make room or by a rebalance. A departing guest may exclude the arriving one by a placement rule that the simulation
+// doesn't check, such as different_host.
 func waitForRoom(out *draft.Draft) {
 	gone := map[int][]*draft.Job{}
 	for _, j := range out.Jobs {
