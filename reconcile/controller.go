@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/fencing"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/imagecache"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/sweep"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
@@ -93,9 +94,12 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Images: operation.AbortableImages(opts.Images),
 		Log:    opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
-		Seal: opts.Seal, UnsealFormer: opts.UnsealFormer,
+		Unseal: c.unseal,
 	}
-	c.env.Unseal, c.sweeper.Salvage = c.unseal, c.env.SalvageFirmware
+	c.env.Firmware = &firmware.Keeper{
+		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,
+	}
+	c.sweeper.Salvage = c.env.Firmware.Salvage
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,

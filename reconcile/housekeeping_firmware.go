@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -75,7 +75,7 @@ func (c *Controller) refreshFirmwareOn(
 	same, renewed := &state.NoteFirmware{At: time.Now().UTC()}, 0
 	for _, in := range guests {
 		var note *state.NoteFirmware
-		err := c.env.SalvageFirmware(ctx, h, host, in.Address, in.UUID)
+		err := c.env.Firmware.Salvage(ctx, h, host, in.Address, in.UUID)
 		if err == nil && in.Host == host && renewed < firmwareReads {
 			note, err = c.readFirmware(ctx, h, in)
 		}
@@ -87,7 +87,7 @@ func (c *Controller) refreshFirmwareOn(
 		} else if note != nil {
 			same.Unchanged = append(same.Unchanged, in.UUID)
 		}
-		if err != nil && !operation.IsBooting(err) {
+		if err != nil && !errors.Is(err, firmware.ErrBooting) {
 			failed = cmp.Or(failed, fmt.Errorf("%s: %w", in.Address, err))
 		}
 		if ctx.Err() != nil || errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
@@ -110,7 +110,7 @@ func (c *Controller) readFirmware(
 	if err != nil || d.Stamp == nil || d.Stamp.Generation > in.Generation || d.Held {
 		return nil, nil // Plans deal with such a domain.
 	}
-	return c.env.ReadFirmware(ctx, h, in, &d)
+	return c.env.Firmware.Read(ctx, h, in, &d)
 }
 
 // pruneFirmware drops the copies that nothing can use any more.

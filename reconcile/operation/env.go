@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
@@ -77,12 +78,9 @@ type Env struct {
 	Writers Writers
 	Judge   Judge // see package recovery
 	// Backups are the folders of this process that may keep backups.
-	Backups backup.Folders
-	// Seal and Unseal protect the copies of firmware state. Without Seal, none are made.
-	Seal   func(string) (spec.Secret, error)
-	Unseal func(spec.Secret) (string, error)
-	// UnsealFormer opens a secret of a cluster whose record is lost. It may be nil.
-	UnsealFormer func(cluster string, s spec.Secret) (string, error)
+	Backups  backup.Folders
+	Unseal   func(spec.Secret) (string, error) // opens the keys of backup stores
+	Firmware *firmware.Keeper
 	// DHCP maintains the entries in the hosts' libvirt networks.
 	DHCP dhcp.Keeper
 	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
@@ -110,7 +108,6 @@ type Env struct {
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
-	tpmCalls  sync.Map // see lockTPM
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // These errors decide the outcome of an operation. After any other definite failure the operation is undone, and a
@@ -22,9 +23,9 @@ var (
 	// ErrAborted means that the operation was aborted on request.
 	ErrAborted = errors.New("aborted on request")
 	// ErrLost means that this process no longer leads, or can't commit. The next leader continues the operation.
-	ErrLost = errors.New("the record can't be written")
+	ErrLost = journal.ErrLost
 	// ErrInvalid means that the operation is impossible in the current state. Another host won't help.
-	ErrInvalid = errors.New("can't be done")
+	ErrInvalid = journal.ErrInvalid
 )
 
 // errArrived is returned by an undo that finds the guest already at the migration's destination.

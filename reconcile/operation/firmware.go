@@ -1,15 +1,135 @@
 package operation
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// firmware returns the UEFI variables and TPM state of the instance, on the host that the working copy has now.
+func (r *Runner) firmware() *firmware.Guest {
+	return &firmware.Guest{
+		Keeper: r.env.Firmware, Journal: r.journal(), Desired: r.desired, Copies: &r.firmwareCopies,
+		Address: r.address, Warn: r.warn, CommitFact: r.commitFact,
+		Pause:    func(ctx context.Context) error { return r.wait(ctx, r.times.Poll) },
+		HostName: r.hostName, Host: r.host, StorageHost: r.storageHostFor, DeleteFile: r.passGate,
+		ClaimedHost: func(ctx context.Context, address spec.Address) (hypervisor.TPMs, error) {
+			h, err := r.claimedHost(ctx, address)
+			return h, cmp.Or(err, r.checkLeader())
+		},
+		ReadDomain: r.readDomain, FindDomain: r.findDomain,
+		Recorded: r.recordedInstance, RestoredChain: r.restoredChain,
+		OpenStore: func(ctx context.Context, in state.BackupStore) (backup.Store, error) {
+			return r.openStore(ctx, in, false)
+		},
+	}
+}
+
+// onFirmware turns a method of firmware.Guest into the function of a step.
+func onFirmware(do func(*firmware.Guest, context.Context) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error { return do(r.firmware(), ctx) }
+}
+
+// onNewHost is onFirmware for the host on which the operation leaves the guest.
+func onNewHost(do func(*firmware.Guest, context.Context) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		if r.op.Action == state.Migrate {
+			return atDest(onFirmware(do))(ctx, r)
+		}
+		return do(r.firmware(), ctx)
+	}
+}
+
+// giveTPMStep comes before the domain is defined, so that nobody starts the guest without its keys. Its undo thus
+// follows that of the definition, which decides whether there is an undo.
+func giveTPMStep() Step {
+	return Step{
+		Name: "tpm", Does: "Give the guest's TPM its saved state, unless the host has the guest's own.",
+		Record: func(ctx context.Context, r *Runner) error { return r.firmware().MarkDeadSource(ctx, r.sourceAnswers) },
+		Is:     givesNoFirmware, Do: onNewHost((*firmware.Guest).GiveTPM),
+		Undo: func(ctx context.Context, r *Runner) error {
+			return r.firmware().TakeBack(ctx, func() error { return r.commitUndoCause(ctx, r.undoing) })
+		},
+	}
+}
+
+// giveFirmwareStep follows the definition, which tells where the variables go.
+func giveFirmwareStep() Step {
+	return Step{
+		Name: "variables", Does: "Give a UEFI guest its saved variables, unless the host has the guest's own. A " +
+			"restore, a revert and `reboot -firmware` replace those and the TPM's state, and keep a sealed copy.",
+		Is: givesNoFirmware, Do: onNewHost((*firmware.Guest).Give),
+	}
+}
+
+// bootFirmwareStep is giveFirmwareStep for a domain that stays defined.
+func bootFirmwareStep() Step {
+	s := giveFirmwareStep()
+	s.Do = onFirmware((*firmware.Guest).GiveAtBoot)
+	return s
+}
+
+func givesNoFirmware(_ context.Context, r *Runner) (bool, error) {
+	return r.firmware().HasNothingToGive(), nil
+}
+
+// findingFirmware reads the state that a restore brings before a step, so that a failure costs no copy and no shutdown.
+func findingFirmware(do func(context.Context, *Runner) error) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		if g := r.firmware(); !g.HasNothingToGive() {
+			if err := g.FindCopies(ctx); err != nil {
+				return err
+			}
+		}
+		return do(ctx, r)
+	}
+}
+
+// saveFirmwareStep precedes the removal of a domain, which takes its UEFI variables with it.
+func saveFirmwareStep() Step {
+	return Step{
+		Name: "seal", Does: "Record a sealed copy of the guest's UEFI variables and TPM state.",
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			if !r.firmware().IsRecorded() {
+				return true, nil
+			}
+			return isGone(ctx, r)
+		},
+		Do: onFirmware((*firmware.Guest).SaveFinal),
+	}
+}
+
+// saveFirmwareAtEnd follows the last step of an operation, which doesn't depend on it: housekeeping tries again.
+func (r *Runner) saveFirmwareAtEnd(ctx context.Context) {
+	switch r.op.Action {
+	case state.Terminate, state.Shelve, state.Replicate, state.Forget, state.TendBackups, state.CheckReady:
+		return
+	}
+	if err := onNewHost((*firmware.Guest).Save)(ctx, r); err != nil && !errors.Is(err, firmware.ErrBooting) {
+		r.log.Warn("the copy of its UEFI variables and TPM state is not up to date", "error", err)
+	}
+}
+
+// addFirmware puts the firmware state of a whole guest into the manifest of its backup.
+func (r *Runner) addFirmware(ctx context.Context, m *backup.Manifest) error {
+	if r.op.Volume != nil {
+		return nil
+	}
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return err
+	}
+	return r.firmware().AddToBackup(ctx, d, m)
+}
 
 // copyFirmwareStep copies a UEFI guest's NVRAM file in a cold migration. The file holds the boot entries, among other
 // variables, and is deleted with the definition. Without it, a guest whose boot loader is not at the default path would
@@ -17,87 +137,22 @@ import (
 func copyFirmwareStep() Step {
 	return Step{
 		Name: "firmware", Does: "For a UEFI guest, copy the firmware variables and verify the copy.",
-		Is: isFirmwareCopied, Do: copyFirmware,
+		Is: orMoved(func(ctx context.Context, r *Runner) (bool, error) {
+			d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+			return err == nil && (d == nil || d.NVRAM == ""), err
+		}),
+		Do: onFirmware((*firmware.Guest).CopyVariables),
 	}
-}
-
-func isFirmwareCopied(ctx context.Context, r *Runner) (bool, error) {
-	if r.isCommitted("moved") {
-		return true, nil
-	}
-	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	return err == nil && (d == nil || d.NVRAM == ""), err
-}
-
-func copyFirmware(ctx context.Context, r *Runner) error {
-	nvram, err := r.readFirmware(ctx, r.op.From, r.inst.Generation)
-	if err != nil || nvram == nil { // A guest that was never started has no NVRAM file.
-		return err
-	}
-	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	if err != nil || d == nil || d.NVRAM == "" { // There is no NVRAM if the image now asks for BIOS.
-		return err
-	}
-	if !disk.FitsNVRAM(d.NVRAM, nvram) {
-		return fmt.Errorf(
-			"%s and %s keep UEFI variables in different formats (raw and qcow2), so the guest would lose "+
-				"its boot entries: move it to a host of the same distribution", r.hostName(r.op.From),
-			r.hostName(r.op.To))
-	}
-	if r.inst.Found != nil {
-		if has, err := r.hasFoundFirmware(ctx, d, nvram); has || err != nil {
-			return err
-		}
-	}
-	return r.writeVariables(ctx, disk.FileAt(r.op.To, d.NVRAM), nvram)
-}
-
-// writeVariables creates or replaces the NVRAM file of a guest that is off, and verifies it.
-func (r *Runner) writeVariables(ctx context.Context, at disk.Ref, nvram []byte) error {
-	if err := r.passGate(ctx, at); err != nil {
-		return err
-	}
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err != nil {
-		return err
-	}
-	if _, err := at.Create(ctx, h, disk.FileFormat, int64(len(nvram))); err != nil {
-		return err
-	}
-	return at.Upload(ctx, h, bytes.NewReader(nvram), int64(len(nvram)), nil)
-}
-
-// hasFoundFirmware reports whether the destination has the variables of the adopted guest d already, as it does if they
-// are on shared storage. Their path is the owner's choice, so it fails if another domain uses that file.
-func (r *Runner) hasFoundFirmware(ctx context.Context, d *hypervisor.Domain, nvram []byte) (bool, error) {
-	h, err := r.host(ctx, r.op.To)
-	if err != nil {
-		return false, err
-	}
-	domains, err := h.ListDomains(ctx)
-	if err != nil {
-		return false, err
-	}
-	for i := range domains {
-		if other := &domains[i]; other.NVRAM == d.NVRAM && other.UUID != d.UUID {
-			return false, fmt.Errorf("domain %s on %s keeps its UEFI variables in %s too", other.Name,
-				r.hostName(r.op.To), d.NVRAM)
-		}
-	}
-	there, err := r.readFirmware(ctx, r.op.To, r.inst.Generation+1)
-	return bytes.Equal(there, nvram), err
 }
 
 func deleteSourceFirmwareStep() Step {
 	return Step{
 		Name: "firmware", Does: "For a UEFI guest, delete the firmware variables on the source if it answers.",
-		Do: deleteSourceFirmware,
+		Do: func(ctx context.Context, r *Runner) error {
+			r.deleteFirmware(ctx, r.op.From, r.op.To, r.inst.Generation+1)
+			return ctx.Err()
+		},
 	}
-}
-
-func deleteSourceFirmware(ctx context.Context, r *Runner) error {
-	r.deleteFirmware(ctx, r.op.From, r.op.To, r.inst.Generation+1)
-	return ctx.Err()
 }
 
 // deleteFirmware deletes the instance's NVRAM file on a host where the guest is not. The path is read from guestHost,
@@ -115,21 +170,43 @@ func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Add
 	}
 }
 
-// readFirmware returns the content of the instance's NVRAM file on a host, or nil if there is none.
-func (r *Runner) readFirmware(ctx context.Context, address spec.Address, maxGeneration uint64) ([]byte, error) {
-	d, err := r.findDomain(ctx, address, maxGeneration)
-	if err != nil || d == nil || d.NVRAM == "" {
-		return nil, err
+func (r *Runner) tpmVersion() string { return r.env.Record.State().TPMVersion(r.inst) }
+
+// copyTPMStep comes before the domain is defined at the destination, so that nobody starts it there without its keys.
+// The source keeps its copy: the file has the same name at every stay, so a late deletion could hit the only one.
+func copyTPMStep() Step {
+	return Step{
+		Name: "tpm", Does: "Copy the state of the guest's TPM and verify the copy. Copy again if it has changed since.",
+		Is: orMoved(isTPMCopied), Do: copyTPM, Undo: onFirmware((*firmware.Guest).EndTPMWrites),
 	}
-	at := disk.FileAt(address, d.NVRAM)
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+}
+
+// stepTPMCopied returns the step that is committed once the destination has a state.
+func stepTPMCopied(content []byte) string { return fmt.Sprintf("tpm %.8x", sha256.Sum256(content)) }
+
+// isTPMCopied reports whether the source's state was copied as it is now, or the guest goes on at the destination.
+func isTPMCopied(ctx context.Context, r *Runner) (bool, error) {
+	if r.tpmVersion() == "" {
+		return true, nil
+	}
+	content, err := r.firmware().ReadTPM(ctx, r.op.From)
+	if err != nil || r.isCommitted(stepTPMCopied(content)) {
+		return err == nil, err
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return err == nil && d != nil && d.Power.Active(), err
+}
+
+func copyTPM(ctx context.Context, r *Runner) error {
+	g := r.firmware()
+	content, err := g.ReadTPM(ctx, r.op.From)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var nvram bytes.Buffer
-	err = at.Download(ctx, h, &nvram, nil)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return nil, nil
+	if len(content) == 0 {
+		g.WarnOfBlankTPM(r.op.From)
+	} else if err := g.WriteTPM(ctx, r.op.To, content); err != nil {
+		return err
 	}
-	return nvram.Bytes(), err
+	return r.commitStep(ctx, stepTPMCopied(content))
 }

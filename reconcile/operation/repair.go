@@ -169,12 +169,12 @@ func (x Repair) Define(ctx context.Context, from spec.Address, renames []hypervi
 
 // FetchFirmware copies the UEFI variables of the domain on another host, unless the instance's host has some.
 func (x Repair) FetchFirmware(ctx context.Context, from spec.Address) error {
-	has, err := x.r.readFirmware(ctx, x.r.inst.Host, x.r.inst.Generation)
+	has, err := x.r.firmware().DownloadVariables(ctx, x.r.inst.Host, x.r.inst.Generation)
 	if err != nil || slices.ContainsFunc(has, func(b byte) bool { return b != 0 }) {
 		return err
 	}
 	x.r.op.From = from
-	return copyFirmware(ctx, x.r)
+	return x.r.firmware().CopyVariables(ctx)
 }
 
 // WriteConfigDrive creates a config drive that is missing.

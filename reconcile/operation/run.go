@@ -93,7 +93,7 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.retryUnanswered(ctx, func() error { return r.salvageAtDest(ctx) }); err != nil {
+	if err := r.retryUnanswered(ctx, func() error { return r.firmware().SalvageAtDest(ctx) }); err != nil {
 		return err
 	}
 	return r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) })
@@ -346,7 +346,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		if err := r.shutOut(ctx, r.op.To); err != nil {
 			return r.failedUndoOutcome(ctx, cause, err)
 		}
-		if err := r.noteStrandedFirmware(ctx); err != nil {
+		if err := r.firmware().MarkUnreadDest(ctx); err != nil {
 			return r.failedUndoOutcome(ctx, cause, err)
 		}
 		reached, left = nil, r.strandedDisks(r.op.To)

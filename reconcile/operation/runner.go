@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -62,8 +63,8 @@ type Runner struct {
 	uploaded *state.CachedImage  // the image that a create had to upload
 	backing  Image               // the backing file for a new root disk
 
-	firmware      *givenFirmware // see firmwareToGive
-	sourceAnswers bool           // the fenced source has answered in this run
+	firmwareCopies firmware.Copies
+	sourceAnswers  bool // the fenced source has answered in this run
 }
 
 // RunKind says whether an earlier run may have worked on an operation.
@@ -214,10 +215,11 @@ func (r *Runner) checkLeader() error {
 
 // commit proposes a command that must take effect.
 func (r *Runner) commit(ctx context.Context, command state.Command) error {
-	return r.env.commit(ctx, command)
+	return r.env.Commit(ctx, command)
 }
 
-func (w *Env) commit(ctx context.Context, command state.Command) error {
+// Commit proposes a command, and returns ErrLost unless it has taken effect.
+func (w *Env) Commit(ctx context.Context, command state.Command) error {
 	result, err := w.Record.Propose(ctx, command)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrLost, err)

@@ -194,7 +194,7 @@ func (r *Runner) hardwareProperties(ctx context.Context) (map[string]string, err
 	if err != nil {
 		return nil, err
 	}
-	properties := r.firmwareProperties(d)
+	properties := r.firmware().ImageProperties(d)
 	if r.inst.Found == nil {
 		return spec.MergeProperties(r.imageProperties(r.inst), properties), nil
 	}

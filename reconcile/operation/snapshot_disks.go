@@ -40,7 +40,7 @@ func takeParts(ctx context.Context, r *Runner) error {
 	}
 	parts, err := r.beginParts(ctx)
 	if err == nil {
-		err = r.snapshotFirmware(ctx, disk.NameOf(parts[0].To.Path()))
+		err = r.firmware().SaveForSnapshot(ctx, disk.NameOf(parts[0].To.Path()))
 	}
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func bootAgainSteps() []Step {
 // removeReturnedDomain undoes the definition. An undeleted guest may have run, and its disks go back to the trash with
 // what it has written, so its UEFI variables and TPM state are saved too.
 func removeReturnedDomain(ctx context.Context, r *Runner) error {
-	if r.op.Kind != state.Undelete || !r.copiesFirmware() || !r.hasGivenFirmware() {
+	if r.op.Kind != state.Undelete || !r.firmware().IsRecorded() || !r.firmware().HasGivenAll() {
 		return removeOwnDomain(ctx, r)
 	}
 	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)
@@ -94,7 +94,7 @@ func removeReturnedDomain(ctx context.Context, r *Runner) error {
 		err = r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
 	}
 	if err == nil {
-		err = resealFirmware(ctx, r)
+		err = r.firmware().SaveFinalAgain(ctx)
 	}
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/ceph_volumes.go: cloneOrCopy", // It deletes the base of a clone that was never made.
 	},
 	"SwapTPM": {
-		"reconcile/operation/tpm.go: writeTPM", "reconcile/hypervisor/timed/tpm.go: SwapTPM",
+		"reconcile/firmware/host.go: WriteTPM", "reconcile/hypervisor/timed/tpm.go: SwapTPM",
 		"reconcile/housekeeping/trash/purge.go: deleteTPM",
 	},
 	"deleteVolumeRef": {

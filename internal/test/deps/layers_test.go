@@ -31,7 +31,8 @@ var layers = []string{
 		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,sweep,trash} internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/{backup/tend,operation/journal} reconcile/transfer",
+	"reconcile/firmware",
+	"reconcile/{backup/tend,operation/journal,transfer}",
 	"reconcile/{backup,dhcp,fencing/fenceagent,internal} reconcile/disk/{newest,sharedpool} " +
 		"reconcile/observe/{baseline,portability,usage}",
 	"reconcile/{disk,hypervisor/timed} cluster/{api/client,enroll,transport} spec/{lang,watch} internal/attention",

@@ -25,7 +25,7 @@ var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "T
 // isPure reports whether a package belongs to the pure core.
 func isPure(dir string) bool {
 	folder, _ := layerOf(dir)
-	return under(dir, "planner") || dir == "reconcile/disk/newest" ||
+	return under(dir, "planner") || dir == "reconcile/disk/newest" || dir == "reconcile/firmware/choice" ||
 		slices.Contains([]string{"spec", "internal/advise", "internal/attribute", "cluster/state"}, folder)
 }
 

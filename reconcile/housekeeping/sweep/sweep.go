@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -24,7 +25,7 @@ type Sweeper struct {
 	// Relocate records an instance on another host.
 	Relocate func(context.Context, state.Instance, ...state.Command) error
 	// Salvage keeps the firmware state that a guest has left on a host that died.
-	Salvage func(ctx context.Context, h hypervisor.Host, host, instance spec.Address, uuid string) error
+	Salvage func(ctx context.Context, h firmware.Reader, host, instance spec.Address, uuid string) error
 
 	turns sync.Map // by host, a channel that is full while a definition is removed there
 }
@@ -190,7 +191,7 @@ func (w *Sweeper) undefineStale(
 		return err
 	}
 	// Without a key the definition goes all the same. The state of a TPM outlives it.
-	if err := w.Salvage(ctx, h, address, instance, seen.UUID); err != nil && !errors.Is(err, operation.ErrUnsealed) {
+	if err := w.Salvage(ctx, h, address, instance, seen.UUID); err != nil && !errors.Is(err, firmware.ErrUnsealed) {
 		return fmt.Errorf("%s: %w", instance, err)
 	}
 	d, err := h.GetDomain(ctx, seen.UUID)

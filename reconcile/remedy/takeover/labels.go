@@ -259,7 +259,7 @@ func (t *takeover) takeFirmware(l *foundLabel) {
 	if l.Firmware == nil || t.st.Level < state.LevelRealSize {
 		return
 	}
-	if f, err := t.Operations.FirmwareOfLabel(l.Label); err != nil {
+	if f, err := t.Operations.Firmware.Adopt(l.Cluster, *l.Firmware); err != nil {
 		t.notes = append(t.notes, fmt.Sprintf("%s comes without its %s: %v", l.address(), l.Firmware.Noun(), err))
 	} else {
 		t.firmware = append(t.firmware, state.Command{NoteFirmware: &state.NoteFirmware{Put: f}})

@@ -1,4 +1,4 @@
-package operation
+package firmware
 
 import (
 	"bytes"
@@ -31,7 +31,7 @@ func FuzzWholeOrNil(f *testing.F) {
 
 // bootingHost has variables that are written during each of the first reads.
 type bootingHost struct {
-	hypervisor.Host
+	Reader
 	writes int64
 }
 
@@ -51,20 +51,21 @@ func TestVariablesAreReadUntilSteady(t *testing.T) {
 	if got, _, err := readVariables(t.Context(), &bootingHost{writes: 2}, "/v"); string(got) != "steady" {
 		t.Errorf("read %q: %v", got, err)
 	}
-	if got, _, err := readVariables(t.Context(), &bootingHost{writes: 50}, "/v"); !errors.Is(err, errUnsteady) {
+	if got, _, err := readVariables(t.Context(), &bootingHost{writes: 50}, "/v"); !errors.Is(err, ErrBooting) {
 		t.Errorf("read %q: %v", got, err)
 	}
 }
 
 func TestVariablesOfArmFitIntoTheRecord(t *testing.T) {
-	env := &Env{
+	k := &Keeper{
 		Seal:   func(text string) (spec.Secret, error) { return spec.Secret{Sealed: []byte(text)}, nil },
 		Unseal: func(s spec.Secret) (string, error) { return string(s.Sealed), nil },
 	}
 	content := make([]byte, 64<<20)
 	copy(content, "variables")
-	part, err := env.sealPart(content)
-	if back, _ := env.openPart(part); !bytes.Equal(back, content) || len(part.Content.Sealed) > state.MaxFirmwarePart/100 {
+	part, err := k.sealPart(content)
+	back, _ := k.openPart(part)
+	if !bytes.Equal(back, content) || len(part.Content.Sealed) > state.MaxFirmwarePart/100 {
 		t.Errorf("%d bytes came back from %d: %v", len(back), len(part.Content.Sealed), err)
 	}
 }
