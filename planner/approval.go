@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )

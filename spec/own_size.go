@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // An instance that writes vcpus, ram or disk itself refers to a flavor that the language derives for it. The address of
@@ -42,12 +44,7 @@ func (f *Flavor) digestBesidesSize() string {
 }
 
 // Written returns a size as a spec writes it: "4GiB" or "512MiB".
-func (m MiB) Written() string {
-	if m%1024 == 0 {
-		return fmt.Sprintf("%dGiB", m/1024)
-	}
-	return fmt.Sprintf("%dMiB", m)
-}
+func (m MiB) Written() string { return phrase.Exact(int64(m), "MiB", "GiB") }
 
 // IsDerived reports whether a is the address of a flavor that stands for an instance's own size; see Flavor.Derive.
 func (a Address) IsDerived() bool {

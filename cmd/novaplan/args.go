@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/agext/levenshtein"
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -15,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -161,22 +161,19 @@ func suggestAddress(err error, address string, s *spec.Spec) error {
 		return err
 	}
 	address = string(spec.Address(address).In(s.TenantName()))
-	best, least := "", 5
-	for i := range s.Instances {
-		a := &s.Instances[i].Address
-		d := levenshtein.Distance(address, string(*a), nil)
-		if a.Block() == spec.Address(address) {
-			d = 1
+	typos := func(in spec.Instance) int {
+		if in.Address.Block() == spec.Address(address) {
+			return 1
 		}
-		if d == 0 {
-			return err // The instance exists, so the error is about something else.
-		}
-		if d < least {
-			best, least = string(*a), d
-		}
+		return phrase.Typos(address, string(in.Address))
 	}
-	if best != "" {
-		e.Detail = append(e.Detail, "Did you mean "+best+"?")
+	const maxTypos = 4
+	best, found := phrase.Nearest(s.Instances, maxTypos, typos)
+	if found && typos(best) == 0 {
+		return err // The instance exists, so the error is about something else.
+	}
+	if found {
+		e.Detail = append(e.Detail, "Did you mean "+string(best.Address)+"?")
 	}
 	return e
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -109,7 +110,7 @@ func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
 		if len(b.Copies) > 0 {
 			where += " (copies: " + strings.Join(b.Copies, ", ") + ")"
 		}
-		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, render.Bytes(stored),
+		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, phrase.Bytes(stored),
 			render.Printable(strings.Join(disks, ",")), where, checked, b.How, guest(&b), render.Printable(b.WhyFull))
 	}
 	if err := t.Write(w, notes); err != nil {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // unknownCommand names novaplan's equivalent of a command, or the commands with a similar name.
@@ -43,15 +43,16 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 		return cli.UsageError(cmd, describeFlagError(err))
 	}
 	name := unknown.GetSpecifiedName()
-	best, least := "", min(4, 1+len(name)/2)
-	if known := flagSynonym(name); known != "" && cmd.Flags().Lookup(known) != nil {
-		best, least = known, 0
-	}
+	var flags []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if d := levenshtein.Distance(name, f.Name, nil); d < least && !f.Hidden {
-			best, least = f.Name, d
+		if !f.Hidden {
+			flags = append(flags, f.Name)
 		}
 	})
+	best, _ := phrase.Nearest(flags, min(3, len(name)/2), func(flag string) int { return phrase.Typos(name, flag) })
+	if known := flagSynonym(name); known != "" && cmd.Flags().Lookup(known) != nil {
+		best = known
+	}
 	text := "unknown flag -" + name
 	if (name == "f" || name == "file" || name == "filename") && strings.Contains(cmd.Use, "[DIR") {
 		return cli.UsageError(cmd, text+"; a spec is a folder, and an argument by itself: novaplan "+cmd.Name()+" DIR")

@@ -94,11 +94,7 @@ func (at restoreTarget) poolLine() (string, error) {
 
 // sizeLiteral rounds up to whole MiB.
 func sizeLiteral(bytes int64) string {
-	mib := (bytes + 1<<20 - 1) >> 20
-	if mib%1024 == 0 {
-		return fmt.Sprintf(`"%dGiB"`, mib/1024)
-	}
-	return fmt.Sprintf(`"%dMiB"`, mib)
+	return hcltext.Quote(spec.MiB((bytes + 1<<20 - 1) >> 20).Written())
 }
 
 // volumeName keeps the serial number by which the guest finds a volume, unless the stack has a volume with it.

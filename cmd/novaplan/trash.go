@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -235,7 +236,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 		return err
 	}
 	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
-		render.CountOf(len(entries), "thing is", "things are"))); err != nil {
+		phrase.Count(len(entries), "thing is", "things are"))); err != nil {
 		return err
 	}
 	return apply.PurgeTrash(ctx, c, s, entries, name)

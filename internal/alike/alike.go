@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Few is the number of similar messages up to which their differences are worth reading.
@@ -103,9 +105,6 @@ func Blur(text string, names map[string]bool) string {
 	})), mask)
 }
 
-// maxListed limits the subjects that List names.
-const maxListed = 8
-
 // List names the first subjects of a group, and counts the rest.
 func List[T any](group []T, subjectOf func(T) string) string {
 	var names []string
@@ -115,10 +114,7 @@ func List[T any](group []T, subjectOf func(T) string) string {
 			seen[name], names = true, append(names, name)
 		}
 	}
-	if len(names) <= maxListed {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+	return phrase.List(names, phrase.MaxNames)
 }
 
 // ListOthers is List without the subject of the first message, which may have several.

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Conflict says why requests don't fit together.
@@ -76,11 +78,8 @@ func (s *search) describeDeficit(d *deficit) (conflict Conflict) {
 }
 
 func (r *resource) format(amount int64) string {
-	switch {
-	case !r.isSize:
-		return strconv.FormatInt(amount, 10)
-	case amount%1024 == 0:
-		return fmt.Sprintf("%d GiB", amount/1024)
+	if r.isSize {
+		return phrase.Size(amount)
 	}
-	return fmt.Sprintf("%d MiB", amount)
+	return strconv.FormatInt(amount, 10)
 }

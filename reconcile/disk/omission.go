@@ -62,14 +62,10 @@ func describeDisks(a *foreign.Appliance, left []int, image *spec.Image) Omission
 	for _, n := range left {
 		d := a.Disks[n]
 		label := fmt.Sprintf("%s_disk%d", strings.Map(identifierRune, image.Address.Relative().DefaultName()), n+1)
-		size := max(1, (d.Capacity+mib-1)/mib)
-		written := fmt.Sprintf("%dMiB", size)
-		if size%1024 == 0 {
-			written = fmt.Sprintf("%dGiB", size/1024)
-		}
+		size := spec.MiB(max(1, (d.Capacity+mib-1)/mib))
 		names = append(names, fmt.Sprintf("disk %d (%.80s)", n+1, cmp.Or(d.Name, "blank")))
 		volumes = append(volumes, fmt.Sprintf("volume %q {\n  image = %s\n  disk  = %d\n  size  = %q\n}\n",
-			label, image.Address.Relative(), n+1, written))
+			label, image.Address.Relative(), n+1, size.Written()))
 		attachments = append(attachments, fmt.Sprintf("# in the instance: attach { volume = volume.%s }", label))
 	}
 	return Omission{Title: "Disk is not imported", Paste: strings.Join(volumes, "") + strings.Join(attachments, "\n"),

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -123,13 +124,5 @@ func checkCommonMachine(blocks map[spec.Address]*spec.Host, origin compat.Group,
 }
 
 func nameHosts(blocks map[spec.Address]*spec.Host, hosts []spec.Address) string {
-	return andOthers(blocks[hosts[0]].Name, len(hosts))
-}
-
-// andOthers names the first of n things.
-func andOthers(first string, n int) string {
-	if n == 1 {
-		return first
-	}
-	return fmt.Sprintf("%s and %d more", first, n-1)
+	return phrase.AndMore(blocks[hosts[0]].Name, len(hosts)-1)
 }

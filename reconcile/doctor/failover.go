@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 )
@@ -56,11 +57,8 @@ func describeFailover(f planner.Failover) string {
 		text = fmt.Sprintf("none of its guests would come back by itself: %s; once it is fenced, %s would",
 			strings.Join(f.Obstacles, "; "), back)
 	}
-	if more := len(waiting) - maxNamed; more > 0 {
-		waiting = append(waiting[:maxNamed], fmt.Sprintf("%d more", more))
-	}
 	if len(waiting) > 0 {
-		text += "; not " + strings.Join(waiting, ", ")
+		text += "; not " + strings.Join(phrase.Abridge(waiting, maxNamed, "%d more"), ", ")
 	}
 	return text
 }

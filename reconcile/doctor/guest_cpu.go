@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
@@ -57,6 +58,6 @@ func (c *checker) checkInvariantTSC(ctx context.Context, s *spec.Host, suspects 
 	if len(names) == 0 {
 		return nil
 	}
-	return warn(andOthers(names[0], len(names))+" can't move live until a reboot drops the CPU feature invtsc",
+	return warn(phrase.AndMore(names[0], len(names)-1)+" can't move live until a reboot drops the CPU feature invtsc",
 		strings.Join(fixes, "\n"))
 }

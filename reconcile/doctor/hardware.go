@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -29,7 +30,7 @@ func (c *checker) checkGuestMachines() []planner.Check {
 			first := string(all[0].Address)
 			checks = append(checks, newCheck(s, "machine type", planner.CheckFailed,
 				fmt.Sprintf("%s can't start here again: QEMU no longer has %s",
-					andOthers(first, len(all)), all[0].Machine),
+					phrase.AndMore(first, len(all)-1), all[0].Machine),
 				advise.Command("migrate %s", first)+"\n"+
 					"if no host has the type, take a snapshot and create a new instance from it"))
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -70,7 +71,7 @@ func (c *checker) checkIntruders(ctx context.Context, s *spec.Host, h hypervisor
 		return nil
 	}
 	return []planner.Check{newCheck(s, name, planner.CheckWarning,
-		andOthers(domains[0].Name, len(domains))+" may run on them too",
+		phrase.AndMore(domains[0].Name, len(domains)-1)+" may run on them too",
 		"`novaplan apply`\nconfine adopted and foreign domains to cpu_shared_set with <vcpu cpuset=...> in "+
 			"`virsh edit`")}
 }
@@ -159,5 +160,5 @@ func judgeDevices(config hardware.Config, all []hardware.Device) (_ planner.Chec
 				"ask for the whole group in the flavor, or bind the rest to vfio-pci"
 		}
 	}
-	return planner.CheckOK, andOthers(listed[0].Address, len(listed)), ""
+	return planner.CheckOK, phrase.AndMore(listed[0].Address, len(listed)-1), ""
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Ratios are a host's overcommit ratios. They apply to each cell.
@@ -166,9 +168,7 @@ func (f *fitter) explain(guest int) string {
 			reasons = append(reasons, fmt.Sprintf("NUMA cell %d %s", f.rooms[r].ID, p.reason))
 		}
 	}
-	if len(reasons) > shown {
-		reasons = append(reasons[:shown], fmt.Sprintf("and %d more", len(reasons)-shown))
-	}
+	reasons = phrase.Abridge(reasons, shown, "and %d more")
 	if len(f.places) > 1 {
 		return fmt.Sprintf("the guest needs %d NUMA cells: %s", len(f.places), strings.Join(reasons, "; "))
 	}

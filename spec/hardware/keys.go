@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // The limits of a request.
@@ -167,15 +169,7 @@ func ParsePageSize(text string) (PageSize, error) {
 }
 
 // FormatPageSize writes a size as ParsePageSize reads it.
-func FormatPageSize(kib int64) string {
-	switch {
-	case kib%(1<<20) == 0:
-		return fmt.Sprint(kib>>20, "GiB")
-	case kib%(1<<10) == 0:
-		return fmt.Sprint(kib>>10, "MiB")
-	}
-	return fmt.Sprint(kib, "KiB")
-}
+func FormatPageSize(kib int64) string { return phrase.Exact(kib, "KiB", "MiB", "GiB") }
 
 // ParseRequests reads the aliases and counts in a value of AliasKey.
 func ParseRequests(text string) (requests []PCIRequest, err error) {

@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agext/levenshtein"
-
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -45,7 +44,7 @@ func timeZoneHint(given string) string {
 		case path.Base(lower) == path.Base(given):
 			same = append(same, name)
 		case len(path.Base(given)) >= 5 && strings.Contains(given, "/") &&
-			(levenshtein.Distance(given, lower, nil) == 1 || isAnagram(given, lower)):
+			(phrase.Typos(given, lower) == 1 || isAnagram(given, lower)):
 			mistyped = append(mistyped, name)
 		}
 	}

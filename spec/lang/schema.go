@@ -4,8 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // schema lists the attributes and nested blocks that a body may contain, independently of the Go type that it is
@@ -202,7 +203,7 @@ func didYouMean(given string, candidates []string) string {
 		if c == given {
 			continue
 		}
-		d := levenshtein.Distance(given, c, nil)
+		d := phrase.Typos(given, c)
 		isNearer := d < bestDistance || d == bestDistance && best != "" && isAnagram(given, c)
 		if isNearer && !meansOtherwise(given, c) {
 			best, bestDistance = c, d
@@ -241,34 +242,14 @@ func isAnagram(a, b string) bool {
 }
 
 // joinAnd lists words for the end of a sentence: a, b and c.
-func joinAnd(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	last := len(words) - 1
-	return strings.Join(words[:last], ", ") + " and " + words[last]
-}
+func joinAnd(words []string) string { return phrase.Join(words, "and") }
 
 // joinOr renders the values of an enumeration: "a, b or c".
 func joinOr(values []string) string {
-	switch len(values) {
-	case 0:
+	if len(values) == 0 {
 		return "nothing"
-	case 1:
-		return values[0]
 	}
-	out := ""
-	for i, v := range values {
-		switch i {
-		case 0:
-		case len(values) - 1:
-			out += " or "
-		default:
-			out += ", "
-		}
-		out += v
-	}
-	return out
+	return phrase.Join(values, "or")
 }
 
 // sortedKeys returns the keys of m in order.

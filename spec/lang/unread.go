@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/json"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -128,15 +129,12 @@ const maxListedBlocks = 5
 
 func (b UnreadFile) warningText() string {
 	holds := ""
-	if n := len(b.Blocks); n > 0 && !b.Values {
+	if len(b.Blocks) > 0 && !b.Values {
 		var names []string
-		for _, a := range b.Blocks[:min(n, maxListedBlocks)] {
+		for _, a := range b.Blocks {
 			names = append(names, string(a))
 		}
-		if n > maxListedBlocks {
-			names = append(names, fmt.Sprintf("%d more", n-maxListedBlocks))
-		}
-		holds = " It holds " + joinAnd(names) + "."
+		holds = " It holds " + joinAnd(phrase.Abridge(names, maxListedBlocks, "%d more")) + "."
 	}
 	if b.Taken {
 		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: merge both into it, and remove "+

@@ -2,13 +2,16 @@ package stack
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// maxListed limits the names that a message lists.
+const maxListed = 6
 
 // CheckChange returns the reasons why part can't replace its stack's blocks in before, which may be nil.
 // existing has the other stacks' instances as they are, which use hosts and networks whatever their specs say.
@@ -72,7 +75,7 @@ func (ch *change) checkHostStack() {
 	case hostless && ch.tenant == "" && len(guests) > 0:
 		ch.add("", spec.Source{}, "Run novaplan destroy in their folders first.",
 			"the hosts can't go while other stacks have instances or volumes: %s",
-			list(slices.Sorted(maps.Keys(guests))))
+			phrase.List(slices.Sorted(maps.Keys(guests)), maxListed))
 	}
 }
 
@@ -182,7 +185,7 @@ func DescribeUsers(users []spec.Address, owner, hostStack string) string {
 			names[i] = "stack " + cmp.Or(a.Tenant(), hostStack, spec.DefaultStack)
 		}
 	}
-	return list(slices.Compact(names))
+	return phrase.List(slices.Compact(names), maxListed)
 }
 
 // indexShareable indexes the blocks that can be shared, which are few compared with the instances.
@@ -352,13 +355,4 @@ func (ch *change) checkDiskSizes() {
 			return
 		}
 	}
-}
-
-// list joins the first few names.
-func list(names []string) string {
-	const most = 6
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }

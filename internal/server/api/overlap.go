@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -86,10 +87,7 @@ const maxListedBlocks = 10
 func overlapError(rev *state.Revision, lost []string) error {
 	e := &wire.Error{Code: wire.CodeConflict, Message: "this would take back what was applied at the same time"}
 	e.Detail = []string{fmt.Sprintf("Revision %d is by %s.", rev.Number, rev.By)}
-	e.Detail = append(e.Detail, lost[:min(len(lost), maxListedBlocks)]...)
-	if more := len(lost) - maxListedBlocks; more > 0 {
-		e.Detail = append(e.Detail, fmt.Sprintf("... and %d more", more))
-	}
+	e.Detail = append(e.Detail, phrase.Abridge(lost, maxListedBlocks, "... and %d more")...)
 	e.Detail = append(e.Detail,
 		"Nothing was changed. Get those changes into your files (git pull), or apply only your own with -target.",
 		"To take them back on purpose, run it again without -auto-approve and confirm the plan.")

@@ -2,12 +2,12 @@ package api
 
 import (
 	"fmt"
-	"strings"
-
-	"github.com/agext/levenshtein"
+	"maps"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -61,14 +61,9 @@ func nearestAddress(a spec.Address, known map[spec.Address]bool) spec.Address {
 	if known[a.Block()] {
 		return a.Block()
 	}
-	const far = 4
-	best, least := spec.Address(""), far
-	for k := range known {
-		d := levenshtein.Distance(string(a), string(k), nil)
-		if d < least || d == least && strings.Compare(string(k), string(best)) < 0 && best != "" {
-			best, least = k, d
-		}
-	}
+	const maxTypos = 3
+	typos := func(other spec.Address) int { return phrase.Typos(string(a), string(other)) }
+	best, _ := phrase.Nearest(slices.Sorted(maps.Keys(known)), maxTypos, typos)
 	return best
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
@@ -190,10 +191,7 @@ func noteOtherChanges(o *whatif.Outcome, st state.State, subject spec.Address, p
 	if len(others) == 0 {
 		return
 	}
-	named := others[0].Address
-	if len(others) > 1 {
-		named += fmt.Sprintf(" and %d more", len(others)-1)
-	}
+	named := phrase.AndMore(others[0].Address, len(others)-1)
 	if len(planned.Target) > 0 {
 		o.Notef("The edited folder also has changes of %s, which this plan leaves out. To apply only this plan, run %s.",
 			named, advise.Command("apply -target %s", subject))

@@ -45,8 +45,8 @@ var layers = []string{
 	"cluster/{pki,seal,state}",
 	"internal/attribute reconcile/hypervisor",
 	"spec cluster/api/wire",
-	"internal/{advise,alike,durable,escape,loop,mutant,qcow2,task,textdiff,textfile,throughput,xmlpatch}",
-	"internal/platform",
+	"internal/{advise,alike,durable,escape,mutant,qcow2,task,textdiff,textfile,throughput,xmlpatch}",
+	"internal/{loop,phrase,platform}",
 }
 
 // importers lists the only folders of layers that may import certain libraries.

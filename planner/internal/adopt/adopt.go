@@ -8,7 +8,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -158,6 +157,6 @@ func (a *adopter) warn(g guest) {
 	if a.hosts.IsDraining(g.host.Address()) {
 		a.draft.Warn(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s is adopted on %s, which is draining%s: the next apply moves it",
-				in.Address, g.host.Name(), phrase.At(g.host.Spec.ModeAt))})
+				in.Address, g.host.Name(), draft.At(g.host.Spec.ModeAt))})
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 )
 

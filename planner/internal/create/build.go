@@ -5,11 +5,11 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -73,7 +73,7 @@ func (c *Creator) planCreate(
 	if b = images.WithWantedSetup(c.given, in, b); len(in.Attach) > 0 {
 		b = b.WithVolumesInOrder()
 	}
-	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(in.Source)}
+	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + draft.At(in.Source)}
 	last := c.given.Undeletable(in.Address)
 	if missed := c.given.Missed(in.Address); missed != nil && missed.UUID != b.UUID {
 		reason.Code = plan.ReasonSuccessor

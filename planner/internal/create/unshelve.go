@@ -2,11 +2,11 @@ package create
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/spec"
 )

@@ -8,10 +8,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -165,7 +165,7 @@ func showNetwork(
 	guests []*state.Instance,
 ) {
 	ch := &plan.Change{Address: n.Address, Name: n.Name, Action: plan.ActUpdate, Attributes: diffs,
-		Reason: state.Reason{Code: plan.ReasonNetwork, Message: "the network block changed" + phrase.At(n.Source)}}
+		Reason: state.Reason{Code: plan.ReasonNetwork, Message: "the network block changed" + draft.At(n.Source)}}
 	out.AddChange(ch)
 	if len(guests) == 0 {
 		return

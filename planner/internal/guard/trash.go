@@ -6,10 +6,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -28,7 +28,7 @@ func RefuseDoubted(out *draft.Draft, trash *state.Trash, at spec.Source) bool {
 
 // ReturnReason is the reason of an undelete that no command has asked for.
 func ReturnReason(at spec.Source) state.Reason {
-	return state.Reason{Code: plan.ReasonReturned, Message: "its block is back" + phrase.At(at)}
+	return state.Reason{Code: plan.ReasonReturned, Message: "its block is back" + draft.At(at)}
 }
 
 // WarnReturned says that an instance or volume comes back from the trash, and how to get an empty one.

@@ -8,7 +8,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -74,7 +73,7 @@ func addPrecacheJobs(given *input.Given, out *draft.Draft, image *spec.Image, jo
 
 func newPrecacheJob(out *draft.Draft, image *spec.Image, h *fleet.Host, pool state.Pool) *draft.Job {
 	j := &draft.Job{Op: state.Operation{Action: state.CacheImage, Image: image.Address, To: h.Address(), Pool: pool,
-		Reason: state.Reason{Code: plan.ReasonPrecache, Message: "it is kept ready there" + phrase.At(image.Source)}},
+		Reason: state.Reason{Code: plan.ReasonPrecache, Message: "it is kept ready there" + draft.At(image.Source)}},
 		From: -1, To: -1}
 	if out.Claims[h] != nil {
 		j.After = append(j.After, out.Claims[h])

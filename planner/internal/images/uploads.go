@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -181,7 +181,7 @@ func (u *upload) change(image *spec.Image, size int64) *plan.Change {
 	total := size * int64(u.copies)
 	summary := u.describeDestinations()
 	if size > 0 {
-		summary = phrase.Bytes(size) + " " + summary
+		summary = phrase.RoughBytes(size) + " " + summary
 	}
 	details := []string{summary}
 	if s := estimate.UploadSeconds(total); s >= 0.5 {

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -145,7 +145,7 @@ func (u *Updater) warnResizeReverted(inst *fleet.Instance) bool {
 	write := fmt.Sprintf("Write flavor = %s into its block.", inst.Have.Flavor)
 	switch {
 	case inst.Have.Flavor.IsDerived():
-		write = fmt.Sprintf("Write %s into its block.", strings.Join(phrase.SizeArguments(inst.Have.Nominal()), ", "))
+		write = fmt.Sprintf("Write %s into its block.", strings.Join(draft.SizeArguments(inst.Have.Nominal()), ", "))
 		if !u.given.Index.IsOwnResize(inst.Have.Flavor, inst.Want.Flavor) { // The record doesn't name that flavor.
 			write += " Also put back its flavor as it was before the resize, or remove flavor if it had none."
 		}

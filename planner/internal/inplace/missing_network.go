@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"

@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -124,7 +123,7 @@ func (u *Updater) addResize(inst *fleet.Instance, at int) *draft.Job {
 		cause = "its size"
 	}
 	j := u.draft.Act(inst, state.Resize, plan.ActUpdate,
-		state.Reason{Code: plan.ReasonResize, Message: cause + phrase.At(inst.Want.Source)})
+		state.Reason{Code: plan.ReasonResize, Message: cause + draft.At(inst.Want.Source)})
 	j.Change.Attributes, j.Change.From = inst.Resize.Diffs, u.hosts.All[at].Address()
 	op := &j.Op
 	op.Flavor, op.Size, op.Spare = inst.Want.Flavor, inst.Resize.Size, inst.Resize.Spare

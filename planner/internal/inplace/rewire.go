@@ -9,9 +9,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -55,7 +56,7 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 		return false
 	}
 	j := u.draft.Act(inst, state.Rewire, plan.ActUpdate,
-		state.Reason{Code: plan.ReasonNetwork, Message: "its NICs changed" + phrase.At(inst.Source())})
+		state.Reason{Code: plan.ReasonNetwork, Message: "its NICs changed" + draft.At(inst.Source())})
 	j.Op.Build, j.Change.Attributes = build, diffNICs(inst.Have, build, from)
 	j.AfterStop = inst.Want.State == spec.Stopped // The guest needn't release anything then.
 	losses := findLosses(inst.Have, build, from)

@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -47,7 +47,8 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning || !inst.IsRunningOrStopped()
 	j.Change.Details = []string{
 		fmt.Sprintf("its disks become images in %s, at most %s; the disks go to the trash for %s",
-			fleet.DescribePool(pool, inst.Host), phrase.Bytes(total<<20), phrase.Duration(inst.Have.TrashRetention)),
+			fleet.DescribePool(pool, inst.Host), phrase.RoughBytes(total<<20),
+			phrase.Duration(inst.Have.TrashRetention)),
 	}
 	if total == 0 && inst.Have.IsVolumeBacked() {
 		j.Change.Details = nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"

@@ -7,10 +7,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -134,7 +134,7 @@ func reportMissingBlock(given *input.Given, out *draft.Draft, trash *state.Trash
 	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Label()))
 	size := []string{"flavor = " + string(was.Flavor)}
 	if was.Flavor.IsDerived() {
-		size = phrase.SizeArguments(was.Nominal())
+		size = draft.SizeArguments(was.Nominal())
 	}
 	for _, argument := range size {
 		m.Detail = append(m.Detail, "    "+argument)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -48,10 +49,7 @@ func WarnForbidden(given *input.Given, out *draft.Draft) {
 	}
 	for i := range given.Spec.Networks {
 		on := given.Spec.Networks[i].Address
-		lines := found[on]
-		if more := len(lines) - maxListed; more > 0 {
-			lines = append(lines[:maxListed], fmt.Sprintf("And %d more.", more))
-		}
+		lines := phrase.Abridge(found[on], maxListed, "And %d more.")
 		if len(lines) > 0 {
 			out.Warn(plan.Message{Code: plan.CodeAddressTaken, Address: on, Detail: append(lines, advice[on]...),
 				Summary: fmt.Sprintf("guests on %s keep addresses that new ones would be refused", on)})

@@ -6,8 +6,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -38,7 +39,7 @@ func (r *relocator) drainHosts() bool {
 
 func drainReason(h *fleet.Host) state.Reason {
 	return state.Reason{
-		Code: plan.ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", h.Name(), phrase.At(h.Spec.ModeAt)),
+		Code: plan.ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", h.Name(), draft.At(h.Spec.ModeAt)),
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -113,7 +113,7 @@ func (r *relocator) describeEvacuation(m *move) string {
 
 func fencedReason(h *fleet.Host) state.Reason {
 	return state.Reason{
-		Code: plan.ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.Name(), phrase.At(h.FencedAt())),
+		Code: plan.ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.Name(), draft.At(h.FencedAt())),
 	}
 }
 

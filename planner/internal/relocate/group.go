@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -116,7 +116,7 @@ func (r *relocator) tiedReason(inst *fleet.Instance) state.Reason {
 	m := fmt.Sprintf("%s of group %s are on %s, and affinity lets none leave before the others: "+
 		"set split_while_moving = true in %s%s, or stop them all",
 		phrase.Count(r.future.Members(g.Address, inst.Host.Ordinal), "member", "members"), g.Name, inst.Host.Name(),
-		g.Address, phrase.At(g.Source))
+		g.Address, draft.At(g.Source))
 	if g.SplitWhileMoving {
 		m = fmt.Sprintf("group %s moves as a whole, which needs level %d of the record; it has %d",
 			g.Name, state.LevelServed, r.given.State.Level)

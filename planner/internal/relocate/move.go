@@ -8,10 +8,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -85,7 +85,7 @@ func isPinnedToItsHost(inst *fleet.Instance) (bool, state.Reason) {
 		return false, state.Reason{}
 	}
 	return true, state.Reason{
-		Code: plan.CodePinned, Message: fmt.Sprintf("pinned to %s%s", inst.Want.Host, phrase.At(inst.Want.Source)),
+		Code: plan.CodePinned, Message: fmt.Sprintf("pinned to %s%s", inst.Want.Host, draft.At(inst.Want.Source)),
 	}
 }
 

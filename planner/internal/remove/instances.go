@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -150,7 +150,7 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 	if findAdopted(inst); guard.RefuseFormerDisk(given, out, inst) {
 		return
 	}
-	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}
+	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + draft.At(keep.Source)}
 	details := []string{"the guest stays as it is, and is no longer managed"}
 	if inst.Have.Autostart && inst.Have.Found != nil {
 		details = append(details, "it gets its autostart back")

@@ -6,7 +6,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -31,7 +30,7 @@ func (pk *Picker) BreaksPinOrZone(inst *fleet.Instance) (state.Reason, bool) {
 	case inst.Want.Host != "" && inst.Want.Host != inst.Have.Host:
 		return state.Reason{
 			Code:    plan.ReasonPinChanged,
-			Message: fmt.Sprintf("pinned to %s%s", pk.given.HostName(inst.Want.Host), phrase.At(inst.Want.Source)),
+			Message: fmt.Sprintf("pinned to %s%s", pk.given.HostName(inst.Want.Host), draft.At(inst.Want.Source)),
 		}, true
 	case inst.Want.Zone != "" && pk.given.Index.Zones[inst.Want.Zone] != nil &&
 		pk.given.Index.Zones[inst.Want.Zone].Name != inst.Host.Zone:

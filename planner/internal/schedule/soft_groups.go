@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -28,10 +28,8 @@ func (pk *Picker) WarnSoftGroups(out *draft.Draft) {
 		if len(groups) == 0 {
 			continue
 		}
-		m := plan.Message{Code: plan.CodeSoftGroup, Address: groups[0], Detail: lines}
-		if more := len(lines) - phrase.MaxNames; more > 0 {
-			m.Detail = append(lines[:phrase.MaxNames], fmt.Sprintf("... and %d more", more))
-		}
+		m := plan.Message{Code: plan.CodeSoftGroup, Address: groups[0]}
+		m.Detail = phrase.Abridge(lines, phrase.MaxNames, "... and %d more")
 		harm := "puts members of %s on one host"
 		if policy == spec.SoftAffinity {
 			harm = "puts members of %s on different hosts"

@@ -8,10 +8,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -158,7 +158,7 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.Last)))
 	}
 	op := state.Operation{Action: state.TakeSnapshot, Instance: b.want.Address, From: b.have.Host, Reason: reason}
-	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(b.have.Size.DiskMiB<<20))
+	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(b.have.Size.DiskMiB<<20))
 	if !b.want.Backup.Elsewhere() {
 		op.Snapshot = &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}
 	} else if job, ok := backupJobOf(given, out, b.want); ok {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -74,7 +74,8 @@ func describeParts(parts []state.SnapshotPart) (details []string) {
 		details = append(details, "instant for "+phrase.List(instant, 8))
 	}
 	if len(copied) > 0 {
-		details = append(details, fmt.Sprintf("a full copy of %s, at most %s", phrase.List(copied, 8), phrase.Bytes(bytes)))
+		details = append(details,
+			fmt.Sprintf("a full copy of %s, at most %s", phrase.List(copied, 8), phrase.RoughBytes(bytes)))
 	}
 	if len(details) == 2 {
 		details = append(details, "a running guest is paused for a moment")

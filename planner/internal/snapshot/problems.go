@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -114,7 +114,7 @@ func findHostProblem(st state.State, s *spec.Spec, b *spec.Backup, have *state.I
 	for _, p := range h.Inventory.Pools {
 		if p.Path == into.Dir() && p.CapacityMiB > 0 && written > p.AvailableMiB {
 			return fmt.Sprintf("a copy takes at least %s, and pool %s on %s has %d MiB left: %s",
-				phrase.Bytes(written<<20), p.Path, have.Host, p.AvailableMiB, remedy)
+				phrase.RoughBytes(written<<20), p.Path, have.Host, p.AvailableMiB, remedy)
 		}
 	}
 	return ""

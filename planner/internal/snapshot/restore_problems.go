@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -145,7 +145,7 @@ func (c *restoreCheck) checkRoom(host spec.Address, needs []poolNeed) string {
 		where += " on " + string(host)
 	}
 	return fmt.Sprintf("pool %s has %s left, which is too little room for the restored disks beside the old ones: "+
-		"free some, or be ready to restore under a new address with -pool", where, phrase.Bytes(free<<20))
+		"free some, or be ready to restore under a new address with -pool", where, phrase.RoughBytes(free<<20))
 }
 
 // checkRefuge says why no other host could restore an instance that is to survive its host so. A host that wasn't seen

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -167,7 +167,7 @@ func planSnapshot(
 		warnBorrowed(out, in, s)
 	} else if in != nil {
 		change.Details = append(change.Details,
-			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(in.Size.DiskMiB<<20)))
+			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(in.Size.DiskMiB<<20)))
 	}
 	for _, before := range out.JobsOf(instance) {
 		if before.Approved { // That job may leave the instance on another host.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -279,7 +279,7 @@ func showModeChange(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		Address: h.Address(), Name: h.Name(), Action: plan.ActUpdate,
 		Reason: state.Reason{
 			Code:    plan.ReasonStateChanged,
-			Message: "mode " + string(cmp.Or(h.Spec.Mode, spec.ModeActive)) + phrase.At(h.Spec.ModeAt),
+			Message: "mode " + string(cmp.Or(h.Spec.Mode, spec.ModeActive)) + draft.At(h.Spec.ModeAt),
 		},
 		Attributes: []plan.AttributeChange{{Name: "mode", Old: string(was.Mode), New: string(h.Spec.Mode)}},
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -90,7 +89,7 @@ func ShowTransfers(given *input.Given, out *draft.Draft) {
 	warnOfIdleTransfers(given, out)
 	for _, tr := range given.Desired.Proposal.Transfers {
 		checkInterfaces(given, out, tr)
-		why := fmt.Sprintf("goes to the API clients of stack %s%s", tr.To.Tenant(), phrase.At(tr.Source))
+		why := fmt.Sprintf("goes to the API clients of stack %s%s", tr.To.Tenant(), draft.At(tr.Source))
 		out.AddChange(&plan.Change{
 			Address: tr.From, Name: tr.From.Short(), Action: plan.ActUpdate,
 			Attributes: []plan.AttributeChange{{Name: "address", Old: string(tr.From), New: string(tr.To)}},

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
@@ -94,10 +94,7 @@ func amount(r spec.Resource, n int64) string {
 	case time.Duration:
 		return phrase.Duration(value)
 	case spec.MiB:
-		if n%1024 == 0 {
-			return fmt.Sprintf("%d GiB", n/1024)
-		}
-		return fmt.Sprintf("%d MiB", n)
+		return phrase.Size(n)
 	default:
 		return fmt.Sprint(value)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -132,7 +131,8 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 		detail += ", read-only"
 	}
 	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: h.Address(), Volume: v.have,
-		Reason: state.Reason{Code: plan.ReasonVolume, Message: "attached" + phrase.At(inst.Source())}, ReadOnly: readOnly,
+		Reason:   state.Reason{Code: plan.ReasonVolume, Message: "attached" + draft.At(inst.Source())},
+		ReadOnly: readOnly,
 	}, plan.ActAttach, detail)
 	v.busy = true
 }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -88,7 +89,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	if l.draft.Claims[h] != nil {
 		v.wait = append(v.wait, l.draft.Claims[h])
 	}
-	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(v.want.Source)}
+	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + draft.At(v.want.Source)}
 	detail := fmt.Sprintf("%s in %s", phrase.Size(int64(v.want.Size)), pool.Dir())
 	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
 	if v.want.Image != "" {
@@ -149,7 +150,7 @@ func (l *Ledger) grow(v *entry, instance spec.Address, h *fleet.Host) {
 	next := *v.have
 	next.Bytes = int64(v.want.Size) << 20
 	l.addJob(v, state.Operation{Action: state.GrowVolume, Instance: instance, From: h.Address(), Volume: &next,
-		Reason: state.Reason{Code: plan.ReasonVolume, Message: "size changed" + phrase.At(v.want.Source)}},
+		Reason: state.Reason{Code: plan.ReasonVolume, Message: "size changed" + draft.At(v.want.Source)}},
 		plan.ActGrowVolume,
 		fmt.Sprintf("%s: %s -> %s", next.Address, phrase.Size(v.have.MiB()), phrase.Size(next.MiB())))
 	l.future.Hold(h.Ordinal, next.Pool, next.MiB()-v.have.MiB())

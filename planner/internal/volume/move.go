@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -122,7 +123,7 @@ func (l *Ledger) writtenMiB(v *state.Volume) int64 {
 }
 
 func poolReason(source spec.Source) state.Reason {
-	return state.Reason{Code: plan.ReasonPoolChanged, Message: "pool changed" + phrase.At(source)}
+	return state.Reason{Code: plan.ReasonPoolChanged, Message: "pool changed" + draft.At(source)}
 }
 
 // moveAttached moves a volume of an existing instance to its wanted pool.
@@ -166,7 +167,7 @@ func (l *Ledger) moveUnattached(v *entry) {
 	if !l.changesPool(v) {
 		reason = state.Reason{
 			Code:    plan.ReasonHostDrain,
-			Message: fmt.Sprintf("host %s is draining%s", from.Name(), phrase.At(from.Spec.ModeAt)),
+			Message: fmt.Sprintf("host %s is draining%s", from.Name(), draft.At(from.Spec.ModeAt)),
 		}
 	}
 	switch {

@@ -13,8 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/agext/levenshtein"
-
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,7 +123,7 @@ func (m *metadata) encode(options map[string]string) (input string, err error) {
 func (m *metadata) suggest(name string) (hint string) {
 	least := 3
 	for _, p := range m.Parameters {
-		distance := levenshtein.Distance(name, p.Name, nil)
+		distance := phrase.Typos(name, p.Name)
 		if strings.HasPrefix(p.Name, name) {
 			distance = min(distance, 2)
 		}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
@@ -183,11 +183,8 @@ func (h *host) findMissingFeatures(ctx context.Context, p *capsxml.Platform, cpu
 	}
 	missing := slices.DeleteFunc(wanted, func(name string) bool { return slices.Contains(own, name) })
 	const mostNamed = 8 // Nested virtualisation alone has some seventy features.
-	if len(missing) > mostNamed {
-		return append(missing[:mostNamed], fmt.Sprintf("and %d more", len(missing)-mostNamed))
-	}
 	if len(missing) > 0 {
-		return missing
+		return phrase.Abridge(missing, mostNamed, "and %d more")
 	}
 	for _, f := range cpu.Features {
 		if f.IsEnabled() {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
@@ -35,16 +36,12 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 		if len(names) == 0 {
 			continue
 		}
-		more := ""
-		if n := len(names) - maxNamedFiles; n > 0 {
-			names, more = names[:maxNamedFiles], fmt.Sprintf(" and %d more", n)
-		}
 		t.notes = append(t.notes,
-			fmt.Sprintf("in %s nothing has %s%s: disks of terminated instances, or snapshots, volumes and "+
+			fmt.Sprintf("in %s nothing has %s: disks of terminated instances, or snapshots, volumes and "+
 				"shelved instances from before novaplan wrote labels beside them; "+
 				"to use one again copy it away and name "+
 				"it in an image block; delete those that are neither needed "+
-				"nor backing files (qemu-img info)", t.describePool(p), strings.Join(names, ", "), more))
+				"nor backing files (qemu-img info)", t.describePool(p), phrase.List(names, maxNamedFiles)))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -152,7 +153,7 @@ func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries
 	for _, id := range done.Deleted {
 		freed += bytes[id]
 	}
-	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
+	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), phrase.Bytes(freed))
 	if n := len(done.Forgotten); n > 0 {
 		c.Notef("%s forgotten, because the host or pool is gone. Any files that are left there were not deleted.",
 			render.Count(n, "thing"))

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
@@ -122,8 +123,5 @@ func irreversibleChanges(p *wire.Plan) []string {
 		}
 	}
 	const most = 20
-	if more := len(lines) - most; more > 0 {
-		lines = append(lines[:most], fmt.Sprintf("... and so are %d more", more))
-	}
-	return lines
+	return phrase.Abridge(lines, most, "... and so are %d more")
 }

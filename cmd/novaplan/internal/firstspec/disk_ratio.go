@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 )
 
@@ -66,7 +66,7 @@ func fitDiskRatios(fleet *discover.Fleet) []diskRatio {
 				when = "after a drain"
 			}
 			ratios[i] = diskRatio{least, fmt.Sprintf("%s has thin disks of %s %s; 1 is safe",
-				f.Path, render.Bytes(all.written+all.unwritten), when)}
+				f.Path, phrase.Bytes(all.written+all.unwritten), when)}
 		}
 	}
 	return ratios

@@ -125,11 +125,7 @@ func writeMemoryLimits(t *text, h *discover.Host) {
 		ratio = float64(100*promised/(total-reserved)+1) / 100
 		why = "its guests have " + render.MiB(promised) + " already, running or not; 1 is safe"
 	}
-	size := fmt.Sprint(reserved, "MiB")
-	if reserved%1024 == 0 {
-		size = fmt.Sprint(reserved/1024, "GiB")
-	}
-	t.linef("\nreserved_host_memory = %s%s", quote(size),
+	t.linef("\nreserved_host_memory = %s%s", quote(spec.MiB(reserved).Written()),
 		remark("for the host itself and QEMU's overhead"))
 	t.linef("ram_allocation_ratio = %g%s", ratio, remark(why))
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
@@ -87,7 +87,7 @@ func describeGuest(g *discover.Guest, host string) string {
 	}
 	var disks []string
 	for _, d := range g.Found.Disks {
-		disk := fmt.Sprintf("%s is %s (%s", d.Target, cmp.Or(d.Path, "on the network"), render.Bytes(d.Bytes))
+		disk := fmt.Sprintf("%s is %s (%s", d.Target, cmp.Or(d.Path, "on the network"), phrase.Bytes(d.Bytes))
 		if d.CDROM {
 			disk += ", CD-ROM"
 		}

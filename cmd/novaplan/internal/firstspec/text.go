@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -110,11 +111,8 @@ func size(mib int64) (value, short string) {
 // list joins names for a sentence, and counts all but the first few.
 func list(names []string) string {
 	const most = 5
-	switch n := len(names); {
-	case n > most:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most-1], ", "), n-most+1)
-	case n > 1:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	if len(names) > most {
+		return phrase.List(names, most-1)
 	}
-	return strings.Join(names, "")
+	return phrase.Join(names, "and")
 }

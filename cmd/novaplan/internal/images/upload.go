@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -114,7 +114,7 @@ func (u Uploads) Warnings() (all []wire.Message) {
 				"upgrade all servers, or make its source a URL.", f.image.Location)}
 		case !u.tooOld && f.isDue() && !f.Stored:
 			m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
-				f.image.Address, f.shownPath(), render.Bytes(f.size))
+				f.image.Address, f.shownPath(), phrase.Bytes(f.size))
 		default:
 			continue
 		}
@@ -207,7 +207,7 @@ func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile) error {
 		}
 	})
 	if done(); err == nil && !f.Stored {
-		c.Notef("Uploaded %s to the servers (%s).", f.image.Address, render.Bytes(parcel.Size()))
+		c.Notef("Uploaded %s to the servers (%s).", f.image.Address, phrase.Bytes(parcel.Size()))
 	}
 	return err
 }

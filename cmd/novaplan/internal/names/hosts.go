@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/agext/levenshtein"
-
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // FindHost returns the host that has a word as its name or address.
@@ -19,11 +18,9 @@ func FindHost(hosts []wire.Host, word string) (*wire.Host, error) {
 	e := &wire.Error{
 		Code: wire.CodeNotFound, Message: fmt.Sprintf("there is no host %q; `novaplan status` lists the hosts", word),
 	}
-	least := min(maxTypos, (len(word)-1)/2) + 1
-	for i := range hosts {
-		if n := levenshtein.Distance(word, hosts[i].Name, nil); n < least {
-			least, e.Detail = n, []string{"Did you mean " + hosts[i].Name + "?"}
-		}
+	typos := func(h wire.Host) int { return phrase.Typos(word, h.Name) }
+	if best, found := phrase.Nearest(hosts, min(maxTypos, (len(word)-1)/2), typos); found {
+		e.Detail = []string{"Did you mean " + best.Name + "?"}
 	}
 	return nil, e
 }

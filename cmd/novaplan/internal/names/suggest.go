@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agext/levenshtein"
-
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -95,7 +94,7 @@ func (d *Directory) candidates(word string, e Entry) (all []candidate) {
 	offer := func(a spec.Address, note string, spellings ...string) {
 		least := maxTypos + 1
 		for _, s := range spellings {
-			if n := levenshtein.Distance(typed, strings.ToLower(s), nil); n <= (len(typed)-1)/2 {
+			if n := phrase.Typos(typed, strings.ToLower(s)); n <= (len(typed)-1)/2 {
 				least = min(least, n)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // maxCauses limits the causes that are listed for a stale plan.
@@ -30,11 +31,9 @@ func (p *Proposal) ExplainStale(ctx context.Context, now *wire.Plan) []string {
 	if len(causes) == 0 { // Details have ages and estimates too, which are no cause, so they come last.
 		causes = append(p.listLaterOperations(ctx), compareChanges(p.Plan, now, describeDetails)...)
 	}
-	switch more := len(causes) - maxCauses; {
-	case more > 0:
-		return append(causes[:maxCauses], fmt.Sprintf("and %d more", more))
+	switch {
 	case len(causes) > 0:
-		return causes
+		return phrase.Abridge(causes, maxCauses, "and %d more")
 	case p.Request.From.Pending != "" && now.Digest == p.Plan.Digest:
 		return []string{"plan " + p.Request.From.Pending + " no longer waits for approval"}
 	case p.Plan.Version != now.Version:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -58,10 +59,7 @@ func describeResult(result *specdir.Result) string {
 }
 
 func joinProblems(problems []string) string {
-	if more := len(problems) - maxProblems; more > 0 {
-		problems = append(problems[:maxProblems], fmt.Sprintf("And %d more.", more))
-	}
-	return strings.Join(problems, "\n")
+	return strings.Join(phrase.Abridge(problems, maxProblems, "And %d more."), "\n")
 }
 
 // DescribeRefusal describes why a plan is blocked entirely.

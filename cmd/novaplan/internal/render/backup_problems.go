@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // backupProblemSection lists the instances whose backups or restores won't work, with one line for each cause.
@@ -20,7 +21,7 @@ func listProblems(problems []wire.BackupProblem, format string) string {
 		for _, p := range same {
 			instances = append(instances, p.Instance)
 		}
-		fmt.Fprintf(&b, format, listSubjects(instances, maxListedHosts), same[0].Why)
+		fmt.Fprintf(&b, format, phrase.List(instances, maxListedHosts), same[0].Why)
 	}
 	return b.String()
 }

@@ -9,6 +9,7 @@ import (
 	"cmp"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Doctor writes a table of checks, followed by the command that fixes each failure.
@@ -38,7 +39,7 @@ func DoctorProblems(w io.Writer, r *wire.Report, names map[string]string, o Opti
 	if len(rows) > 0 {
 		b.WriteString(checkTable(rows, o))
 		for _, m := range groupRemedies(problems, names) {
-			m.write(&b, listSubjects(m.hosts, maxListedHosts))
+			m.write(&b, phrase.List(m.hosts, maxListedHosts))
 		}
 		b.WriteString("\n")
 	}

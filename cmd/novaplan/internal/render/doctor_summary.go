@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/alike"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 const (
@@ -33,7 +34,7 @@ func DoctorSummary(w io.Writer, r *wire.Report, names map[string]string, o Optio
 	b.WriteString(checkTable(slices.Concat(passed, others), o))
 	for _, remedies := range groupInOrder(groupRemedies(r.Checks, names), func(m *remedy) string { return m.name }) {
 		for _, m := range remedies[:min(len(remedies), maxFindings)] {
-			m.write(&b, listSubjects(m.hosts, maxListedHosts))
+			m.write(&b, phrase.List(m.hosts, maxListedHosts))
 		}
 		if more := len(remedies) - maxFindings; more > 0 {
 			fmt.Fprintf(&b, "\n... and %d more for %s\n", more, remedies[0].name)
@@ -86,13 +87,6 @@ func foldFindings(checks []wire.Check, names map[string]string) []checkRow {
 		rows = append(rows, fold(same, same[0].Detail))
 	}
 	return rows
-}
-
-func listSubjects(subjects []string, limit int) string {
-	if len(subjects) <= limit {
-		return strings.Join(subjects, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(subjects[:limit], ", "), len(subjects)-limit)
 }
 
 // groupInOrder groups items by key, in the order in which the keys first occur.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -53,14 +54,14 @@ func (t *planText) writeFailover(all []wire.Failover) {
 		t.line("  %d would come back once an operator has fenced it.", back-unasked)
 	}
 	for _, cause := range slices.Sorted(maps.Keys(causes)) {
-		t.line("  %d would wait (%s): on %s", waiting[cause], cause, listSubjects(causes[cause], maxListedHosts))
+		t.line("  %d would wait (%s): on %s", waiting[cause], cause, phrase.List(causes[cause], maxListedHosts))
 	}
 	t.writeFirmwareCopies(all)
 	texts := slices.SortedFunc(maps.Keys(obstacles), func(a, b string) int {
 		return cmp.Or(len(obstacles[b])-len(obstacles[a]), cmp.Compare(a, b))
 	})
 	for _, why := range texts[:min(len(texts), maxFailoverLines)] {
-		t.line("  No automatic fencing of %s: %s", listSubjects(obstacles[why], maxListedHosts), why)
+		t.line("  No automatic fencing of %s: %s", phrase.List(obstacles[why], maxListedHosts), why)
 	}
 	if more := len(texts) - maxFailoverLines; more > 0 {
 		t.line("  -o json has %s.", Count(more, "more obstacle"))
@@ -85,7 +86,7 @@ func (t *planText) writeFirmwareCopies(all []wire.Failover) {
 	}
 	if lacking > 0 {
 		t.line("  There is no copy of the UEFI variables or TPM state of %s: on %s", Count(lacking, "guest"),
-			listSubjects(hosts, maxListedHosts))
+			phrase.List(hosts, maxListedHosts))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // group is a set of equivalent changes that are shown as one row.
@@ -76,7 +77,7 @@ func (g *group) addresses() string {
 	for _, c := range g.rows {
 		names = append(names, c.Address)
 	}
-	return listSubjects(names, 3)
+	return phrase.List(names, 3)
 }
 
 func isMove(c *wire.Change) bool {

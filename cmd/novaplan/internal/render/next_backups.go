@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // maxBackupTimes limits the lines of NextBackups.
@@ -37,7 +38,7 @@ func NextBackups(all []wire.NextBackup) string {
 		for _, next := range same {
 			subjects = append(subjects, next.Of)
 		}
-		fmt.Fprintf(&b, "The next backup of %s %s.\n", listSubjects(subjects, maxListedHosts), describeDueTime(same[0]))
+		fmt.Fprintf(&b, "The next backup of %s %s.\n", phrase.List(subjects, maxListedHosts), describeDueTime(same[0]))
 		left -= len(same)
 	}
 	return "\n" + b.String()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/alike"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Options shape the text of a plan.
@@ -221,7 +222,7 @@ func (t *planText) writeMoves(g *group, width int) {
 				}
 			}
 			if c.Bytes > 0 && !mentionsBytes(c.Details) {
-				text += ", " + Bytes(c.Bytes)
+				text += ", " + phrase.Bytes(c.Bytes)
 			}
 		}
 		t.writeRow(g.sign, c.Address, width, t.withReason(text, c.Reason))
@@ -232,7 +233,8 @@ func (t *planText) writeMoves(g *group, width int) {
 		for _, c := range rest {
 			bytes += c.Bytes
 		}
-		t.line("    ... %d more %s, to %s%s: %s", len(rest), g.sign.word, to, textIf(bytes > 0, ", "+Bytes(bytes)),
+		t.line("    ... %d more %s, to %s%s: %s", len(rest), g.sign.word, to,
+			textIf(bytes > 0, ", "+phrase.Bytes(bytes)),
 			alike.List(rest, func(c *wire.Change) string { return c.Address }))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // writeRollouts writes the waves in which guests restart, and what each has to show before the next.
@@ -36,11 +37,7 @@ func listWaves(waves [][]string) string {
 	const mostWaves, mostGuests = 4, 3
 	var parts []string
 	for n, wave := range waves[:min(len(waves), mostWaves)] {
-		text := fmt.Sprintf("%d: %s", n+1, strings.Join(wave[:min(len(wave), mostGuests)], ", "))
-		if len(wave) > mostGuests {
-			text += fmt.Sprintf(" and %d more", len(wave)-mostGuests)
-		}
-		parts = append(parts, text)
+		parts = append(parts, fmt.Sprintf("%d: %s", n+1, phrase.List(wave, mostGuests)))
 	}
 	if len(waves) > mostWaves {
 		parts = append(parts, "...")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Stacks writes a table of stacks with their usage and quotas. There must be at least one.
@@ -49,13 +50,8 @@ func Stacks(w io.Writer, all *wire.Stacks) error {
 
 // resourceAmount writes sizes exactly, as a quota block does.
 func resourceAmount(resource string, n int64) string {
-	switch {
-	case !slices.Contains([]string{"ram", "disk", "trash", "spec_size"}, resource), n == 0:
+	if n == 0 || !slices.Contains([]string{"ram", "disk", "trash", "spec_size"}, resource) {
 		return fmt.Sprint(n)
-	case n%(1<<20) == 0:
-		return fmt.Sprintf("%dTiB", n>>20)
-	case n%1024 == 0:
-		return fmt.Sprintf("%dGiB", n/1024)
 	}
-	return fmt.Sprintf("%dMiB", n)
+	return phrase.Exact(n, "MiB", "GiB", "TiB")
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // writeSummary writes the last line. It always counts interrupted guests, and never claims that the fleet matches while
@@ -77,8 +78,8 @@ func (t *planText) writeTotals() {
 		if t.o.Purge {
 			fate = " is deleted for good."
 		}
-		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
-			fate
+		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " +
+			phrase.Plural(s.LostDisks, "it", "them") + fate
 	}
 	t.line("%s", text+t.marks()+t.withdrawals()+t.estimate()+edits+LeftOut(t.p, t.o.Palette))
 }
@@ -90,13 +91,10 @@ func LeftOut(p *wire.Plan, paint Palette) string {
 		return ""
 	}
 	var names []string
-	for _, h := range p.LeftOut[:min(len(p.LeftOut), most)] {
+	for _, h := range p.LeftOut {
 		names = append(names, h.Name)
 	}
-	list := strings.Join(names, ", ")
-	if more := len(p.LeftOut) - most; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
-	}
+	list := phrase.List(names, most)
 	return " " + paint.Warn("LEFT OUT "+Count(len(p.LeftOut), "host")) + " that couldn't be read: " + list + "."
 }
 
@@ -245,11 +243,4 @@ func (t *planText) writeNoChanges() {
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
 			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.observationAge()))
 	}
-}
-
-func pronoun(n int) string {
-	if n == 1 {
-		return "it"
-	}
-	return "them"
 }

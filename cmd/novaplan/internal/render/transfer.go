@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Transfer describes the progress of a copy: "12 GiB of 33 GiB, 112 MiB/s, 3 min left".
@@ -11,18 +12,18 @@ func Transfer(t *wire.Transfer) string {
 	if t.Done == 0 && t.Remaining == 1 { // libvirt reports this for a mirror that has no figures yet.
 		return "preparing"
 	}
-	text := Bytes(t.Done)
+	text := phrase.Bytes(t.Done)
 	if t.Remaining > 0 {
-		text += " of " + Bytes(t.Done+t.Remaining)
+		text += " of " + phrase.Bytes(t.Done+t.Remaining)
 	}
 	if t.Rate > 0 {
-		text += ", " + Bytes(t.Rate) + "/s"
+		text += ", " + phrase.Bytes(t.Rate) + "/s"
 	}
 	if t.SecondsLeft > 0 {
 		text += ", " + Duration(int(t.SecondsLeft)) + " left"
 	}
 	if t.DirtyRate > 0 {
-		text += "; its guest writes " + Bytes(t.DirtyRate) + "/s"
+		text += "; its guest writes " + phrase.Bytes(t.DirtyRate) + "/s"
 	}
 	return text
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Trash lists the entries of the trash, with the command that restores each.
@@ -28,10 +29,10 @@ func Trash(w io.Writer, all *wire.Wastes) error {
 		if one.Back == "" {
 			back = "(" + one.Why + ")"
 		}
-		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, keptUntil(one.Expires, one.Held), guest(one),
-			back)
+		t.Row(one.Address, one.Name, one.What, phrase.Bytes(one.Bytes), host, keptUntil(one.Expires, one.Held),
+			guest(one), back)
 	}
-	_, err := fmt.Fprintf(w, "%s\n%s in all.\n", t.String(), Bytes(sum))
+	_, err := fmt.Fprintf(w, "%s\n%s in all.\n", t.String(), phrase.Bytes(sum))
 	return err
 }
 
@@ -40,12 +41,4 @@ func keptUntil(expires time.Time, held bool) string {
 		return "when purged"
 	}
 	return expires.Local().Format("2006-01-02 15:04")
-}
-
-// CountOf is like Count for a noun with an irregular plural.
-func CountOf(n int, one, several string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, several)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // usageTable lists what instances and the guests of each host really use, if the status has that.
@@ -14,7 +15,7 @@ func usageTable(s *wire.Status, o Options) string {
 		if n == nil {
 			return "-"
 		}
-		return Bytes(int64(*n)) + suffix
+		return phrase.Bytes(int64(*n)) + suffix
 	}
 	row := func(name string, u *wire.Usage, ofCPUs, ofMemory string) {
 		cpus := "-"

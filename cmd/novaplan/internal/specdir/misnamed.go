@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -51,10 +52,7 @@ func mayLoseDisk(file lang.UnreadFile, a spec.Address, action planner.ChangeActi
 }
 
 func misnamedSummary(file lang.UnreadFile, lost []string) string {
-	subject := lost[0]
-	if len(lost) > 1 {
-		subject += fmt.Sprintf(" and %d more", len(lost)-1)
-	}
+	subject := phrase.List(lost, 1)
 	reason := "because of its name"
 	if file.Below() {
 		reason = "because it is in a folder below"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -129,9 +130,7 @@ func (in Inputs) WarnOfLacks(p *wire.Plan, lacks []Lack) (objection string) {
 		sources[i] = fmt.Sprintf("%s (from %s)", strings.Join(names[from], ", "), from)
 	}
 	slices.Sort(touched)
-	if touched = slices.Compact(touched); len(touched) > maxTouched {
-		touched = append(touched[:maxTouched], fmt.Sprintf("and %d more", len(touched)-maxTouched))
-	}
+	touched = phrase.Abridge(slices.Compact(touched), maxTouched, "and %d more")
 	m := wire.Message{
 		Code:    wire.CodeVariablesLack,
 		Summary: "the spec in force was applied with values that are not given now: " + strings.Join(sources, "; "),

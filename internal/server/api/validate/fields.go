@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agext/levenshtein"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // bodyField is a field of a request's body.
@@ -75,22 +75,17 @@ func (fields bodyFields) suggest(name, at string) string {
 	if path := fields.findNested(name, at); path != "" {
 		return ": it belongs into " + path
 	}
-	best, least := "", 1+len(name)/3
+	if len(name) <= maxComparedName {
+		typos := func(f bodyField) int { return phrase.Typos(normalizeName(name), normalizeName(f.name)) }
+		if best, found := phrase.Nearest(fields, 1+len(name)/3, typos); found {
+			return fmt.Sprintf(": did you mean %q?", best.name)
+		}
+	}
 	var names []string
 	for _, f := range fields {
 		names = append(names, f.name)
-		if len(name) > maxComparedName {
-			continue
-		}
-		d := levenshtein.Distance(normalizeName(name), normalizeName(f.name), nil)
-		if d <= least && (best == "" || d < least) {
-			best, least = f.name, d
-		}
 	}
-	switch {
-	case best != "":
-		return fmt.Sprintf(": did you mean %q?", best)
-	case len(names) == 0:
+	if len(names) == 0 {
 		return ", nor any other"
 	}
 	return ": there is " + strings.Join(names, ", ")
