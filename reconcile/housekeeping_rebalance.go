@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -64,10 +65,8 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 		return nil, err
 	}
 	began := time.Now()
-	select {
-	case <-time.After(loadWindow):
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := loops.Sleep(ctx, loadWindow); err != nil {
+		return nil, err
 	}
 	after, err := host.GuestUse(ctx)
 	loads, window := map[string]planner.Load{}, time.Since(began)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // These bytes identify the kind of a connection and acknowledge it.
@@ -38,11 +39,11 @@ const (
 )
 
 func (p *Port) acceptLoop() {
-	pause := minAcceptBackoff
+	failures := 0
 	for {
 		conn, err := p.socket.Accept()
 		if err == nil {
-			pause = minAcceptBackoff
+			failures = 0
 			p.count(func(s *Stats) *uint64 { return &s.Accepted })
 			p.admit(conn)
 			continue
@@ -51,11 +52,9 @@ func (p *Port) acceptLoop() {
 			return
 		}
 		p.opts.Log.Error("can't accept connections", "error", err)
-		select {
-		case <-p.ctx.Done():
+		failures++
+		if loop.Sleep(p.ctx, loop.Delay(failures, minAcceptBackoff, maxAcceptBackoff)) != nil {
 			return
-		case <-time.After(pause):
-			pause = min(2*pause, maxAcceptBackoff)
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -102,19 +103,11 @@ func (x *canceller) call(ctx context.Context, f func(*connect.Session) error) er
 		}
 		passing := []string{wire.CodeNoLeader, wire.CodeUnavailable, wire.CodeBusy, wire.CodeCanceled}
 		if refusal, ok := errors.AsType[*wire.Error](err); ok && !slices.Contains(passing, refusal.Code) ||
-			time.Since(began) > cancelPatience || x.pause(ctx) != nil {
+			time.Since(began) > cancelPatience || loop.Sleep(ctx, cancelPoll) != nil {
 			return err
 		}
 		x.close()
 	}
-}
-
-func (x *canceller) pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(cancelPoll):
-	}
-	return ctx.Err()
 }
 
 func (x *canceller) send(
@@ -238,7 +231,7 @@ func (x *canceller) cancelAndWait(
 			return true
 		})
 		if len(open) > 0 {
-			err = x.pause(ctx)
+			err = loop.Sleep(ctx, cancelPoll)
 		}
 	}
 	slices.SortFunc(settled, func(a, b wire.CancelledOperation) int { return state.CompareIDs(a.ID, b.ID) })

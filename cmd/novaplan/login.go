@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 const loginLong = `Login saves the addresses of a fleet's servers, their certificate authority and your credential,
@@ -218,10 +219,8 @@ func awaitConfirmation(
 ) (login *wire.Login, err error) {
 	interval := time.Duration(max(begun.IntervalSeconds, 1)) * time.Second
 	for end := time.Now().Add(time.Duration(begun.Seconds) * time.Second); time.Until(end) > interval; {
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(interval):
+		if err := loop.Sleep(ctx, interval); err != nil {
+			return nil, err
 		}
 		switch login, err = poll(); {
 		case err != nil && !isTemporary(err):

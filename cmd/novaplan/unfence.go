@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -105,10 +106,8 @@ func (x *hostSwitch) awaitUp(ctx context.Context, limit time.Duration) (err erro
 		case time.Now().After(end):
 			return fmt.Errorf("%s isn't up after %s; run the command again to wait longer", name, limit)
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(min(time.Second, limit)):
+		if err := loop.Sleep(ctx, min(time.Second, limit)); err != nil {
+			return err
 		}
 		// A server checks the host by itself, and another request could undo somebody's new fencing.
 		x.host, err = x.session.Host(ctx, x.request.Address)

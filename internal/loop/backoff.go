@@ -4,9 +4,9 @@ import "time"
 
 // Backoff schedules retries with a delay that doubles each time. It is not safe for concurrent use.
 type Backoff struct {
-	timer *time.Timer
-	next  time.Duration
-	fails int
+	timer   *time.Timer
+	retries int // scheduled since the last Reset
+	fails   int
 }
 
 // The first and the longest delay.
@@ -17,7 +17,7 @@ const (
 
 // NewBackoff returns a backoff with no retry scheduled.
 func NewBackoff() *Backoff {
-	b := &Backoff{timer: time.NewTimer(time.Hour), next: firstRetry}
+	b := &Backoff{timer: time.NewTimer(time.Hour)}
 	b.timer.Stop()
 	return b
 }
@@ -25,7 +25,7 @@ func NewBackoff() *Backoff {
 // Reset cancels the scheduled retry and returns to the shortest delay.
 func (b *Backoff) Reset() {
 	b.timer.Stop()
-	b.next, b.fails = firstRetry, 0
+	b.retries, b.fails = 0, 0
 }
 
 // MarkFailed notes that an attempt has failed, without scheduling a retry yet.
@@ -36,9 +36,9 @@ func (b *Backoff) HasFailed() bool { return b.fails > 0 }
 
 // Schedule schedules the next retry and returns its delay.
 func (b *Backoff) Schedule() time.Duration {
-	wait := b.next
+	b.retries++
+	wait := Delay(b.retries, firstRetry, longestRetry)
 	b.timer.Reset(wait)
-	b.next = min(2*b.next, longestRetry)
 	b.fails = 0
 	return wait
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // Table holds the tasks of a process. Its zero value is ready, and it is safe for concurrent use.
@@ -103,10 +105,7 @@ func (t *Table) Run(ctx context.Context, tasks ...Task) error {
 func (t *Table) repeat(ctx context.Context, task Task) {
 	for ctx.Err() == nil {
 		_ = t.Do(ctx, task.Name, task.Round) // The table keeps the error.
-		select {
-		case <-time.After(task.Every):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, task.Every)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -47,7 +48,7 @@ type Env struct {
 type entry struct {
 	object *state.Object
 	next   time.Time // when it may be planned for again
-	delay  time.Duration
+	tries  int
 }
 
 // loop is one run of Run.
@@ -130,13 +131,13 @@ func (l *loop) due(st state.State, now time.Time) (due map[string][]*state.Objec
 			continue
 		}
 		if isInWork(st, e.object) || st.IsHeld(address.Tenant()) {
-			e.next, e.delay = time.Time{}, 0
+			e.next, e.tries = time.Time{}, 0
 			continue
 		}
 		if !now.Before(e.next) {
 			due[address.Tenant()] = append(due[address.Tenant()], e.object)
-			e.delay = min(max(2*e.delay, minRetry), maxRetry)
-			e.next = now.Add(e.delay)
+			e.tries++
+			e.next = now.Add(loops.Delay(e.tries, minRetry, maxRetry))
 		}
 		if next.IsZero() || e.next.Before(next) {
 			next = e.next

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -22,9 +23,9 @@ const busyRefreshRest = 2 * time.Second
 type staleFilter struct {
 	object *state.Object
 	host   spec.Address
-	had    []string      // its member rules
-	next   time.Time     // since when it may be planned for
-	delay  time.Duration // zero until it has been planned for
+	had    []string  // its member rules
+	next   time.Time // since when it may be planned for
+	tries  int       // how often it has been planned for
 }
 
 // refreshMembers plans for the servers whose member rules are out of date, and returns when to try again. No change
@@ -42,12 +43,13 @@ func (l *loop) refreshMembers(ctx context.Context) (next time.Time) {
 	inWork, open, due := st.InWork(), l.countRefreshes(st), map[string][]*state.Object{}
 	for _, s := range stale {
 		// Retries pass the limit and fall on common times, so that all guests of a host that is away cost one plan.
-		a, hasTurn := s.object.Address, s.delay > 0 || open[s.host] < refreshesPerHost
+		a, hasTurn := s.object.Address, s.tries > 0 || open[s.host] < refreshesPerHost
 		if hasTurn && !inWork[a] && !now.Before(s.next) {
 			open[s.host]++
 			due[a.Tenant()] = append(due[a.Tenant()], s.object)
-			s.delay = min(max(2*s.delay, minRetry), maxRetry)
-			s.next = now.Add(s.delay).Truncate(s.delay)
+			s.tries++
+			delay := loops.Delay(s.tries, minRetry, maxRetry)
+			s.next = now.Add(delay).Truncate(delay)
 		}
 		if s.next.After(now) && (next.IsZero() || s.next.Before(next)) {
 			next = s.next
@@ -95,7 +97,7 @@ func (l *loop) findStale(st state.State, now time.Time) (stale []*staleFilter) {
 func (l *loop) countRefreshes(st state.State) map[spec.Address]int {
 	open := map[spec.Address]int{}
 	for op := range st.Open() {
-		if s := l.stale[op.Instance]; s != nil && s.delay > 0 && op.Action == state.Redefine {
+		if s := l.stale[op.Instance]; s != nil && s.tries > 0 && op.Action == state.Redefine {
 			open[s.host]++
 		}
 	}

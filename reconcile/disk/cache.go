@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -282,7 +283,7 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 		} else if time.Since(grown) >= c.opts.Stall {
 			break
 		}
-		if err := sleep(ctx, c.opts.Poll); err != nil {
+		if err := loop.Sleep(ctx, c.opts.Poll); err != nil {
 			return err
 		}
 	}

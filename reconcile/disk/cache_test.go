@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -520,7 +521,7 @@ func TestASharedCopyOutlivesItsFirstCaller(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, _ *int) {
 		content, images := bytes.Repeat([]byte("x"), sector), simulated()
 		file := NewStreamedFile("raw", sector, sector, sha256Of(content), func(ctx context.Context) (io.ReadCloser, error) {
-			return io.NopCloser(bytes.NewReader(content)), sleep(ctx, time.Minute)
+			return io.NopCloser(bytes.NewReader(content)), loop.Sleep(ctx, time.Minute)
 		}, nil)
 		first, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()

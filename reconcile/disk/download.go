@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -72,7 +73,7 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 		if err != nil && !errors.Is(err, platform.ErrLocked) {
 			return nil, err
 		}
-		if err := sleep(ctx, s.opts.Backoff); err != nil {
+		if err := loop.Sleep(ctx, s.opts.Backoff); err != nil {
 			return nil, err
 		}
 	}
@@ -82,17 +83,6 @@ func isSameFile(f *os.File, name string) bool {
 	mine, err := f.Stat()
 	there, errThere := os.Stat(name)
 	return err == nil && errThere == nil && os.SameFile(mine, there)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // retryMode determines whether an attempt keeps the bytes of earlier attempts.
@@ -113,7 +103,6 @@ func (s *Store) downloadWithRetries(
 		ctx, progress, cancel = withPace(ctx, "downloading", downloadTimeout, progress)
 		defer cancel()
 	}
-	backoff := s.opts.Backoff
 	failures, furthest := 0, int64(-1)
 	for {
 		if mode == restartOnRetry {
@@ -128,7 +117,7 @@ func (s *Store) downloadWithRetries(
 		if furthest < 0 {
 			resumed = have > 0
 		} else if have > furthest { // a server without ranges may send the same bytes for ever
-			failures, backoff = 0, s.opts.Backoff
+			failures = 0
 		}
 		furthest = max(furthest, have)
 		err = s.downloadRange(ctx, url, partial, have, progress)
@@ -139,10 +128,9 @@ func (s *Store) downloadWithRetries(
 		if failures >= s.opts.Attempts {
 			return resumed, fmt.Errorf("after %d attempts: %w; %s", failures, err, adviseOtherSource)
 		}
-		if err := sleep(ctx, backoff); err != nil {
+		if err := loop.Sleep(ctx, loop.Delay(failures, s.opts.Backoff, time.Hour)); err != nil {
 			return resumed, err
 		}
-		backoff *= 2
 	}
 }
 

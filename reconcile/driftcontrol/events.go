@@ -2,8 +2,8 @@ package driftcontrol
 
 import (
 	"context"
-	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -26,10 +26,7 @@ func (c *driftController) listenForEvents(ctx context.Context, host *spec.Host) 
 			c.notify(ctx, host.Address) // Losing the connection is an event too.
 		}
 		unsubscribe()
-		select {
-		case <-time.After(jitter(c.opts.Interval / resubscribesPerInterval)):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, jitter(c.opts.Interval/resubscribesPerInterval))
 	}
 }
 

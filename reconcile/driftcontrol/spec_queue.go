@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -129,8 +130,8 @@ func (q *SpecQueue) requeueFailed(offer Offer, now time.Time) {
 		return
 	}
 	q.next = &offer
-	q.notBefore = now.Add(min(minOfferBackoff<<min(q.failures, 10), maxOfferBackoff))
 	q.failures++
+	q.notBefore = now.Add(loop.Delay(q.failures, minOfferBackoff, maxOfferBackoff))
 }
 
 // requeueRefused keeps a refused offer, unless it is superseded. It is judged again when the version changes, and

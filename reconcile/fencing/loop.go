@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -47,10 +48,8 @@ func (f *Fencer) Run(ctx context.Context) error {
 			case <-ctx.Done():
 			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := loops.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 	return fmt.Errorf("%w: another term has begun", commit.ErrNotLeader)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -160,9 +161,7 @@ func (l *loop) untilHeard(ctx context.Context, w *watch, since time.Time) (conte
 	l.tasks.Go(func() {
 		defer cancel()
 		for !w.get().alive.After(since) {
-			select {
-			case <-time.After(glance):
-			case <-ctx.Done():
+			if loops.Sleep(ctx, glance) != nil {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -73,10 +74,8 @@ func (r *Runner) callOnMemory(
 // lock of a domain.
 func (r *Runner) watchHost(ctx context.Context, h hypervisor.Host) {
 	for began, told := time.Now(), false; ; {
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, r.times.Resend) != nil {
 			return
-		case <-time.After(r.times.Resend):
 		}
 		isLong := time.Since(began) >= r.times.Call
 		if _, err := h.GetClaim(ctx); isSilent(err) || isLong && r.isAborted() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -228,7 +229,7 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 	const first, longest = 200 * time.Millisecond, 5 * time.Second
 	deadline, renewed := time.Now().Add(r.times.Patience), false
-	for pause := first; ; pause = min(2*pause, longest) {
+	for try := 1; ; try++ {
 		began := time.Now()
 		err := f()
 		if !renewed && time.Since(began) > r.times.Patience {
@@ -238,6 +239,7 @@ func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 			errors.Is(err, errOverdue) || time.Now().After(deadline) || r.wasFencedSinceStart() {
 			return err
 		}
+		pause := loop.Delay(try, first, longest)
 		r.log.Info("asking again", "error", err, "in", pause)
 		if err := r.wait(ctx, pause); err != nil {
 			return err

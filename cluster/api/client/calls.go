@@ -10,9 +10,9 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // Identity describes the controller that responds.
@@ -214,7 +214,7 @@ func (c *Client) removeMember(ctx context.Context, id string, out *wire.Revoked)
 	tries := 0
 	before, err := c.Members(ctx)
 	for ; shouldFailOver(err) && tries < removeTries; tries++ {
-		if err := sleep(ctx, resumePause); err != nil {
+		if err := loop.Sleep(ctx, resumePause); err != nil {
 			return err
 		}
 		before, err = c.Members(ctx)
@@ -234,19 +234,9 @@ func (c *Client) removeMember(ctx context.Context, id string, out *wire.Revoked)
 		if tries++; !shouldFailOver(err) || tries > removeTries {
 			return err
 		}
-		if err := sleep(ctx, resumePause); err != nil {
+		if err := loop.Sleep(ctx, resumePause); err != nil {
 			return err
 		}
-	}
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // message is one server-sent event.
@@ -134,7 +135,7 @@ func (f *requestStream) readToEnd(ctx context.Context, resp *http.Response) erro
 				return fmt.Errorf("the connection was lost (%w) and can't be made again; the work goes on, request %s",
 					err, f.request)
 			}
-			if err := sleep(ctx, resumePause); err != nil {
+			if err := loop.Sleep(ctx, resumePause); err != nil {
 				return err
 			}
 			next, failed := f.connect(ctx)
@@ -210,7 +211,7 @@ func (c *Client) Events(
 		if lost++; lost > resumeTries {
 			return err
 		}
-		if err := sleep(ctx, resumePause); err != nil {
+		if err := loop.Sleep(ctx, resumePause); err != nil {
 			return err
 		}
 	}

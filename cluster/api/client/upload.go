@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 // LookUpUploads asks whether the servers have the files of images.
@@ -44,10 +45,8 @@ func (c *Client) Upload(ctx context.Context, digest string, file *io.SectionRead
 			if failures++; ctx.Err() != nil || !shouldFailOver(err) || failures > uploadRetries {
 				return err
 			}
-			select {
-			case <-time.After(time.Duration(failures) * handoverPause * 2):
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := loop.Sleep(ctx, time.Duration(failures)*handoverPause*2); err != nil {
+				return err
 			}
 			piece = 1
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 )
 
@@ -162,9 +163,6 @@ func (w *noteWriter) commitWithRetry(ctx context.Context, n *queuedNote) {
 			w.log.Warn("not written into the history", "error", err, "request", n.Request)
 			return
 		}
-		select {
-		case <-time.After(noteRetryPause):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, noteRetryPause)
 	}
 }

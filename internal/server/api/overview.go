@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/overview"
@@ -60,10 +61,8 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 			c.header.Del(IndexHeader) // A version may be older than the record.
 			return respond(v.Since(req.Since))
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(overviewPoll):
+		if err := loop.Sleep(ctx, overviewPoll); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 )
 
@@ -93,10 +94,8 @@ func receiveMessages(conn *websocket.Conn, w io.Writer) {
 // pingClient pings the client until it fails to answer or ctx ends.
 func pingClient(ctx context.Context, conn *websocket.Conn) {
 	for {
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, pingEvery) != nil {
 			return
-		case <-time.After(pingEvery):
 		}
 		limited, cancel := context.WithTimeout(ctx, pongWait)
 		err := conn.Ping(limited)

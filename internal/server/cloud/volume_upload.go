@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
@@ -90,9 +91,7 @@ func (c *Cloud) RunVolumeUploads(ctx context.Context) {
 	var busy sync.Map // by tenant
 	defer running.Wait()
 	for {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, time.Second) != nil {
 			return
 		}
 		for _, tenant := range c.Record.State().Tenants() {

@@ -95,11 +95,11 @@ func (b *Bucket) retry(ctx context.Context, action string, call func() error) er
 	if b.answers.Load() {
 		deadline = time.Now().Add(patience)
 	}
-	for pause := time.Second / 4; err != nil && mayPass(err) && time.Now().Before(deadline); {
-		if loop.Sleep(ctx, pause) != nil {
+	for failures := 1; err != nil && mayPass(err) && time.Now().Before(deadline); failures++ {
+		if loop.Sleep(ctx, loop.Delay(failures, time.Second/4, 30*time.Second)) != nil {
 			break
 		}
-		err, pause = call(), min(2*pause, 30*time.Second)
+		err = call()
 	}
 	switch b.answers.Store(err == nil); {
 	case err == nil:

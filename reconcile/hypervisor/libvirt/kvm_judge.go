@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/loop"
 )
 
 const (
@@ -62,10 +64,8 @@ func (run testGuestRun) inTurn(ctx context.Context, virtType string, budget time
 		if got, err := run(virtType, budget); err != nil || !got.busy {
 			return got, err
 		}
-		select {
-		case <-ctx.Done():
-			return testGuestOutcome{}, ctx.Err()
-		case <-time.After(time.Second):
+		if err := loop.Sleep(ctx, time.Second); err != nil {
+			return testGuestOutcome{}, err
 		}
 	}
 	return testGuestOutcome{}, errors.New("the test guest of another check is still running")

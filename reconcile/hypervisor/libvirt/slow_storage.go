@@ -6,6 +6,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
@@ -44,11 +45,4 @@ func stopCopier(ctx context.Context, rpc *golibvirt.Libvirt, dom golibvirt.Domai
 }
 
 // pause waits for d. It reports false if ctx has ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func pause(ctx context.Context, d time.Duration) bool { return loop.Sleep(ctx, d) == nil }

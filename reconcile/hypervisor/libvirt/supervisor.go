@@ -10,6 +10,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
@@ -154,8 +155,7 @@ func (s *supervisor) loop() {
 // backOff waits before the next dial. The wait grows with each failure, and has jitter so that many hosts behind one
 // broken link aren't redialled together. A call that needs the host cuts it short.
 func (s *supervisor) backOff(failures int) {
-	wait := s.opts.BackoffMin << min(failures-1, 16)
-	wait = min(wait, s.opts.BackoffMax)
+	wait := loop.Delay(failures, s.opts.BackoffMin, s.opts.BackoffMax)
 	wait = wait/2 + rand.N(wait/2+1)
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

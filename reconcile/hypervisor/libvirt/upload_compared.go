@@ -13,6 +13,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -144,10 +145,8 @@ func (u *comparedUpload) sendPart(ctx context.Context, s *session, p uploadPart,
 		if !reply.HasCode(err, golibvirt.ErrOperationInvalid) || time.Since(began) > busyTimeout {
 			return cmp.Or(err, u.source.failure())
 		}
-		select {
-		case <-time.After(busyRetryInterval / 10):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := loop.Sleep(ctx, busyRetryInterval/10); err != nil {
+			return err
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -82,10 +83,8 @@ func (h hold) await(ctx context.Context, n int) ([]os.DirEntry, error) {
 		if len(calls) >= n {
 			return calls[:n], nil
 		}
-		select {
-		case <-time.After(holdPoll):
-		case <-ctx.Done():
-			return nil, fmt.Errorf("%d of %d calls wait: %w", len(calls), n, ctx.Err())
+		if err := loop.Sleep(ctx, holdPoll); err != nil {
+			return nil, fmt.Errorf("%d of %d calls wait: %w", len(calls), n, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -139,10 +140,7 @@ func (w *World) callSwitch(ctx context.Context, s hypervisor.Switch, op func(t *
 // pause waits for work of d, or until ctx ends.
 func (w *World) pause(ctx context.Context, d time.Duration) error {
 	if d > 0 {
-		select {
-		case <-time.After(w.scaled(d)):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, w.scaled(d))
 	}
 	return ctx.Err()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -97,10 +98,8 @@ func (s *Sampler) Measure(ctx context.Context) {
 			if s.sample(ctx, h) == 0 {
 				return
 			}
-			select {
-			case <-time.After(window):
+			if loop.Sleep(ctx, window) == nil {
 				s.sample(ctx, h)
-			case <-ctx.Done():
 			}
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -36,10 +37,8 @@ func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
 			return nil, &state.Refusal{Code: state.WrongPhase, Message: "an operation is still under way on a frozen " +
 				"instance (novaplan status): try again when it is over"}
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(times.Poll):
+		if err := loop.Sleep(ctx, times.Poll); err != nil {
+			return nil, err
 		}
 	}
 	return e.Frozen.Unlock, nil

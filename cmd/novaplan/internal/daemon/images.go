@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/setup"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/cloud"
@@ -174,10 +175,7 @@ func (s *server) sweepImages(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		_ = loop.Sleep(ctx, time.Second)
 	}
 }
 

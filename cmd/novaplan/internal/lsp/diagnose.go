@@ -16,6 +16,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -87,9 +88,7 @@ func (k *checker) start(ctx context.Context) (stop func()) {
 }
 
 func (k *checker) check(ctx context.Context, d draft) {
-	select {
-	case <-time.After(typingPause):
-	case <-ctx.Done():
+	if loop.Sleep(ctx, typingPause) != nil {
 		return
 	}
 	var subjects []subject

@@ -15,6 +15,7 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -91,7 +92,7 @@ func (d *driver) lock(ctx context.Context) (*os.File, error) {
 			return file, nil
 		}
 		d.say("an earlier roll, or its command,", "still runs here and holds "+path)
-		if time.Now().After(deadline) || sleep(ctx) != nil {
+		if time.Now().After(deadline) || loop.Sleep(ctx, pollInterval) != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -157,7 +158,7 @@ func (d *driver) retryStep(ctx context.Context, step planner.RollStep, hosts []s
 		} else {
 			d.say("the server", "doesn't answer")
 		}
-		if err := sleep(ctx); err != nil {
+		if err := loop.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -182,7 +183,7 @@ func (d *driver) pause(ctx context.Context, deadline time.Time) error {
 		}
 		return e
 	}
-	return sleep(ctx)
+	return loop.Sleep(ctx, pollInterval)
 }
 
 func (d *driver) say(subject, state string) {
@@ -190,12 +191,4 @@ func (d *driver) say(subject, state string) {
 		d.said[subject] = state
 		d.c.Notef("Waiting: %s %s.", subject, state)
 	}
-}
-
-func sleep(ctx context.Context) error {
-	select {
-	case <-time.After(pollInterval):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

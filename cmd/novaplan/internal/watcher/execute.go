@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 )
@@ -109,10 +110,8 @@ func (a *activeApply) follow(
 		if !errors.As(a.err, &failed) || failed.Code != api.CodeBusy {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, busyRetryDelay) != nil {
 			return
-		case <-time.After(busyRetryDelay):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -86,8 +87,8 @@ func IsLocal(image *spec.Image) bool {
 
 // retry says when a file that could not be fetched is tried again.
 type retry struct {
-	at    time.Time
-	delay time.Duration
+	at       time.Time
+	failures int
 }
 
 // Run keeps the folder as the record says until ctx ends.
@@ -102,9 +103,7 @@ func (s *Store) Run(ctx context.Context) {
 		if len(retries) == 0 {
 			task.Report(ctx, nil)
 		}
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
+		if loop.Sleep(ctx, rest) != nil {
 			return
 		}
 		wait := maxRetry
@@ -137,12 +136,12 @@ func (s *Store) fetchMissing(ctx context.Context, retries map[string]retry) {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if last.delay > 0 && certain { // The first try may come before the leader has put the file in its place.
+		if last.failures > 0 && certain { // The first try may come before the leader has put the file in its place.
 			s.Log.Warn("this member lacks an uploaded image", "digest", digest, "error", err)
 			task.Report(ctx, fmt.Errorf("the uploaded image %s is missing: %w", digest, err))
 		}
-		delay := min(max(2*last.delay, rest), maxRetry)
-		retries[digest] = retry{time.Now().Add(delay), delay}
+		failures := last.failures + 1
+		retries[digest] = retry{time.Now().Add(loop.Delay(failures, rest, maxRetry)), failures}
 	}
 }
 

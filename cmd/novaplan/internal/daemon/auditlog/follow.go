@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/history"
 	"github.com/novaplan/novaplan/internal/task"
 )
@@ -47,10 +48,7 @@ func (f *Follower) Run(ctx context.Context) {
 		f.written = cursor{}
 	}
 	for failing := false; ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		_ = loop.Sleep(ctx, interval)
 		task.Begin(ctx)
 		err := f.catchUp(f.Record())
 		task.Report(ctx, err)
