@@ -63,7 +63,7 @@ func (f *fleet) command(args ...string) *exec.Cmd {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	line := append(append(f.via[:len(f.via):len(f.via)], b.path), args...)
+	line := append(append(f.via[:len(f.via):len(f.via)], cmp.Or(f.program, b.path)), args...)
 	ctx, cancel := context.WithTimeout(f.t.Context(), cmp.Or(f.patience, patience))
 	f.t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)

@@ -35,6 +35,8 @@ type fleet struct {
 	via    []string // command prefix; nil runs commands directly
 	env    []string // extra environment for commands
 
+	program string // the novaplan that commands run; "" means the checkout's
+
 	ceph *labtest.Ceph // pool.shared, if useCeph was called
 
 	patience time.Duration // for a command, if it may take longer than others

@@ -8,14 +8,13 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -130,36 +129,11 @@ func listRequests(t *testing.T, document []byte) map[string][]string {
 	return all
 }
 
-// buildPreviousRelease builds that release from the history, beside the present program, unless it is there already.
-func buildPreviousRelease(present string) (string, error) {
-	building.Lock()
-	defer building.Unlock()
-	binary := present + "-" + previousRelease
-	if _, err := os.Stat(binary); err == nil {
-		return binary, nil
-	}
-	source, err := os.MkdirTemp("", "novaplan-release-")
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(source)
-	build := exec.Command("sh", "-ec", `git -C "$(git rev-parse --show-toplevel)" archive -o "$1/source.tar" "$2"
-		cd "$1" && tar -xf source.tar && go build -trimpath -buildvcs=false -ldflags=-w -o "$3" ./cmd/novaplan`,
-		"sh", source, previousRelease, binary+".new")
-	build.Dir, build.Env = filepath.Dir(present), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build release %s, which needs the whole git history: %w\n%s", previousRelease, err, out)
-	}
-	return binary, os.Rename(binary+".new", binary)
-}
-
-var building sync.Mutex
-
 // newSiteOfTwoReleases returns a site whose binary is the previous release, and the paths of both programs.
 func newSiteOfTwoReleases(t *testing.T) (s *site, previous, present string) {
 	s = newSite(t)
 	present = s.binary
-	previous, err := buildPreviousRelease(present)
+	previous, err := tooltest.Release(previousRelease)
 	s.check(err)
 	s.binary = previous
 	return s, previous, present
