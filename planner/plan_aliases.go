@@ -201,6 +201,7 @@ const (
 	CodeSaved           = plan.CodeSaved
 	CodeRescued         = plan.CodeRescued
 	CodeUnconfirmed     = plan.CodeUnconfirmed
+	CodeDetour          = plan.CodeDetour
 	CodeSoleCopy        = plan.CodeSoleCopy
 	CodeReverted        = plan.CodeReverted
 	CodeHalted          = plan.CodeHalted

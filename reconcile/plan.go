@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -83,8 +84,21 @@ func (c *Controller) planAndRemember(
 	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
 ) *planner.Plan {
 	plan := c.planWithVerdicts(ctx, st, seen, opts)
+	warnOfDetours(st, plan)
 	c.answers.Keep(extscheduler.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
 	return plan
+}
+
+// warnOfDetours adds a warning for each operation that is known to carry a disk through the controller.
+func warnOfDetours(st state.State, plan *planner.Plan) {
+	for i := range plan.Operations {
+		op := &plan.Operations[i]
+		if why := operation.DetourOf(st, op); why != "" {
+			plan.Warnings = append(plan.Warnings, planner.Message{
+				Code: planner.CodeDetour, Address: op.Subject(), Summary: why.Warning("the data of " + string(op.Subject())),
+			})
+		}
+	}
 }
 
 // planWithVerdicts computes a plan, for which it asks the external scheduler and inspects the guests that would move.

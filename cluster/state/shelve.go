@@ -22,10 +22,11 @@ type Shelved struct {
 	WantsReplica bool      `json:"wants_replica,omitempty"`
 }
 
-// DiskImage is a self-contained file with the full content of a disk.
+// DiskImage is a self-contained file with the full content of a disk. Its Digest begins with "sha256:", or from
+// LevelDrift on with PieceDigestPrefix.
 type DiskImage struct {
 	Disk      Disk   `json:"disk"`
-	Digest    string `json:"digest,omitempty"`     // "sha256:..." of the file; "" once a guest may have written to it
+	Digest    string `json:"digest,omitempty"`     // of the file; "" once a guest may have written to it
 	FileBytes int64  `json:"file_bytes,omitempty"` // its length
 }
 

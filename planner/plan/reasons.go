@@ -71,6 +71,7 @@ const (
 	CodeRescued         = "rescued"           // it is rescued, so it can't move or change its rescue disk
 	CodeUnconfirmed     = "unconfirmed"       // its last resize awaits confirmation
 	CodeSoleCopy        = "sole-copy"         // one host alone has the images of a shelved instance
+	CodeDetour          = "detour"            // the data of a disk will go through the controller
 	CodeReverted        = "reverted"          // a reverted resize or rebuild is not repeated
 	CodeHalted          = "rollout-halted"    // a guest didn't get ready with an edit that the spec still has
 	CodeUnchecked       = "rollout-unchecked" // nothing checks whether the guests of a rollout get ready

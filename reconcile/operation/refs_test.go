@@ -39,7 +39,7 @@ func TestOperationsLeaveIdleDisksToTransfer(t *testing.T) {
 	}
 	files := token.NewFileSet()
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "timed") || strings.HasPrefix(name, "firmware") {
+		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)

@@ -41,17 +41,23 @@ func (r *Runner) restoreDisk(ctx context.Context, chain []*state.Backup, one sta
 	return err
 }
 
+// snapshotSource returns a disk of a snapshot as the record describes it.
+func snapshotSource(s *state.DiskSnapshot, p state.SnapshotPart) transfer.Source {
+	from := transfer.Volume(disk.At(s.Host, p.Pool, p.Disk.Path), hypervisor.Volume{
+		Format: p.Disk.Format, Bytes: p.Disk.Bytes, FileBytes: p.Of.FileBytes, Allocated: p.Of.FileBytes,
+	})
+	from.ReadOnly = true
+	if p.Pool.Traits().Files { // The digest of any other volume only names it.
+		from.Digest = p.Of.Digest
+	}
+	return from
+}
+
 // copySnapshotPart makes the copy that req describes of a disk of a snapshot.
 func (r *Runner) copySnapshotPart(
 	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, req transfer.Request,
 ) error {
-	req.From = transfer.Volume(disk.At(s.Host, p.Pool, p.Disk.Path), hypervisor.Volume{
-		Format: p.Disk.Format, Bytes: p.Disk.Bytes, FileBytes: p.Of.FileBytes, Allocated: p.Of.FileBytes,
-	})
-	req.From.ReadOnly = true
-	if p.Pool.Traits().Files { // The digest of any other volume only names it.
-		req.From.Digest = p.Of.Digest
-	}
+	req.From = snapshotSource(s, p)
 	switch err := r.transfers().Run(ctx, req); {
 	case errors.Is(err, transfer.ErrGone):
 		return fmt.Errorf("%w: the file of %s is gone: %w", ErrInvalid, s.Address, hypervisor.ErrNotFound)
@@ -92,7 +98,7 @@ func (r *Runner) backupSource(
 		return transfer.Source{}, err
 	}
 	from := transfer.Source{Name: of.Name, ReadOnly: true}
-	from.Files, from.Detour = r.filesOnHost(files, into)
+	from.Files, from.Detour = filesOnHost(files, r.op.Backup.Store, into)
 	stores := make([]backup.Store, len(files))
 	for i, f := range files {
 		stores[i], err = r.openStore(ctx, f.StoreNear(r.op.Backup.Store), false)
@@ -119,9 +125,9 @@ func (r *Runner) backupSource(
 }
 
 // filesOnHost returns the files of backups as a host can open them. If a host keeps them but can't, it returns why.
-func (r *Runner) filesOnHost(files []backupFile, into disk.Ref) (all []transfer.File, _ transfer.Detour) {
+func filesOnHost(files []backupFile, near state.BackupStore, into disk.Ref) (all []transfer.File, _ transfer.Detour) {
 	for _, f := range files {
-		where, d := f.StoreNear(r.op.Backup.Store), f.Disks[f.n]
+		where, d := f.StoreNear(near), f.Disks[f.n]
 		at := disk.At(where.Host, where.Pool, backup.PlainFile(f.ID, f.n))
 		if where.Pool.Shared {
 			at.Host = into.Host

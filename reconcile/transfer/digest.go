@@ -28,8 +28,6 @@ const (
 	Pieces Algorithm = state.PieceDigestPrefix // a host computes it; see hypervisor.FileSum
 )
 
-
-
 // AlgorithmOf returns the algorithm of a digest.
 func AlgorithmOf(digest string) Algorithm {
 	if strings.HasPrefix(digest, string(Pieces)) {
@@ -69,8 +67,6 @@ func (e *Env) Read(ctx context.Context, at disk.Ref, a Algorithm) (r Reading, er
 	return ReadSHA256(ctx, h, at, e.Progress("verifying "+at.Name))
 }
 
-
-
 // Checksum has a host compute the checksum of a file. If it can't, the controller does so, with a warning.
 func (e *Env) Checksum(ctx context.Context, at disk.Ref) (hypervisor.FileSum, error) {
 	h, err := e.Pool(ctx, at.Host, at.Pool)
@@ -92,7 +88,7 @@ func (e *Env) Checksum(ctx context.Context, at disk.Ref) (hypervisor.FileSum, er
 }
 
 // ReadSHA256 is Env.Read with SHA256, for a host that needn't be ours to change.
-func ReadSHA256(ctx context.Context, h hypervisor.Host, at disk.Ref, progress disk.Progress) (r Reading, err error) {
+func ReadSHA256(ctx context.Context, h disk.Host, at disk.Ref, progress disk.Progress) (r Reading, err error) {
 	sum := sha256.New()
 	r.FileBytes, err = Download(ctx, h, at, io.MultiWriter(sum, &r.header), progress)
 	r.Digest = fmt.Sprintf("%s%x", SHA256, sum.Sum(nil))
@@ -101,7 +97,7 @@ func ReadSHA256(ctx context.Context, h hypervisor.Host, at disk.Ref, progress di
 
 // verifiesInRelay reports whether the source's digest is checked while the file is copied, and not before.
 func (t *transfer) verifiesInRelay() bool {
-	return t.facts.NeedsSHA256 && t.route.Carrier == Relay && t.route.KeepsBytes()
+	return t.needsSHA256() && t.route.Carrier == Relay && t.route.KeepsBytes()
 }
 
 // verifySource checks the source before a host's QEMU opens it, so that it names no other file.
@@ -121,9 +117,6 @@ func (t *transfer) verifySource(ctx context.Context) error {
 	}
 	if err != nil || t.verifiesInRelay() {
 		return err
-	}
-	if t.facts.NeedsSHA256 {
-		t.Warn(OldDigest.Warning(t.From.Name))
 	}
 	read, err := t.Read(ctx, f.At, AlgorithmOf(t.From.Digest))
 	if err != nil {

@@ -7,11 +7,10 @@ import (
 	"io"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // Download writes a whole volume to w, and returns its length. It fails if less has arrived.
-func Download(ctx context.Context, h hypervisor.Host, at disk.Ref, w io.Writer, progress disk.Progress) (int64, error) {
+func Download(ctx context.Context, h disk.Host, at disk.Ref, w io.Writer, progress disk.Progress) (int64, error) {
 	v, err := at.Get(ctx, h)
 	if err != nil {
 		return 0, err
@@ -39,7 +38,7 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 // AsImage returns a file of a host as the source of an upload into an image cache, which names its files by their
 // SHA256 digests. The upload fails unless the file has that digest.
-func AsImage(h hypervisor.Host, f File, digest string) disk.File {
+func AsImage(h disk.Host, f File, digest string) disk.File {
 	sent := sha256.New()
 	open := func(ctx context.Context) (io.ReadCloser, error) {
 		sent.Reset()
@@ -59,7 +58,7 @@ func AsImage(h hypervisor.Host, f File, digest string) disk.File {
 }
 
 // ReadAsImage is AsImage for a file whose digest is not known, so that it has to be read twice.
-func ReadAsImage(ctx context.Context, h hypervisor.Host, f File, progress disk.Progress) (disk.File, error) {
+func ReadAsImage(ctx context.Context, h disk.Host, f File, progress disk.Progress) (disk.File, error) {
 	read, err := ReadSHA256(ctx, h, f.At, progress)
 	f.FileBytes = read.FileBytes
 	return AsImage(h, f, read.Digest), err
@@ -73,7 +72,7 @@ type download struct {
 	err    error // valid once done is closed
 }
 
-func startDownload(ctx context.Context, h hypervisor.Host, at disk.Ref) *download {
+func startDownload(ctx context.Context, h disk.Host, at disk.Ref) *download {
 	ctx, cancel := context.WithCancel(ctx)
 	reader, writer := io.Pipe()
 	d := &download{PipeReader: reader, cancel: cancel, done: make(chan struct{})}

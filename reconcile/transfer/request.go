@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -73,14 +74,29 @@ func (s Source) top() hypervisor.Volume {
 	return hypervisor.Volume{Format: disk.CopyFormat, Bytes: s.Stored[0].Bytes}
 }
 
-// Facts returns the facts of a copy, supposing that the record and the hosts have all abilities.
-func (req Request) Facts() Facts {
+// Detour says why the data is known to go through the controller, before any host has been asked. It is empty for a
+// backup that no host keeps.
+func (req Request) Detour() Detour { return req.detourOn(Choose(req.facts())) }
+
+func (req Request) detourOn(r Route) Detour {
+	if req.needsSHA256() {
+		return OldDigest
+	}
+	return cmp.Or(r.Detour, req.From.Detour)
+}
+
+func (req Request) needsSHA256() bool {
+	return req.From.Digest != "" && AlgorithmOf(req.From.Digest) == SHA256
+}
+
+// facts returns the facts of a copy, supposing that the record and the hosts have all abilities.
+func (req Request) facts() Facts {
 	from, top := req.From, req.From.top()
 	f := Facts{
 		From: End{true, top.Format}, To: End{disk.AreFiles(req.To.Pool), req.Format},
 		OnHost: len(from.Files) > 0, AtController: len(from.Stored) > 0,
-		Exact: req.Exact, Small: req.Small, NeedsSHA256: from.Digest != "" && AlgorithmOf(from.Digest) == SHA256,
-MaySend: true, MayLoad: true,
+		Exact: req.Exact, Small: req.Small, NeedsSHA256: req.needsSHA256(),
+		MaySend: true, MayLoad: true,
 	}
 	if f.OnHost {
 		f.From.IsFile, f.Reach = disk.AreFiles(from.Files[0].At.Pool), reachOf(from.Files[0].At, req.To)

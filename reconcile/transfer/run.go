@@ -14,17 +14,16 @@ import (
 type transfer struct {
 	*Env
 	Request
-	facts Facts
 	route Route
 }
 
 // Run makes a copy, and verifies it. If a pool lacks room, the error wraps hypervisor.ErrNoSpace. After an error that
 // isn't a host's answer, a host may still write to the target until CleanUp, so the next try needs another name.
 func (e *Env) Run(ctx context.Context, req Request) error {
-	t := &transfer{Env: e, Request: req, facts: req.Facts()}
-	t.facts.MaySend, t.facts.MayLoad = e.hasRealSize() || e.CallerEndsCopiers, e.hasRealSize()
-	t.route = Choose(t.facts)
-	if t.facts.Reach == TargetHost {
+	facts := req.facts()
+	facts.MaySend, facts.MayLoad = e.hasRealSize() || e.CallerEndsCopiers, e.hasRealSize()
+	t := &transfer{Env: e, Request: req, route: Choose(facts)}
+	if facts.Reach == TargetHost {
 		t.From.Files = slices.Clone(t.From.Files)
 		for i := range t.From.Files {
 			t.From.Files[i].At.Host = t.To.Host
@@ -37,9 +36,6 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 	if err != nil {
 		return err
 	}
-	if why := cmp.Or(t.route.Detour, t.From.Detour); why != "" {
-		t.Warn(why.Warning(t.From.Name))
-	}
 	if err := t.fill(ctx); err != nil || size >= t.Bytes {
 		return err
 	}
@@ -50,11 +46,14 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 	return t.To.Grow(ctx, h, t.Bytes)
 }
 
-// prepare checks the room, and then the source, which can take hours.
+// prepare checks the room, warns of a detour, and verifies the source, which can take hours.
 func (t *transfer) prepare(ctx context.Context) error {
 	roomErr := t.checkRoom(ctx)
 	if errors.Is(roomErr, hypervisor.ErrNoSpace) {
 		return roomErr
+	}
+	if why := t.detourOn(t.route); why != "" {
+		t.Warn(why.Warning(t.From.Name))
 	}
 	return cmp.Or(t.verifySource(ctx), roomErr) // A damaged source can't be measured either.
 }
@@ -67,7 +66,7 @@ func (t *transfer) diskBytes() int64 { return (t.From.top().Bytes + 511) &^ 511 
 // createTarget returns the size that it has given the target.
 func (t *transfer) createTarget(ctx context.Context) (int64, error) {
 	like := hypervisor.Volume{Format: t.Format, Bytes: t.diskBytes()}
-	if t.route.KeepsBytes() && t.facts.To.IsFile {
+	if t.route.KeepsBytes() && disk.AreFiles(t.To.Pool) {
 		like.Bytes, like.BackingPath = t.From.top().Bytes, t.From.top().BackingPath
 	}
 	if !disk.TraitsOf(t.To.Pool).Grows {
@@ -87,8 +86,9 @@ func (t *transfer) fill(ctx context.Context) error {
 			return err
 		}
 		t.Warn("the restore takes room for the backup's files on the host: " + err.Error())
-		t.facts.MayLoad = false
-		t.route = Choose(t.facts)
+		facts := t.facts()
+		facts.MayLoad = false
+		t.route = Choose(facts)
 		if err := t.checkRoom(ctx); err != nil {
 			return err
 		}

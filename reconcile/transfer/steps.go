@@ -118,7 +118,7 @@ func (e *Env) endCopiers(ctx context.Context) {
 
 // EndCopiesInto must succeed before a volume that is no file is deleted through its host h. LVM doesn't see that
 // another host has the volume open, whose copy would go on into whichever volume gets the extents next.
-func (e *Env) EndCopiesInto(ctx context.Context, h hypervisor.Host, at disk.Ref) error {
+func (e *Env) EndCopiesInto(ctx context.Context, h disk.Host, at disk.Ref) error {
 	for _, into := range e.written() {
 		if into.Host == at.Host || into.Path() != at.Path() {
 			continue
