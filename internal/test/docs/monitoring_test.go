@@ -106,21 +106,26 @@ func TestAlertRules(t *testing.T) {
 // prometheus is the address of a running one.
 type prometheus string
 
-// series returns how many series a query finds.
-func (p prometheus) series(query string) (int, error) {
+// series returns the labels of each series that a query finds.
+func (p prometheus) series(query string) (labels []map[string]string, err error) {
 	resp, err := http.PostForm("http://"+string(p)+"/api/v1/query", url.Values{"query": {query}})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	var answer struct {
 		Error string
-		Data  struct{ Result []json.RawMessage }
+		Data  struct {
+			Result []struct{ Metric map[string]string }
+		}
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Error != "" {
-		return 0, fmt.Errorf("%s: %s (%v)", resp.Status, answer.Error, err)
+		return nil, fmt.Errorf("%s: %s (%v)", resp.Status, answer.Error, err)
 	}
-	return len(answer.Data.Result), nil
+	for _, series := range answer.Data.Result {
+		labels = append(labels, series.Metric)
+	}
+	return labels, nil
 }
 
 // finds waits until each of some queries finds something.
@@ -128,7 +133,7 @@ func (p prometheus) finds(t *testing.T, queries ...string) {
 	t.Helper()
 	again, late := time.Tick(100*time.Millisecond), time.Now().Add(time.Minute)
 	for _, query := range queries {
-		for n, err := p.series(query); n == 0; n, err = p.series(query) {
+		for found, err := p.series(query); len(found) == 0; found, err = p.series(query) {
 			if (<-again).After(late) {
 				t.Errorf("%s finds nothing (%v)", query, err)
 				break
@@ -192,9 +197,11 @@ func TestMonitoringGuide(t *testing.T) {
 		}
 	}
 	p.finds(t, queries...)
+	// The rules' waiting times are ignored on purpose: status lists an item at once, so a passing one is wrong too.
 	for name, query := range alertRules(t) {
-		if n, err := p.series(query); err != nil || n > 0 && name != "NovaplanHostUnreachable" {
-			t.Errorf("%s finds %d series (%v)", name, n, err)
+		if found, err := p.series(query); err != nil || len(found) > 0 && name != "NovaplanHostUnreachable" {
+			items, _ := p.series("novaplan_attention_item") // They only explain the failure.
+			t.Errorf("%s finds %v (%v); these items need attention: %v", name, found, err, items)
 		}
 	}
 }

@@ -70,7 +70,10 @@ func (s *server) checkSelf(ctx context.Context) {
 	monitor.Start(ctx, func() any {
 		st := s.node.State()
 		hasBackups := st.Backups.Len() > 0 // The backups themselves change all the time in a large fleet.
-		return [...]any{st.Revision, hasBackups, st.ConfigBlocks, len(s.MemberNames(ctx)), fmt.Sprint(s.keys())}
+		return [...]any{
+			st.Revision, hasBackups, st.ConfigBlocks, len(s.MemberNames(ctx)),
+			fmt.Sprint(s.keys(), s.fleet.inForce().Problems),
+		}
 	})
 	for loop.Sleep(ctx, fitness.Interval) == nil {
 		s.trackHosts(ctx)

@@ -23,7 +23,8 @@ type InForce struct {
 	Archive    archive.Schedule   // zero if no archives are scheduled
 	Receivers  []notify.Receiver
 	// Problems say where the member can't go by the record, or its file differs from it, each with its remedy
-	// after a line break.
+	// after a line break. There are none until the member has caught up with a leader: a member that has just started
+	// has only the beginning of the record, which may lack blocks that are in force.
 	Problems []string
 
 	replaced chan struct{}
@@ -92,6 +93,9 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 		next.Problems = append(next.Problems, "the other servers don't get the blocks of its server.hcl: "+
 			strings.ReplaceAll(k.failure.Error(), "\n", " ")+"\nmend what the error names, and the server tries again")
 	}
+	if !k.hasCaughtUp {
+		next.Problems = nil
+	}
 	k.parsed = parsed
 	k.install(next)
 }
@@ -120,13 +124,10 @@ func (k *Keeper) install(next *InForce) {
 		replace(k.Receivers, next.Receivers)
 	}
 	for _, problem := range next.Problems {
-		if k.hasCaughtUp && !slices.Contains(k.logged, problem) {
+		if !slices.Contains(was.Problems, problem) {
 			why, remedy, _ := strings.Cut(problem, "\n")
 			k.Log.Warn("this server's configuration needs attention", "why", why, "remedy", remedy)
 		}
-	}
-	if k.hasCaughtUp {
-		k.logged = next.Problems
 	}
 }
 

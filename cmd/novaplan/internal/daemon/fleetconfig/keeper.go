@@ -57,8 +57,7 @@ type Keeper struct {
 	memory       memory
 	parsed       map[string]parsedBlock
 	hasCaughtUp  bool
-	logged       []string // the problems at the last look
-	failure      error    // of the last attempt to publish
+	failure      error // of the last attempt to publish
 	failingSince time.Time
 
 	archivesSince int64 // as in sinceFile; 0 if that hasn't been read

@@ -28,6 +28,8 @@ type fleet struct {
 	t       *testing.T
 	key     *seal.Key
 	isMuted atomic.Bool
+	// isBehind is set while the members have not caught up with a leader.
+	isBehind atomic.Bool
 }
 
 func newFleet(t *testing.T, level uint32) *fleet {
@@ -36,7 +38,7 @@ func newFleet(t *testing.T, level uint32) *fleet {
 	return f
 }
 
-func (f *fleet) IsCurrent() bool              { return true }
+func (f *fleet) IsCurrent() bool              { return !f.isBehind.Load() }
 func (f *fleet) IsAlone(context.Context) bool { return false }
 
 func (f *fleet) Publish(ctx context.Context, c *state.SetConfigBlock) error {
@@ -141,6 +143,23 @@ func TestEditsHoldForAllAndOldFilesDont(t *testing.T) {
 		if !slices.Equal(followed, []string{"one", "two", "one"}) {
 			t.Errorf("beta has followed %q", followed)
 		}
+	})
+}
+
+// A member that restarts has the record only up to the commit index that it stored last.
+func TestBlockIsNotTakenForRemovedBeforeTheMemberCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := newFleet(t, state.LevelDrift).start("alpha", follows("one"), seal.NewKey())
+		alpha.expect("one", "")
+		earlier := newFleet(t, state.LevelDrift)
+		earlier.isBehind.Store(true)
+		alpha.f = earlier
+		alpha.restart(follows("one"))
+		alpha.expect("", "")
+
+		earlier.isBehind.Store(false) // The block is really gone.
+		time.Sleep(catchUpInterval)
+		alpha.expect("", "was removed from the fleet")
 	})
 }
 
