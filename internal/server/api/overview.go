@@ -69,8 +69,8 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 
 // buildOverview builds a full overview from the record and the last observation.
 func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
-	st := h.Planner.State()
 	seen, reported := h.lastObserved()
+	st := h.Planner.State() // The record is read later, so that it has every operation that was observed.
 	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported)
 	hideObservationLag(s, st, time.Now())
 	s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, seen)))

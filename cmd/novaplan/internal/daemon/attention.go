@@ -18,7 +18,8 @@ func (s *server) attentionInput() (attention.Input, bool) {
 	if h == nil {
 		return attention.Input{}, false
 	}
-	return h.AttentionInput(s.node.State(), s.backend.LastObservation()), true
+	seen := s.backend.LastObservation() // The record is read later, so that it has every operation that was observed.
+	return h.AttentionInput(s.node.State(), seen), true
 }
 
 // describeServers implements api.Ports.Servers.
