@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -261,22 +262,15 @@ func (g *testCluster) others(but ...string) (ids []string) {
 // waitUntil polls until the condition holds.
 func (g *testCluster) waitUntil(what string, condition func() bool) {
 	g.t.Helper()
-	deadline := time.NewTimer(time.Minute)
-	defer deadline.Stop()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			for _, s := range g.members {
-				if s.node != nil {
-					g.t.Logf("%s: %s, %v, %+v", s.id, s.node.member.explainNoLeader(), s.node.Err(), s.node.servers())
-				}
-			}
-			g.t.Fatal("never: " + what)
+	if tooltest.Until(5*time.Millisecond, time.Minute, condition) {
+		return
+	}
+	for _, s := range g.members {
+		if s.node != nil {
+			g.t.Logf("%s: %s, %v, %+v", s.id, s.node.member.explainNoLeader(), s.node.Err(), s.node.servers())
 		}
 	}
+	g.t.Fatal("never: " + what)
 }
 
 // awaitSameState waits until members have applied what a leader has, and compares them byte for byte.

@@ -95,12 +95,12 @@ func (m *machine) run(script, want string) string {
 // await repeats a script until it succeeds.
 func (m *machine) await(script string) {
 	m.t.Helper()
-	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(300 * time.Millisecond) {
-		if out, err := m.try(script); err == nil {
-			return
-		} else if time.Now().After(end) {
-			m.t.Fatalf("%s: %v\n%s", script, err, out)
-		}
+	var out string
+	if err := tooltest.Retry(300*time.Millisecond, 3*time.Minute, func() (err error) {
+		out, err = m.try(script)
+		return err
+	}); err != nil {
+		m.t.Fatalf("%s: %v\n%s", script, err, out)
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/spec"
@@ -173,13 +172,10 @@ func serve(b testing.TB, conf string) {
 func awaitLeader(b testing.TB, c *client.Client) {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
-	for {
+	if err := tooltest.Retry(10*time.Millisecond, time.Minute, func() error {
 		_, err := c.Settings(ctx)
-		if err == nil {
-			return
-		}
-		if loop.Sleep(ctx, 10*time.Millisecond) != nil {
-			b.Fatal(err)
-		}
+		return err
+	}); err != nil {
+		b.Fatal(err)
 	}
 }

@@ -203,22 +203,14 @@ func (c *trio) in(t *testing.T) *trio {
 // until polls until the servers satisfy a condition.
 func (c *trio) until(what string, so func(context.Context) error) {
 	c.t.Helper()
-	ctx := within(c.t)
-	again := time.NewTicker(50 * time.Millisecond)
-	defer again.Stop()
-	for {
-		once, cancel := context.WithTimeout(ctx, 3*time.Second)
-		err := so(once)
-		cancel()
-		if err == nil {
-			return
+	c.retry(50*time.Millisecond, func() error {
+		ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
+		defer cancel()
+		if err := so(ctx); err != nil {
+			return fmt.Errorf("not so after %v: %s: %w", patience, what, err)
 		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			c.t.Fatalf("not so after %v: %s: %v", patience, what, err)
-		}
-	}
+		return nil
+	})
 }
 
 // healthy waits until all three vote, are healthy and have the whole record.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -83,18 +84,9 @@ func serve(f *fleet, settings string) *kept {
 // until polls until the server satisfies a condition.
 func (k *kept) until(what string, so func() bool) {
 	k.t.Helper()
-	patience := cmp.Or(k.patience, patience)
-	ctx, cancel := context.WithTimeout(k.t.Context(), patience)
-	defer cancel()
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
-	begun := time.Now()
-	for !so() {
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			k.t.Fatalf("not so after %v: %s\nhistory:\n%s", patience, what, strings.Join(k.history(), "\n"))
-		}
+	patience, begun := cmp.Or(k.patience, patience), time.Now()
+	if !tooltest.Until(200*time.Millisecond, patience, so) {
+		k.t.Fatalf("not so after %v: %s\nhistory:\n%s", patience, what, strings.Join(k.history(), "\n"))
 	}
 	k.t.Logf("%s after %v", what, time.Since(begun).Round(time.Second/10))
 }

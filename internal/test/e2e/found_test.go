@@ -3,12 +3,12 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -117,13 +117,7 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 // until polls until done returns true.
 func (f *fleet) until(done func() bool) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
-	for !done() {
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
-			f.t.Fatal("never")
-		}
+	if !tooltest.Until(500*time.Millisecond, patience, done) {
+		f.t.Fatal("never")
 	}
 }

@@ -236,10 +236,8 @@ func (m *team) want(format string, args ...any) {
 // download asks for images of the mirror, and waits until the server fetches them.
 func (m *team) download(kind string, begun func() bool) {
 	m.want(greedyImages, m.images, kind)
-	for ctx := within(m.t); !begun(); time.Sleep(50 * time.Millisecond) {
-		if ctx.Err() != nil {
-			m.t.Fatalf("the server doesn't fetch the %s images", kind)
-		}
+	if !tooltest.Until(50*time.Millisecond, patience, begun) {
+		m.t.Fatalf("the server doesn't fetch the %s images", kind)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/digitalocean/go-libvirt/socket/dialers"
 
 	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // hostPair is the part of a lab that one trial has to itself: two hosts, and a folder that they share.
@@ -62,14 +63,8 @@ func (f *fleet) must(err error) {
 // retry repeats try until it succeeds.
 func (f *fleet) retry(every time.Duration, try func() error) {
 	f.t.Helper()
-	ctx, again := within(f.t), time.NewTicker(every)
-	defer again.Stop()
-	for err := try(); err != nil; err = try() {
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			f.t.Fatal(err)
-		}
+	if err := tooltest.Retry(every, patience, try); err != nil {
+		f.t.Fatal(err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -22,11 +23,10 @@ func TestPanic(t *testing.T) {
 	counts := f.ticks(onShared)
 	in := f.instance(onShared)
 	f.lab.Type(in.HostName, in.Domain, "echo c >/proc/sysrq-trigger")
-	for began := time.Now(); !strings.Contains(f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain),
-		"crashed"); time.Sleep(200 * time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatalf("it is %s", f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain))
-		}
+	domainState := func() string { return f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain) }
+	hasCrashed := func() bool { return strings.Contains(domainState(), "crashed") }
+	if !tooltest.Until(200*time.Millisecond, patience, hasCrashed) {
+		t.Fatalf("it is %s", domainState())
 	}
 	if changes := f.plan().Changes; len(changes) != 1 || changes[0].Reason.Code != "found-crashed" {
 		t.Fatalf("%+v", changes)

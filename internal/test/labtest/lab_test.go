@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
@@ -326,15 +327,7 @@ func waitTick(ctx context.Context, t *testing.T, serial *Serial) Tick {
 
 func waitUntil(t *testing.T, condition func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	for !condition() {
-		select {
-		case <-ctx.Done():
-			t.Fatal("waited in vain")
-		case <-ticker.C:
-		}
+	if !tooltest.Until(pollInterval, patience, condition) {
+		t.Fatal("waited in vain")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
@@ -106,16 +107,8 @@ func wantError(t *testing.T, action string, err, sentinel error) {
 
 func eventually(t *testing.T, action string, done func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	for !done() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatalf("%s: never", action)
-		}
+	if !tooltest.Until(50*time.Millisecond, time.Minute, done) {
+		t.Fatalf("%s: never", action)
 	}
 }
 

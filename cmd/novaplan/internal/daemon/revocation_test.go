@@ -27,7 +27,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/forward"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
-	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
@@ -145,16 +144,8 @@ func (s *servers) client(r client.Remote) *client.Client {
 // until retries until there is no error.
 func (s *servers) until(what string, so func() error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
-	defer cancel()
-	for {
-		err := so()
-		if err == nil {
-			return
-		}
-		if loop.Sleep(ctx, 20*time.Millisecond) != nil {
-			s.t.Fatalf("it never came to this: %s: %v", what, err)
-		}
+	if err := tooltest.Retry(20*time.Millisecond, 2*time.Minute, so); err != nil {
+		s.t.Fatalf("it never came to this: %s: %v", what, err)
 	}
 }
 

@@ -91,10 +91,8 @@ func (s *site) refuses(line, why string) {
 
 func (s *site) await(what string, done func() bool) {
 	s.Helper()
-	for end := time.Now().Add(3 * time.Minute); !done(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.Fatalf("waited in vain until %s", what)
-		}
+	if !tooltest.Until(200*time.Millisecond, 3*time.Minute, done) {
+		s.Fatalf("waited in vain until %s", what)
 	}
 }
 

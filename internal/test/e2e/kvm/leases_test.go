@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 )
@@ -73,10 +74,8 @@ func (f *fleet) serve() (stop func()) {
 func (f fleet) await(what string, isDone func() bool) {
 	f.Helper()
 	f.Log(time.Now().Format(time.TimeOnly), "waiting for", what)
-	for end := time.Now().Add(patience); !isDone(); <-time.After(3 * time.Second) {
-		if time.Now().After(end) {
-			f.Fatalf("still waiting for %s:\n%s", what, f.run("status"))
-		}
+	if !tooltest.Until(3*time.Second, patience, isDone) {
+		f.Fatalf("still waiting for %s:\n%s", what, f.run("status"))
 	}
 }
 
