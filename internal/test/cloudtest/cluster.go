@@ -1,5 +1,5 @@
-// Package cloudtest runs a cluster of three novaplan servers for the tests of other people's clients: the real program,
-// with TLS and a secrets key, on simulated hosts. Begin at [Shared].
+// Package cloudtest runs a cluster of three novaplan servers for tests, above all those of other people's clients: the
+// real program, with TLS and a secrets key, on simulated hosts. Begin at [Shared].
 package cloudtest
 
 import (
@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,12 +35,14 @@ var Fleet string
 
 var members = []string{"alpha", "beta", "gamma"}
 
-// Cluster is three running servers.
+// Cluster is three servers, which are called alpha, beta and gamma.
 type Cluster struct {
 	Dir    string   // has the certificates, the servers' folders and logs, and the host stack in fleet/
 	URLs   []string // of the servers, without a path
 	CACert string   // the file that clients must trust
 	HTTP   *http.Client
+	// ServerBinary is the novaplan that StartServer runs. A test of an upgrade changes it between two starts.
+	ServerBinary string
 
 	binary  string
 	faults  string
@@ -77,13 +80,36 @@ func Main(m *testing.M) int {
 	return code
 }
 
-// Start returns a cluster for one test, with the given host stack.
+// Start returns a running cluster for one test, with the given host stack.
 func Start(t testing.TB, fleet string) *Cluster {
 	t.Helper()
 	tier.Require(t, tier.CI, "real servers")
 	c, err := start(fleet)
+	return keepForTest(t, c, err)
+}
+
+// New returns a cluster for one test that has no host stack, and whose servers the test starts. binary is the novaplan
+// to run.
+func New(t testing.TB, binary string) *Cluster {
+	t.Helper()
+	tier.Require(t, tier.CI, "real servers")
+	c, err := create(binary)
+	return keepForTest(t, c, err)
+}
+
+// keepForTest ends a cluster with its test, and shows the servers' logs if that has failed. err is the error of making
+// the cluster, and c may be nil if there is one.
+func keepForTest(t testing.TB, c *Cluster, err error) *Cluster {
+	t.Helper()
 	if c != nil {
-		t.Cleanup(c.stop)
+		t.Cleanup(func() {
+			for _, name := range members {
+				if log, err := os.ReadFile(filepath.Join(c.Dir, name+".log")); err == nil && t.Failed() {
+					t.Logf("the log of %s:\n%s", name, log)
+				}
+			}
+			c.stop()
+		})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -91,23 +117,29 @@ func Start(t testing.TB, fleet string) *Cluster {
 	return c
 }
 
+func create(binary string) (*Cluster, error) {
+	dir, err := os.MkdirTemp("", "cloud")
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{
+		Dir: dir, CACert: filepath.Join(dir, "ca.pem"), ServerBinary: binary, binary: binary,
+		servers: make([]*exec.Cmd, len(members)),
+	}
+	return c, c.configure()
+}
+
 func start(fleet string) (*Cluster, error) {
 	binary, err := tooltest.Binary()
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "cloud")
+	c, err := create(binary)
 	if err != nil {
-		return nil, err
-	}
-	c := &Cluster{Dir: dir, CACert: filepath.Join(dir, "ca.pem"), binary: binary, servers: make([]*exec.Cmd, 3)}
-	if err := c.configure(); err != nil {
 		return c, err
 	}
-	for i := range members {
-		if err := c.StartServer(i); err != nil {
-			return c, err
-		}
+	if err := c.StartServers(); err != nil {
+		return c, err
 	}
 	if err := poll(func() error {
 		out, err := c.Try("operator", "raft", "list-peers")
@@ -165,14 +197,24 @@ tls {
 }
 `
 
-// StartServer starts the server with an index, for the first time or after KillServer.
+// StartServers starts all servers, and doesn't wait for a leader.
+func (c *Cluster) StartServers() error {
+	for i := range members {
+		if err := c.StartServer(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// StartServer starts the server with an index, for the first time or after it has ended.
 func (c *Cluster) StartServer(i int) error {
 	log, err := os.OpenFile(filepath.Join(c.Dir, members[i]+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	server := exec.Command(c.binary, "server", "-config", members[i]+".hcl")
+	server := exec.Command(c.ServerBinary, "server", "-config", members[i]+".hcl")
 	server.Dir, server.Stderr, server.Env = c.Dir, log, []string{"HOME=" + c.Dir, "NOVAPLAN_SIM_FAULTS=" + c.faults}
 	endWithParent(server)
 	c.servers[i] = server
@@ -188,6 +230,16 @@ func (c *Cluster) KillServer(i int) {
 	c.servers[i] = nil
 }
 
+// StopServer ends a running server as systemd would, and returns an error unless it ends well.
+func (c *Cluster) StopServer(i int) error {
+	server := c.servers[i]
+	if err := server.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	c.servers[i] = nil
+	return server.Wait()
+}
+
 // RestartWithFaults restarts all servers, with faults of their simulated hosts in the language of package sim.
 func (c *Cluster) RestartWithFaults(t testing.TB, faults string) {
 	t.Helper()
@@ -195,10 +247,8 @@ func (c *Cluster) RestartWithFaults(t testing.TB, faults string) {
 	for i := range c.servers {
 		c.KillServer(i)
 	}
-	for i := range c.servers {
-		if err := c.StartServer(i); err != nil {
-			t.Fatal(err)
-		}
+	if err := c.StartServers(); err != nil {
+		t.Fatal(err)
 	}
 	for _, url := range c.URLs {
 		Eventually(t, func() error {
@@ -322,10 +372,4 @@ func Eventually(t testing.TB, try func() error) {
 	}
 }
 
-func poll(try func() error) error {
-	for end := time.Now().Add(patience); ; time.Sleep(25 * time.Millisecond) {
-		if err := try(); err == nil || time.Now().After(end) {
-			return err
-		}
-	}
-}
+func poll(try func() error) error { return tooltest.Retry(25*time.Millisecond, patience, try) }

@@ -7,8 +7,8 @@ import {setTimeout as sleep} from 'node:timers/promises';
 import {chromium} from 'playwright-core';
 
 const {DIR, MEMBERS, PROXY, CHROMIUM} = process.env;
-const members = MEMBERS.split(',').map((address) => `https://${address}`);
-const env = {PATH: process.env.PATH, TMPDIR: process.env.TMPDIR, HOME: DIR, NOVAPLAN_ADDR: `${DIR}/m0/sock`};
+const members = MEMBERS.split(',');
+const env = {PATH: process.env.PATH, TMPDIR: process.env.TMPDIR, HOME: DIR, NOVAPLAN_ADDR: `${DIR}/alpha/sock`};
 const run = (command) => execSync(command, {cwd: DIR, env, encoding: 'utf8', stdio: 'pipe'}).trim();
 
 async function eventually(attempt) {
