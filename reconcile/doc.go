@@ -4,16 +4,35 @@
 //   - [Controller.Plan] observes the hosts (package observe) and calls the planner.
 //   - [Controller.Approve] commits a plan to the record. [Controller.Offer] does so without a user, if the policy
 //     allows it.
-//   - [Controller.Run] executes the record's operations (packages operation and recovery).
-//   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images (packages sweep, trash and
-//     imagecache).
+//   - [Controller.Run] executes the record's operations (package operation).
+//   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images (package housekeeping).
 //   - [Controller.RunDriftController], [Controller.Takeover] and [Controller.Doctor] run the packages driftcontrol,
-//     takeover and doctor.
+//     remedy/takeover and doctor.
 //   - [Controller.Lead] runs all tasks of a leader (package task), in the server and in the simulation.
 //
 // The controller has no state that it can't afford to lose: everything that matters is in the record or on the hosts.
 // The record always comes first. An operation is started in the record, under this leader's epoch, before any host is
 // changed, and is finished in the record only after the hosts were read back.
+//
+// The name of each file here begins with its subject: plan, approve, offer, run, housekeeping, images, and so on. Most
+// files only connect the controller to one of the folders, which from the top down are:
+//
+//	driftcontrol  repairs differences without a user
+//	fencing       proves that a silent host is off
+//	site          shuts all guests down before a loss of power
+//	remedy        the commands that lead out of a freeze or a lost record
+//	housekeeping  deletes what is no longer needed
+//	doctor        checks how hosts are set up
+//	apistack      plans for OpenStack and EC2 clients
+//	extscheduler  asks an external scheduler
+//	observe       reads hosts, and judges whether a guest can move
+//	operation     the steps of each action
+//	transfer      copies disks that nothing writes to
+//	firmware      keeps UEFI variables and TPM state
+//	backup        the files of backups, and their tending
+//	dhcp          tells DHCP servers the guests' addresses
+//	disk          volumes, images and config drives, and the one gate that deletes
+//	hypervisor    the drivers
 //
 // DESIGN.md explains epochs and the accounting of disk space.
 package reconcile
