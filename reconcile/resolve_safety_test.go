@@ -140,9 +140,9 @@ func TestResolveStartsNoGuestWhileTheSiteIsDown(t *testing.T) {
 	})
 }
 
-// A migration deletes its source, and then the leader changes.
+// A migration deletes its source. The leader changes after the call has failed, or while it waits for the answer.
 func TestResolveKnowsOfAnEarlierLeadersDeletion(t *testing.T) {
-	for kind, effect := range map[sim.FaultKind]string{sim.Late: "copied into a new disk", sim.Delay: "asked to delete"} {
+	for _, kind := range []sim.FaultKind{sim.Late, sim.Delay} {
 		inLab(t, func(t *testing.T, l *lab) {
 			in := l.runningGuest()
 			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address})(l)
@@ -158,14 +158,12 @@ func TestResolveKnowsOfAnEarlierLeadersDeletion(t *testing.T) {
 				if source == nil {
 					t.Fatal(l.dump())
 				}
-				if want = l.contentOf(*source); !strings.Contains(strings.Join(source.Effects, " "), effect) {
+				if want = l.contentOf(*source); !strings.Contains(strings.Join(source.Effects, " "), "copied into a new disk") {
 					t.Errorf("%s: %q", kind, source.Effects)
 				}
 				l.resolve(in.Address, "kvm1")
 			})
-			if kind == sim.Late {
-				l.checkResolved(want, 0)
-			}
+			l.checkResolved(want, 0)
 		})
 	}
 }

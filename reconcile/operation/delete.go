@@ -122,11 +122,7 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 	if err := r.checkFileUnused(ctx, at); err != nil {
 		return err
 	}
-	err = batch.Delete(ctx, f)
-	if err != nil && isUnanswered(err) && r.op.Action == state.Migrate {
-		r.noteUnansweredDeletion(ctx, at)
-	}
-	return err
+	return r.sendDeletion(ctx, at, func() error { return batch.Delete(ctx, f) })
 }
 
 // mayHoldWrites reports whether a file may have data of the guest that no other file has.
@@ -152,8 +148,11 @@ func (r *Runner) trashFile(ctx context.Context, at disk.Ref, v hypervisor.Volume
 	return r.commitTrash(ctx, at, v, why)
 }
 
-// commitTrash is trashFile without a look at the host. A record that is too old for that leaves the file where it is.
+// commitTrash is trashFile without a look at the domain. A record that is too old for that leaves the file where it is.
 func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
+	if err := r.checkNoLateArrival(ctx, at); err != nil {
+		return err
+	}
 	if r.env.Record.State().Level < state.LevelIdentity {
 		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.Path(), r.hostName(at.Host), why))
 		return nil
@@ -173,12 +172,6 @@ func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volu
 		r.warn(fmt.Sprintf("%s on %s goes to the trash: %s", at.Path(), r.hostName(at.Host), why))
 	}
 	return err
-}
-
-// operationFile is a file as one operation knows it.
-type operationFile struct {
-	operation string
-	file      disk.Ref
 }
 
 // checkFileUnused fails if the instance's domain is active on the file's host and uses the file.

@@ -103,7 +103,7 @@ type Env struct {
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName
-	deleting  sync.Map // set of operationFile values whose deletion went unanswered
+	deleting  sync.Map // set of operationFile values whose deletion couldn't be committed; see sendDeletion
 	released  sync.Map // set of the steps with stepReleasedPrefix, that couldn't be committed; see canCommit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 	overdue   sync.Map // by overdueKey, the error of noteOverdue

@@ -128,7 +128,9 @@ func (r *Runner) createCopy(ctx context.Context, i int, to disk.Ref, like hyperv
 	switch {
 	case !r.isCommitted(journal.FileStep(journal.StepFree, i, token)):
 	case err == nil:
-		r.env.deleting.Delete(operationFile{r.op.ID, to}) // That deletion has had its effect.
+		if err := r.clearDoom(ctx, to); err != nil { // The name was free, so its deletion has had its effect.
+			return err
+		}
 		return r.commitStep(ctx, journal.FileStep(journal.StepMade, i, token))
 	case errors.Is(err, hypervisor.ErrExists):
 		return errors.Join(err, r.releaseName(ctx, i, token))

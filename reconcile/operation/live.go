@@ -452,17 +452,3 @@ func cleanSource(ctx context.Context, r *Runner) error {
 	}
 	return deleteOldFiles(ctx, r)
 }
-
-// checkNoLateDeletion freezes a guest that has arrived on a file which an undo has asked its host to delete. After a
-// restart of the controller that is forgotten, and only the trash protects the source's file.
-func (r *Runner) checkNoLateDeletion() error {
-	for _, d := range r.journal().DestDisks() {
-		_, sent := r.env.deleting.Load(operationFile{r.op.ID, r.refOf(r.op.To, d)})
-		if sent && r.journal().IsCopied(d) && d.Role != string(hypervisor.DiskConfig) {
-			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
-				"are kept, and only a restart of libvirt on %[3]s is sure to end that call",
-				ErrFrozen, r.inst.Address, r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
-		}
-	}
-	return nil
-}

@@ -26,23 +26,10 @@ type Prospect struct {
 	GivenUp []disk.Ref
 }
 
-// unansweredStep is the step that tells later leaders of an unanswered deletion.
-func unansweredStep(at disk.Ref) string {
-	return "unanswered deletion " + string(at.Host) + " " + at.Path()
-}
-
-// noteUnansweredDeletion remembers that a file may vanish at any time.
-func (r *Runner) noteUnansweredDeletion(ctx context.Context, at disk.Ref) {
-	r.env.deleting.Store(operationFile{r.op.ID, at}, true)
-	if step := unansweredStep(at); r.env.Record.State().Level >= state.LevelRealSize && !r.isCommitted(step) {
-		_ = r.commitStep(ctx, step) // Without the step, the file still counts as given up.
-	}
-}
-
 // addDeletions sets Doomed and GivenUp.
 func (p *Prospect) addDeletions(r *Runner) {
 	add := func(at disk.Ref, isGivenUp bool) {
-		if _, sent := r.env.deleting.Load(operationFile{r.op.ID, at}); sent || r.isCommitted(unansweredStep(at)) {
+		if r.isDoomed(at) {
 			p.Doomed = append(p.Doomed, at)
 		} else if isGivenUp {
 			p.GivenUp = append(p.GivenUp, at)

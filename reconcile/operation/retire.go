@@ -38,7 +38,7 @@ func (e deletionError) Unwrap() error {
 // The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
 // if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
 // however late. A guest that arrives earlier loses only its config drive, which can be restored. Without a
-// config drive among the files there is no fence; see checkNoLateDeletion.
+// config drive among the files there is no fence; see late_deletion.go.
 func (r *Runner) retire(ctx context.Context, files []journal.File) error {
 	if r.inst == nil {
 		r.inst = journal.LoneVolume(r.op)

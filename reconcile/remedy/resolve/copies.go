@@ -108,7 +108,7 @@ func (s *survey) collectCopies(ctx context.Context) {
 		for i, d := range c.used().Disks {
 			s.readFile(ctx, c.in.Hosted(d))
 			s.readFile(ctx, c.in.Hosted(c.in.Disks[i]))
-			if holdsData(d) && slices.Contains(s.prospect.Doomed, disk.At(c.in.Host, c.in.PoolOf(d), d.Path)) {
+			if holdsData(d) && s.isDoomed(c.in.Hosted(d)) {
 				c.merge(i, d)
 			}
 		}
@@ -124,6 +124,25 @@ func (s *survey) collectCopies(ctx context.Context) {
 			in: s.in, id: wire.NoCopy, origin: "go on without any of these", integrity: wire.CopyIncomplete,
 		})
 	}
+}
+
+// isDoomed reports whether a file exists, and a deletion of it may still take effect. After an interrupted resolve, the
+// operation that has sent the deletion is no longer open, and is the instance's last.
+func (s *survey) isDoomed(f state.HostedDisk) bool {
+	at := disk.At(f.Host, f.Pool, f.Disk.Path)
+	if s.files[f.Key()].missing {
+		return false
+	}
+	if s.op.ID != "" {
+		return slices.Contains(s.prospect.Doomed, at)
+	}
+	var last state.Operation
+	for _, op := range s.st.Operations.All() {
+		if op.Instance == s.in.Address && !op.Started.Before(last.Started) {
+			last = *op
+		}
+	}
+	return journal.StepsOf(last).MayBeDeleted(at)
 }
 
 // addResults adds the copies that the operation has made, and returns the one of its committed steps, or nil.
