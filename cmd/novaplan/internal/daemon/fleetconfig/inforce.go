@@ -84,6 +84,9 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 			next.add(p)
 		}
 	}
+	if !k.hasCaughtUp { // Those problems follow from a record that may lack its newest entries.
+		next.Problems = nil
+	}
 	next.Archive = k.adaptSchedule(next.Archive)
 	if err := k.file.SignersError(); err != nil {
 		next.Problems = append(next.Problems, fmt.Sprintf("it can't read its allowed_signers, so no key in that file "+
@@ -92,9 +95,6 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 	if k.failure != nil && time.Since(k.failingSince) > failureGrace {
 		next.Problems = append(next.Problems, "the other servers don't get the blocks of its server.hcl: "+
 			strings.ReplaceAll(k.failure.Error(), "\n", " ")+"\nmend what the error names, and the server tries again")
-	}
-	if !k.hasCaughtUp {
-		next.Problems = nil
 	}
 	k.parsed = parsed
 	k.install(next)
