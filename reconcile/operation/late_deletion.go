@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
@@ -41,6 +42,9 @@ func (r *Runner) sendDeletion(ctx context.Context, at disk.Ref, send func() erro
 		return err
 	}
 	err := send()
+	if isUnanswered(err) {
+		_ = r.commitFact(ctx, journal.UnansweredDeletionStep(at)) // Only a leader of an earlier release needs it.
+	}
 	isGoneForGood := err == nil && at.Host != r.op.To // At the destination, libvirt may create the file again.
 	if isGoneForGood || isUnanswered(err) || ctx.Err() != nil || len(r.journal().DeletionSteps(at)) > maxDeletionSteps {
 		return err
@@ -80,7 +84,9 @@ func (r *Runner) checkNoLateArrival(ctx context.Context, at disk.Ref) error {
 	for _, f := range r.journal().FilesWhere(func(f journal.File) bool {
 		return f.Ref == at || f.Attempt == doomed.Attempt && r.isFence(f.Ref)
 	}) {
-		if exists, _ := r.fileExists(ctx, f.Ref); !exists { // No migration begins in a pool that can't be read either.
+		// No migration begins in a pool that the host reports as unusable either. A read without an answer proves nothing.
+		exists, err := r.fileExists(ctx, f.Ref)
+		if !exists && (!isUnanswered(err) || errors.As(err, new(*hypervisor.PoolError))) {
 			return nil
 		}
 	}

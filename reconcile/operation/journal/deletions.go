@@ -12,20 +12,23 @@ import (
 const (
 	stepDeleting         = "deleting "            // The deletion is about to be sent.
 	stepDeletionAnswered = "deletion answered "   // No deletion is under way any more.
-	stepDeletionLost     = "unanswered deletion " // Earlier releases committed this after the call.
+	stepDeletionLost     = "unanswered deletion " // Earlier releases know only this, which follows the call.
 )
 
 func deletionSuffix(at disk.Ref) string { return " " + string(at.Host) + " " + at.Path() }
 
 // DeletingStep returns the step to commit before a file's deletion is sent. A number makes the step unique.
 func (j Journal) DeletingStep(at disk.Ref) string {
-	return fmt.Sprint(stepDeleting, len(j.Op.Steps), deletionSuffix(at))
+	return fmt.Sprint(stepDeleting, len(j.DeletionSteps(at)), deletionSuffix(at))
 }
 
 // DeletionAnsweredStep returns the step that takes a DeletingStep back.
 func (j Journal) DeletionAnsweredStep(at disk.Ref) string {
-	return fmt.Sprint(stepDeletionAnswered, len(j.Op.Steps), deletionSuffix(at))
+	return fmt.Sprint(stepDeletionAnswered, len(j.DeletionSteps(at)), deletionSuffix(at))
 }
+
+// UnansweredDeletionStep returns the step that tells an earlier release of a deletion without an answer.
+func UnansweredDeletionStep(at disk.Ref) string { return stepDeletionLost + deletionSuffix(at)[1:] }
 
 // MayBeDeleted reports whether a deletion of the file may have been sent, and is not known to have been answered.
 func (j Journal) MayBeDeleted(at disk.Ref) bool {
