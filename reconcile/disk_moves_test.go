@@ -185,8 +185,8 @@ func TestHostCopiesSparseRawDiskOfStoppedGuest(t *testing.T) {
 			l.apply()
 			l.setPower(spec.Stopped)
 			l.apply()
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
-			l.world.Inject(sim.Fault{Kind: kind, Method: "CopyVolume", Times: 1})
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DownloadVolume"})
+			l.world.Inject(sim.Fault{Kind: kind, Method: "SendVolume", Times: 1})
 			l.spec.Instances[0].Pool = "pool.vms"
 			l.apply()
 			l.checkConverged()

@@ -25,5 +25,6 @@ func (r SendRequest) IsLocal() bool { return r.Dest.URI == "" }
 type SendProgress struct {
 	Comparing   bool
 	Sampling    bool  // The comparison covers only samples, because the source's QEMU can't compare disks.
+	Uncompared  bool  // There is no comparison, because the host denies access to QEMU's monitor.
 	Done, Total int64 // bytes
 }

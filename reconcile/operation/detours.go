@@ -39,8 +39,11 @@ func DetourOf(st state.State, op *state.Operation) (why transfer.Detour) {
 			consider(from, shelved.Instance.Pool)
 		}
 	case op.Kind == state.FromBackup && op.Backup.Snapshot != nil && in != nil:
-		for _, p := range op.Backup.Snapshot.AllParts() {
-			consider(snapshotSource(op.Backup.Snapshot, p), in.Pool)
+		s := op.Backup.Snapshot
+		replaced, _ := s.AsBackup().Replacements(in, op.Backup.Disk) // Without them, the restore copies nothing.
+		for _, one := range replaced {
+			p, _ := s.Part(one.From.Name)
+			consider(snapshotSource(s, p), in.PoolOf(one.To.Disk))
 		}
 	case op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere:
 		for _, id := range op.Backup.IDs {

@@ -64,6 +64,7 @@ func (r *Runner) measureRoomBeside(
 		return other, pool.Available, nil
 	}
 	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return r.storageHostFor(ctx, r.inst.Host, p) }
-	needed, err = transfer.CopyBytes(ctx, open, r.inst, disks, pool.Available-other)
-	return needed + other, pool.Available, err
+	free = transfer.RoomForData(r.env.Record.State(), at.Pool, pool)
+	needed, err = transfer.CopyBytes(ctx, open, r.inst, disks, free-other)
+	return needed + other, free, err
 }

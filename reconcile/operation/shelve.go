@@ -117,7 +117,7 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 	r.images = nil
 	for _, image := range r.journal().DiskImages(tokens[len(tokens)-1]) {
 		at := disk.At(r.inst.Host, r.op.Pool, image.Path)
-		read, err := r.verifyCopy(ctx, at, image, r.digestsSince(state.LevelDrift))
+		read, err := r.verifyCopy(ctx, at, image, r.digestsLike(""))
 		if err != nil {
 			return err
 		}
@@ -126,9 +126,11 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 	return nil
 }
 
-// digestsLike returns the algorithm of a shelved image's digest. An image that a guest may have written to has none.
+// digestsLike returns the algorithm of a shelved image's digest. For an image without one, it returns the algorithm
+// for a new digest. Cloud clients compare their downloads of a server's image with its SHA-256.
 func (r *Runner) digestsLike(digest string) transfer.Algorithm {
-	if digest == "" {
+	_, isClients := r.env.Record.State().Objects.Get(string(r.op.Instance))
+	if digest == "" && !isClients {
 		return r.digestsSince(state.LevelDrift)
 	}
 	return transfer.AlgorithmOf(digest)

@@ -23,9 +23,10 @@ func (t *transfer) carry(ctx context.Context, files []File, i int, to disk.Ref) 
 		return t.relay(ctx, files[i], to)
 	}
 	from := files[i].At
-	err := t.send(ctx, files[i], to)
+	label := fmt.Sprint(to.Name, " ", len(t.Steps(stepSending))) // The record drops a step that it has already.
+	err := t.send(ctx, files[i], to, label)
 	if err == nil {
-		return t.Commit(ctx, stepSent+to.Name)
+		return t.Commit(ctx, stepSent+label)
 	}
 	t.Routes.Forget(from.Host, to.Host)
 	if !errors.Is(err, hypervisor.ErrRefused) { // After any other error, a copier may still write to the file.
@@ -47,7 +48,7 @@ func (t *transfer) rebase(f File) func(io.Reader) (io.Reader, error) {
 	return func(file io.Reader) (io.Reader, error) { return disk.Rebase(file, f.BackingPath, t.Backing) }
 }
 
-func (t *transfer) send(ctx context.Context, f File, to disk.Ref) (err error) {
+func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) (err error) {
 	failed := len(t.Steps(stepSending)) - len(t.Steps(stepSent))
 	if failed >= maxFailedSends {
 		return fmt.Errorf("%w: %d copies were begun in vain", hypervisor.ErrRefused, failed)
@@ -68,7 +69,7 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref) (err error) {
 		err = t.commitCopiers(ctx, f.At.Host, to.Host)
 	}
 	if err == nil {
-		err = t.Commit(ctx, stepSending+to.Name)
+		err = t.Commit(ctx, stepSending+label)
 	}
 	if err != nil {
 		return err

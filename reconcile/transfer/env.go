@@ -70,10 +70,14 @@ func (d Detour) Warning(name string) string {
 	return fmt.Sprintf("%s goes through the controller, because %s", name, d)
 }
 
-// copyProgress returns the callback for a host's copy and its comparison. It warns if that covers only samples.
+// copyProgress returns the callback for a host's copy and its comparison. It warns if that is incomplete.
 func (e *Env) copyProgress(verb, name string) func(hypervisor.SendProgress) {
 	var warned sync.Once
 	return func(now hypervisor.SendProgress) {
+		if now.Uncompared {
+			e.Warn("the copy of " + name + " isn't compared, because its host denies access to QEMU's monitor")
+			return
+		}
 		activity := verb
 		if now.Comparing {
 			activity = "comparing"

@@ -97,10 +97,17 @@ func (e *Env) freeBytes(ctx context.Context, at disk.Ref) (int64, error) {
 	if info.Capacity == 0 {
 		return math.MaxInt64, nil
 	}
-	if desired := e.State().Desired; desired != nil && desired.Spec.CephOf(at.Pool.Path) != nil {
-		return int64(float64(info.Available) / desired.Spec.CephOf(at.Pool.Path).Copies()), nil
+	return RoomForData(e.State(), at.Pool, info), nil
+}
+
+// RoomForData returns how much data fits into the free bytes of a pool. Ceph counts each of its replicas.
+func RoomForData(st state.State, pool hypervisor.Pool, info hypervisor.PoolInfo) int64 {
+	if st.Desired != nil {
+		if ceph := st.Desired.Spec.CephOf(pool.Path); ceph != nil {
+			return int64(float64(info.Available) / ceph.Copies())
+		}
 	}
-	return info.Available, nil
+	return info.Available
 }
 
 // OpenPool returns a connection to a host on which a pool is usable.
@@ -140,10 +147,11 @@ func CopyBytes(ctx context.Context, open OpenPool, in *state.Instance, disks []s
 // fullCopyBytes returns the file size of a fully allocated qcow2 copy of v, with its tables.
 func fullCopyBytes(v hypervisor.Volume) int64 { return v.Bytes + v.Bytes/4096 + mib }
 
-// measure adds up the data of files. No host can measure an instant snapshot, so that counts for nothing.
+// measure adds up the data of files. Any other volume counts for nothing: its host may know only its size, and a disk
+// that is mostly empty must not be refused for that.
 func measure(ctx context.Context, open OpenPool, files []File) (sum int64, err error) {
 	for _, f := range files {
-		if disk.IsInstant(f.At.Path()) {
+		if !disk.AreFiles(f.At.Pool) {
 			continue
 		}
 		bytes, err := measureChain(ctx, open, f.At, f.Volume)

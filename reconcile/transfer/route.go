@@ -78,7 +78,7 @@ type Detour string
 // The detours that Choose knows of.
 const (
 	NoFile     Detour = "hosts send only files to each other, and no logical volumes"
-	OldDigest Detour = "no host can compute the kind of checksum that is recorded for it"
+	OldDigest  Detour = "no host can compute the kind of checksum that is recorded for it"
 	OldRecord  Detour = "the record's feature level is too low for the hosts to copy it"
 	NoFileRoom Detour = "its files would need room on the system disk of the target's host"
 )
@@ -91,7 +91,11 @@ func Choose(f Facts) Route {
 	}
 	areFiles := f.From.IsFile && f.To.IsFile
 	fitsAsItIs := f.From.Format == f.To.Format && (f.Shape == Standalone || f.Shape == Overlay && areFiles)
-	if f.Reach != Apart && !(f.Exact && fitsAsItIs && areFiles) {
+	keepsBytes := f.Exact && fitsAsItIs && areFiles
+	if !f.MaySend && !f.Small && f.From.Format != disk.CopyFormat { // A raw file has nothing but its data.
+		keepsBytes = false
+	}
+	if f.Reach != Apart && !keepsBytes {
 		return Route{Convert: true}
 	}
 	var r Route

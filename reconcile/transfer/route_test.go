@@ -17,7 +17,7 @@ func allFacts() iter.Seq[Facts] {
 			f := Facts{
 				From: ends[next(3)], To: ends[next(3)], Reach: Reach(next(3)), Shape: Shape(next(5)),
 				OnHost: next(2) == 1, Exact: next(2) == 1, Small: next(2) == 1, MaySend: next(2) == 1, MayLoad: next(2) == 1,
-NeedsSHA256: next(2) == 1,
+				NeedsSHA256: next(2) == 1,
 			}
 			f.AtController = f.Shape == FullBackup || f.Shape == Increments
 			if (f.OnHost || f.AtController) && (f.Shape == Standalone || f.From == ends[0]) && !yield(f) {
@@ -105,10 +105,10 @@ func TestEveryRouteIsSparing(t *testing.T) {
 		if f.AtController && f.MayLoad && !f.To.IsFile {
 			check(!hasTemporaryFiles, "a backup must not fill a host's system disk")
 		}
-		if f.Exact && areFiles && f.From.Format == f.To.Format && f.Shape <= Overlay {
+		if f.Exact && areFiles && f.From.Format == "qcow2" && f.To.Format == "qcow2" && f.Shape <= Overlay {
 			check(r.KeepsBytes(), "snapshots and bitmaps inside the file must stay")
 		}
-		if r.Carrier == Send { // A refused send falls back to the relay in the middle of the route.
+		if r.Carrier == Send && f.Reach == Apart { // A refused send falls back to the relay in the middle of the route.
 			f.MaySend = false
 			relayed := Choose(f)
 			check(relayed.Carrier == Relay && relayed.Pack == r.Pack && relayed.Convert == r.Convert,

@@ -25,7 +25,7 @@ type bench struct {
 	Env
 	world           *sim.World
 	steps, warnings []string
-	samples         bool // The hosts compare only samples.
+	compared        hypervisor.SendProgress // how the hosts say that they have compared
 }
 
 func newBench(t *testing.T) *bench {
@@ -51,7 +51,12 @@ func newBench(t *testing.T) *bench {
 			}
 			return err
 		},
-		Commit: func(_ context.Context, step string) error { b.steps = append(b.steps, step); return nil },
+		Commit: func(_ context.Context, step string) error {
+			if !slices.Contains(b.steps, step) { // like the record
+				b.steps = append(b.steps, step)
+			}
+			return nil
+		},
 		Steps: func(prefixes ...string) (all []string) {
 			for _, step := range b.steps {
 				if rest, ok := strings.CutPrefix(step, prefixes[0]); ok {
@@ -72,7 +77,7 @@ func (b *bench) Find(_ context.Context, _, to spec.Address) (hypervisor.SendRequ
 
 func (b *bench) Forget(_, _ spec.Address) {}
 
-// samplingHost reports what a host without QEMU's quorum driver does, if its bench says so.
+// samplingHost ends each copy with the report that its bench has.
 type samplingHost struct {
 	hypervisor.Host
 	b *bench
@@ -81,14 +86,14 @@ type samplingHost struct {
 func (h samplingHost) CopyVolume(
 	ctx context.Context, uuid string, c hypervisor.VolumeCopy, progress func(hypervisor.SendProgress),
 ) error {
-	defer progress(hypervisor.SendProgress{Comparing: true, Sampling: h.b.samples && c.Bytes > 0})
+	defer progress(h.b.compared)
 	return h.Host.CopyVolume(ctx, uuid, c, progress)
 }
 
 func (h samplingHost) SendVolume(
 	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
-	defer progress(hypervisor.SendProgress{Comparing: true, Sampling: h.b.samples})
+	defer progress(h.b.compared)
 	return h.Host.SendVolume(ctx, uuid, req, progress)
 }
 
@@ -132,12 +137,33 @@ func TestEveryCopyOnHostsWarnsOfSamples(t *testing.T) {
 		for _, exact := range []bool{false, true} {
 			b := newBench(t)
 			req := b.request(host, folder)
-			b.samples, req.Exact = true, exact
+			b.compared.Sampling, req.Exact = true, exact
 			if err := b.Run(t.Context(), req); err != nil {
 				t.Fatal(err)
 			}
 			b.wantWarning("only samples of the copy of source are compared")
 		}
+	}
+}
+
+func TestCopyWithoutComparisonWarns(t *testing.T) {
+	b := newBench(t)
+	b.compared.Uncompared = true
+	if err := b.Run(t.Context(), b.request("host.a", folder)); err != nil {
+		t.Fatal(err)
+	}
+	b.wantWarning("the copy of source isn't compared")
+}
+
+func TestLargeLogicalVolumeIsNotTakenForFull(t *testing.T) {
+	b := newBench(t)
+	req, at := b.request("host.a", folder), disk.Named("host.a", group, "large")
+	if err := b.Create(t.Context(), at, hypervisor.Volume{Format: "raw", Bytes: 4 * mib}); err != nil {
+		t.Fatal(err)
+	}
+	req.From = Volume(at, hypervisor.Volume{Format: "raw", Bytes: 1 << 50})
+	if err := (&transfer{Env: &b.Env, Request: req, route: Choose(req.facts())}).checkRoom(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -154,13 +180,15 @@ func TestRefusedSendIsRelayed(t *testing.T) {
 	}
 }
 
-// A copier may still write to the target of such a send, so only a later try, with another name, may relay.
+// A copier may still write to the target of such a send, so only a later try may relay.
 func TestUnansweredSendsAreGivenUp(t *testing.T) {
 	b := newBench(t)
 	b.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume", Err: hypervisor.ErrUnknown})
 	for try := range maxFailedSends + 1 {
 		req := b.request("host.b", folder)
-		req.To.Name += strings.Repeat("x", try)
+		if try > 0 { // An adopted disk has the same name in each try.
+			req.Create = nil
+		}
 		if err := b.Run(t.Context(), req); errors.Is(err, hypervisor.ErrUnknown) != (try < maxFailedSends) {
 			t.Fatalf("try %d: %v", try, err)
 		}

@@ -18,8 +18,8 @@ import (
 const (
 	stepWriting = "converting " // and a storedRef: a host may be writing to that volume, or it is a temporary file
 	stepCopier  = "copier "     // and a UUID and a host, which may have a copier that reads or sends a file
-	stepSending = "passing "    // and the name of a file that the hosts are about to fill
-	stepSent    = "passed "     // and that name: the file is complete
+	stepSending = "passing "    // and the name of a file that the hosts are about to fill, and a number
+	stepSent    = "passed "     // and the same text: the file is complete
 )
 
 // storedRef is a disk.Ref in JSON.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // compress uses QEMU's monitor, because no job of libvirt compresses. The copier's disks only give it access.
@@ -57,6 +58,10 @@ func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource)
 	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		monitor := copierMonitor(rpc, dom)
 		nodes, err := monitor.CopierNodes(len(disks))
+		if _, answered := reply.From(err); answered && isRefusal(err) { // Samples would need the monitor too.
+			c.progress(hypervisor.SendProgress{Uncompared: true})
+			return nil
+		}
 		if err != nil {
 			return err
 		}

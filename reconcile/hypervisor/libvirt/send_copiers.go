@@ -129,6 +129,7 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to sendTarge
 	preparing := preparationDeadline(length)
 	s.busyUntil.Store(preparing)
 	defer s.busyUntil.Store(nil)
+	var zeroed uint64
 	err = pollJob(ctx, func() (bool, error) {
 		found, _, _, done, total, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
 		if err != nil {
@@ -139,6 +140,9 @@ func (s *sending) mirror(ctx context.Context, dom golibvirt.Domain, to sendTarge
 		}
 		if done > 0 {
 			s.busyUntil.CompareAndSwap(preparing, nil)
+		} else if _, _, allocated, err := s.dest.rpc.StorageVolGetInfo(s.to); err == nil && allocated > zeroed {
+			zeroed = allocated // A file system that can't punch holes, such as NFS 3, gets real zeros first.
+			s.advances.Add(1)
 		}
 		if total > 1 && done+1 >= total { // libvirt holds the last byte back until the mirror is ready.
 			s.busyUntil.CompareAndSwap(nil, new(time.Now().Add(s.h.opts.stretch(flushPatience))))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -13,7 +14,7 @@ import (
 // SendVolume copies a volume to a peer, or within the host. Like the real copy, it advances only while its caller
 // is connected to both hosts.
 func (c *conn) SendVolume(
-	ctx context.Context, _ string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
+	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
 	const method = "SendVolume"
 	admitted := c.admitTransfer(ctx, method)
@@ -23,7 +24,7 @@ func (c *conn) SendVolume(
 	if !req.FromPool.Type().Traits().Files || !req.ToPool.Type().Traits().Files {
 		return c.wrapError(method, fmt.Errorf("%w: only files are sent from host to host", hypervisor.ErrRefused))
 	}
-	dest := c.withoutFaults()
+	dest, isSparse := c.withoutFaults(), false
 	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
 		if !req.IsLocal() {
 			peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
@@ -36,6 +37,7 @@ func (c *conn) SendVolume(
 		if err != nil {
 			return nil, err
 		}
+		isSparse = req.IsLocal() && f.Format == "raw" && f.Size == 0
 		return f.reader(req.From)
 	})
 	if err != nil {
@@ -49,13 +51,23 @@ func (c *conn) SendVolume(
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err = dest.UploadCompared(ctx, req.ToPool, req.To, content, from.size, func(done int64) {
+	report := func(now hypervisor.SendProgress) {
 		if c.sleep(ctx, method, admitted.cut, 0) != nil {
 			cancel()
 		} else if progress != nil {
-			progress(hypervisor.SendProgress{Done: done, Total: from.size})
+			progress(now)
 		}
-	})
+	}
+	if isSparse { // Its holes take neither time nor room.
+		err = dest.CopyVolume(ctx, uuid, hypervisor.VolumeCopy{
+			From: hypervisor.Content{Path: path.Join(req.FromPool.Path, req.From), Format: "raw"},
+			To:   hypervisor.Content{Path: path.Join(req.ToPool.Path, req.To), Format: "raw"},
+		}, report)
+	} else {
+		err = dest.UploadCompared(ctx, req.ToPool, req.To, content, from.size, func(done int64) {
+			report(hypervisor.SendProgress{Done: done, Total: from.size})
+		})
+	}
 	switch {
 	case errors.Is(err, hypervisor.ErrUnknown), errors.Is(err, hypervisor.ErrUnreachable):
 		return c.unknownOutcome(method, err.Error())
