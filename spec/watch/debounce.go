@@ -152,7 +152,7 @@ func (d *debouncer) drainHints() bool {
 	}
 }
 
-// queueIfChanged queues a Folder if the scan differs from the last delivery, or follows a save that Again asked for.
+// queueIfChanged queues a Folder if the scan differs from the last delivery, or follows a save that AgainOr asked for.
 func (d *debouncer) queueIfChanged(found scanResult) {
 	saved := d.again != nil && found.fingerprint != d.deliveredFingerprint
 	if d.deliveredSums != nil && maps.Equal(found.sums, d.deliveredSums) && !saved {
@@ -163,7 +163,7 @@ func (d *debouncer) queueIfChanged(found scanResult) {
 		d.lastHint = time.Now()
 	}
 	d.nextScan = found
-	d.next = &Folder{Dir: d.w.dir, Files: found.files, Digest: digestOf(found.sums), Git: d.sawGit, Changed: d.lastHint}
+	d.next = &Folder{Dir: d.w.dir, Files: found.files, Git: d.sawGit, Changed: d.lastHint}
 }
 
 // markDelivered notes that the consumer received the queued folder.
@@ -172,7 +172,7 @@ func (d *debouncer) markDelivered() {
 	d.next, d.sawGit, d.again = nil, false, nil
 }
 
-// applyRequests applies the pending calls of Include and Again, and reports whether a scan is needed.
+// applyRequests applies the pending calls of Include and AgainOr, and reports whether a scan is needed.
 func (d *debouncer) applyRequests() bool {
 	included, again := d.w.takeRequests()
 	if again != nil {

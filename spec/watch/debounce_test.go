@@ -297,15 +297,15 @@ func TestChangeBeforeIncludeIsSeen(t *testing.T) {
 func TestAgainDeliversTheNextSave(t *testing.T) {
 	runScript(t, Options{}, contents{"a": "1"}, func(s *script) {
 		s.expect(0, contents{"a": "1"})
-		s.Again()
+		s.AgainOr(func() bool { return false })
 		s.expectNothing(time.Minute)
 		s.save("a", "1")
 		s.expect(time.Minute+200*ms, contents{"a": "1"})
 		s.save("a", "1")
 		s.expectNothing(time.Minute)
-		s.save("a", "1") // a save before the call to Again counts too
+		s.save("a", "1") // a save before the call to AgainOr counts too
 		s.advance(time.Second)
-		s.Again()
+		s.AgainOr(func() bool { return false })
 		s.expect(121400*ms, contents{"a": "1"})
 	})
 }
@@ -323,21 +323,6 @@ func TestHintsAreCoalesced(t *testing.T) {
 			t.Errorf("%d looks", n)
 		}
 	})
-}
-
-func TestDigestFollowsContentOnly(t *testing.T) {
-	a := map[string]Sum{"x": SumOf([]byte("1")), "y": SumOf([]byte("2"))}
-	b := maps.Clone(a)
-	if digestOf(a) != digestOf(b) {
-		t.Error("equal contents have two digests")
-	}
-	b["y"] = SumOf([]byte("3"))
-	if digestOf(a) == digestOf(b) {
-		t.Error("different contents have one digest")
-	}
-	if digestOf(map[string]Sum{"xy": a["x"]}) == digestOf(map[string]Sum{"x": a["x"]}) {
-		t.Error("different names have one digest")
-	}
 }
 
 func TestAgainOrDeliversWithoutASave(t *testing.T) {

@@ -237,7 +237,6 @@ func TestIncludedFileAndFolder(t *testing.T) {
 		seen[path] = SumAt(path)
 	}
 	s.w.Include(seen)
-	digests := map[Sum]bool{}
 	for _, change := range []func(){
 		func() { write(t, s.path("a.hcl"), "x") },
 		func() { write(t, template, "two") },
@@ -246,10 +245,7 @@ func TestIncludedFileAndFolder(t *testing.T) {
 		func() { must(t, os.RemoveAll(keys)) },
 	} {
 		change()
-		digests[s.next().Digest] = true
-	}
-	if len(digests) < 5 {
-		t.Errorf("%d digests of 5 contents", len(digests))
+		s.next() // fails unless the change is delivered
 	}
 }
 

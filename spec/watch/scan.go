@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,15 +47,6 @@ func SumAt(path string) Sum {
 		return SumOf(content)
 	}
 	return s
-}
-
-func digestOf(sums map[string]Sum) Sum {
-	h := sha256.New()
-	for _, path := range slices.Sorted(maps.Keys(sums)) {
-		s := sums[path]
-		fmt.Fprintf(h, "%d %s %x\n", len(path), path, s[:])
-	}
-	return Sum(h.Sum(nil))
 }
 
 // scanResult is the result of one scan.

@@ -54,8 +54,6 @@ func (o Options) withDefaults() Options {
 type Folder struct {
 	Dir   string            // absolute
 	Files map[string][]byte // contents of the matching files, by name
-	// Digest covers Files and all included paths.
-	Digest Sum
 	// Git is set if git was active since the previous delivery. Files that git wrote are complete.
 	Git bool
 	// Changed is the time at which the latest change in this delivery was noticed.
@@ -98,10 +96,8 @@ func (w *Watcher) Include(seen map[string]Sum) {
 	w.wake()
 }
 
-// Again requests a delivery at the next save of any watched file, even if its content stays the same.
-func (w *Watcher) Again() { w.AgainOr(func() bool { return false }) }
-
-// AgainOr is like Again, but doesn't wait for a save once ready reports true. Run calls ready at each poll.
+// AgainOr requests a delivery at the next save of any watched file, even if its content stays the same. The delivery
+// doesn't wait for a save once ready reports true. Run calls ready at each poll.
 func (w *Watcher) AgainOr(ready func() bool) {
 	w.mu.Lock()
 	w.again = ready

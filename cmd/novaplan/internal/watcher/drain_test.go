@@ -90,9 +90,7 @@ func (b *harness) watch(auto string) {
 // save delivers b.spec as the directory's new content.
 func (b *harness) save() {
 	b.saves++
-	b.folders <- watch.Folder{
-		Files: map[string][]byte{"f.np.hcl": fmt.Append(nil, b.saves)}, Digest: watch.SumOf(fmt.Append(nil, b.saves)),
-	}
+	b.folders <- watch.Folder{Files: map[string][]byte{"f.np.hcl": fmt.Append(nil, b.saves)}}
 }
 
 func (b *harness) advance(d time.Duration) {
