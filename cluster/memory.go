@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Memory is the record without a folder: for tests, simulation and what-if. It has the methods of Node,
+// Memory is the record without a folder: for tests, simulation and what-if. It proposes and waits like Node,
 // leads from the start, in term 1, and encodes every command as a log would. It is safe for
 // concurrent use.
 type Memory struct {
@@ -19,7 +19,6 @@ type Memory struct {
 	mu    sync.Mutex
 	term  uint64
 	index uint64
-	lost  chan struct{}
 	down  chan struct{}
 	err   error
 }
@@ -40,7 +39,7 @@ func NewMemory(mode state.Mode) *Memory {
 func NewMemoryFrom(st state.State, now func() time.Time) *Memory {
 	return &Memory{
 		record: newRecord(st), clock: clock{now: now},
-		term: st.Term + 1, index: st.Index, lost: make(chan struct{}), down: make(chan struct{}),
+		term: st.Term + 1, index: st.Index, down: make(chan struct{}),
 	}
 }
 
@@ -87,19 +86,10 @@ func (m *Memory) Wait(ctx context.Context, index uint64) error {
 	return m.wait(ctx, index, m.down, m.Err)
 }
 
-// Leadership returns the current term and a channel that Depose or Close closes. It never waits.
-func (m *Memory) Leadership(context.Context) (term uint64, lost <-chan struct{}, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.term, m.lost, m.err
-}
-
 // Depose ends this leadership and begins the next, as if another member had led in between.
 func (m *Memory) Depose() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	close(m.lost)
-	m.lost = make(chan struct{})
 	m.term += 2
 }
 
@@ -110,9 +100,6 @@ func (m *Memory) Term() uint64 {
 	return m.term
 }
 
-// Down returns a channel that Close closes.
-func (m *Memory) Down() <-chan struct{} { return m.down }
-
 // Err returns ErrClosed after Close, and nil before.
 func (m *Memory) Err() error {
 	m.mu.Lock()
@@ -120,13 +107,12 @@ func (m *Memory) Err() error {
 	return m.err
 }
 
-// Close ends the leadership and makes further proposals fail.
+// Close makes further proposals fail.
 func (m *Memory) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err == nil {
 		m.err = ErrClosed
-		close(m.lost)
 		close(m.down)
 	}
 	return nil

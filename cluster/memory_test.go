@@ -50,19 +50,14 @@ func TestNodeAndMemoryAgree(t *testing.T) {
 
 func TestMemoryDepose(t *testing.T) {
 	m := NewMemory(state.Sim)
-	term, lost, err := m.Leadership(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	term := m.Term()
 	m.Depose()
-	<-lost
 	if m.Term() <= term {
 		t.Errorf("term %d after %d", m.Term(), term)
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	<-m.Down()
 	if _, err := m.Propose(t.Context(), inventory(1)); !errors.Is(err, ErrClosed) {
 		t.Errorf("propose after close: %v", err)
 	}

@@ -2,7 +2,7 @@
 // this directory:
 //
 //   - [Controller.Plan] observes the hosts (package observe) and calls the planner.
-//   - [Controller.Approve] commits a plan to the record. [Controller.Offer] does so without a user, if the policy
+//   - [Controller.Approve] commits a plan to the record. An offered spec is committed without a user, if the policy
 //     allows it.
 //   - [Controller.Run] executes the record's operations (package operation).
 //   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images (package housekeeping).

@@ -16,18 +16,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Offer decides about an unapproved spec. It approves the spec if policy allows that, and otherwise submits it as a
-// pending plan. A spec of which no part can be applied is refused.
-func (c *Controller) Offer(
-	ctx context.Context, o driftcontrol.Offer, policy planner.Policy,
-) (driftcontrol.Decision, error) {
-	return c.decideOffer(ctx, o, func() (planner.Policy, string) { return policy, "" }, nil)
-}
-
 // offerTries is how often a plan is computed for an offer before the decision fails.
 const offerTries = 5
 
-// decideOffer implements Offer and driftcontrol.Actions.DecideOffer. meter may be nil.
+// decideOffer decides about an unapproved spec, for driftcontrol.Actions.DecideOffer. It approves the spec if the
+// policy allows that, and otherwise submits it as a pending plan. A spec of which no part can be applied is refused.
+// meter may be nil.
 func (c *Controller) decideOffer(
 	ctx context.Context, o driftcontrol.Offer, terms driftcontrol.TermsFunc, meter driftcontrol.Meter,
 ) (out driftcontrol.Decision, err error) {

@@ -20,7 +20,6 @@ const (
 // Tries counts the consecutive attempts at one task that had no lasting success.
 type Tries struct {
 	N    int       // the number of attempts
-	Last time.Time // when the last one ended
 	Next time.Time // the earliest time for the next one
 	// Error is that of the last one, or "" if it succeeded.
 	Error string
@@ -175,7 +174,7 @@ func consecutiveTries(ops []*state.Operation) Tries {
 			t.N = 0
 		}
 		t.N++
-		t.Last, t.Error = op.Ended, op.Error
+		t.Error = op.Error
 		t.Next = op.Ended.Add(backoff(t.N))
 	}
 	if t.N == 0 {

@@ -16,9 +16,8 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 )
 
-// Record is the record as any member has it.
+// Record announces changes of the record on any member.
 type Record interface {
-	State() state.State
 	// Changes returns a channel that is closed when the state changes.
 	Changes() <-chan struct{}
 }

@@ -16,9 +16,8 @@ import (
 // Sizer determines the size of images without fetching them. It writes nothing and is safe for concurrent use.
 type Sizer struct {
 	// Dir is the folder of a Store whose downloads are checked first. It need not exist.
-	Dir    string
-	Client *http.Client  // nil: http.DefaultClient
-	Wait   time.Duration // timeout for a server's response; 0 is 3 s
+	Dir  string
+	Wait time.Duration // timeout for a server's response; 0 is 3 s
 	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
 	Open func(spec.Secret) (string, error)
 
@@ -101,12 +100,9 @@ func sizeOfFile(path string) (int64, error) {
 
 // requestSize sends one HEAD request.
 func (s *Sizer) requestSize(ctx context.Context, url string) (int64, error) {
-	wait, client := s.Wait, s.Client
+	wait := s.Wait
 	if wait == 0 {
 		wait = sizeTimeout
-	}
-	if client == nil {
-		client = http.DefaultClient
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, errors.New("the server doesn't answer"))
 	defer cancel()
@@ -115,7 +111,7 @@ func (s *Sizer) requestSize(ctx context.Context, url string) (int64, error) {
 		return 0, err
 	}
 	req.Header.Set("Accept-Encoding", "identity") // ask for the file's size, not that of a transfer encoding
-	resp, err := client.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, requestError(ctx, err)
 	}

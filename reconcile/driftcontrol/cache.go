@@ -21,13 +21,13 @@ type diskCache struct {
 // maxCacheAge is how long data gathered from all instances is reused while the record keeps changing.
 const maxCacheAge = 5 * time.Second
 
-func (r *diskCache) lookup(st state.State) (func(spec.Address, spec.Pool) map[string]bool, state.State) {
+func (r *diskCache) lookup(st state.State) func(spec.Address, spec.Pool) map[string]bool {
 	if r.files == nil || r.st.LastEvent != st.LastEvent && time.Since(r.at) > maxCacheAge {
 		r.st, r.at, r.files, r.cpus = st, time.Now(), observe.RecordedDisks(st), sync.OnceValue(func() []string {
 			return observe.RecordedCPUs(st)
 		})
 	}
-	return r.files, r.st
+	return r.files
 }
 
 // addressCache caches the address of each instance by UUID. It is rebuilt like diskCache.

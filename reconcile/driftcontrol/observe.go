@@ -152,7 +152,7 @@ func (c *driftController) newRequest(h *watchedHost, now time.Time) (request obs
 	request = c.template.get(c.env.Observer, st)
 	request.Hosts, request.Brief, request.Adoptions = []*spec.Host{h.spec}, brief, request.Adoptions.In(st)
 	request.Background, request.FullRound = true, intervalsPerFullRound*c.opts.Interval
-	request.Disks, _ = c.disks.lookup(st)
+	request.Disks = c.disks.lookup(st)
 	if !brief {
 		request.CPUs = c.disks.cpus()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 )
 
-// The error codes, which package wire defines and documents.
+// The error codes that this package uses. Package wire defines and documents all codes.
 const (
 	CodeInvalid      = wire.CodeInvalid
 	CodeNotFound     = wire.CodeNotFound
@@ -21,20 +21,15 @@ const (
 	CodeRefused      = wire.CodeRefused
 	CodeOverQuota    = wire.CodeOverQuota
 	CodeStale        = wire.CodeStale
-	CodeConflict     = wire.CodeConflict
 	CodeNoKey        = wire.CodeNoKey
 	CodeOldMember    = wire.CodeOldMember
 	CodeUnauthorized = wire.CodeUnauthorized
 	CodeForbidden    = wire.CodeForbidden
 	CodeWrongMethod  = wire.CodeWrongMethod
 	CodeTooMany      = wire.CodeTooMany
-	CodeTooLarge     = wire.CodeTooLarge
-	CodeTooSlow      = wire.CodeTooSlow
-	CodeOverloaded   = wire.CodeOverloaded
 	CodeNoLeader     = wire.CodeNoLeader
 	CodeUnavailable  = wire.CodeUnavailable
 	CodeCompacted    = wire.CodeCompacted
-	CodeCanceled     = wire.CodeCanceled
 	CodeFailed       = wire.CodeFailed
 	CodeBug          = wire.CodeBug
 )

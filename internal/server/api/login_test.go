@@ -212,7 +212,7 @@ func TestSignOnWithAHangingProvider(t *testing.T) {
 			ended <- err
 		})
 	}
-	if err := <-ended; api.AsError(err).Code != api.CodeOverloaded {
+	if err := <-ended; api.AsError(err).Code != wire.CodeOverloaded {
 		t.Errorf("one login too many: %v", err)
 	}
 	newCookieClient(t, h.server).logIn(wire.SessionRequest{Token: h.tokens[state.Viewer]})

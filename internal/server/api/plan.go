@@ -188,6 +188,3 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 	sc.Explanation(st, e)
 	return respond(e)
 }
-
-// Options validates the options of a request and converts them for the planner.
-func Options(o wire.Options) (planner.Options, error) { return parsePlanOptions(o) }

@@ -83,12 +83,12 @@ func TestRefusalsAreTheSameEverywhere(t *testing.T) {
 		status           int
 		code             string
 	}{
-		{"many bytes", "/v1/seal", long, 413, api.CodeTooLarge},
-		{"many values", "/v1/seal", `{"texts":[` + strings.Repeat(`"",`, 50_000) + `""]}`, 413, api.CodeTooLarge},
-		{"a chunk that expands", "/v1/plan", zeros(1, 8<<20), 413, api.CodeTooLarge},
-		{"many that expand", "/v1/status", zeros(100, 200<<10), 413, api.CodeTooLarge},
-		{"many instances", "/v1/plan", planBody(h.encoded(fleet(3000, ""))), 413, api.CodeTooLarge},
-		{"much that instances share", "/v1/plan", planBody(h.encoded(shared)), 413, api.CodeTooLarge},
+		{"many bytes", "/v1/seal", long, 413, wire.CodeTooLarge},
+		{"many values", "/v1/seal", `{"texts":[` + strings.Repeat(`"",`, 50_000) + `""]}`, 413, wire.CodeTooLarge},
+		{"a chunk that expands", "/v1/plan", zeros(1, 8<<20), 413, wire.CodeTooLarge},
+		{"many that expand", "/v1/status", zeros(100, 200<<10), 413, wire.CodeTooLarge},
+		{"many instances", "/v1/plan", planBody(h.encoded(fleet(3000, ""))), 413, wire.CodeTooLarge},
+		{"much that instances share", "/v1/plan", planBody(h.encoded(shared)), 413, wire.CodeTooLarge},
 		{"forbidden", "/v1/apply", long, 403, api.CodeForbidden},
 		{"no body", "/v1/plan", "", 422, api.CodeInvalid},
 		{"what fits", "/v1/plan", planBody(h.encoded(fleet(3, ""))), 200, ""},

@@ -72,7 +72,7 @@ func TestAskActions(t *testing.T) {
 		}
 	}
 	for _, a := range append(described, "explode") {
-		_, err := api.Options(wire.Options{Asks: []wire.Ask{{Action: a, Instance: "instance.a"}}})
+		_, err := api.ParsePlanOptions(wire.Options{Asks: []wire.Ask{{Action: a, Instance: "instance.a"}}})
 		if (err == nil) != (a != "explode") {
 			t.Errorf("%s: %v", a, err)
 		}

@@ -47,7 +47,7 @@ func TestWhatIfFromTheRecord(t *testing.T) {
 		`"host.kvm9","mode":"drain"`: api.CodeNotFound, `"host.kvm1","mode":"fenced"`: api.CodeInvalid,
 		`"host.kvm1","count":2`: api.CodeInvalid, `"instance.vm[0]","count":2`: api.CodeInvalid,
 		`"instance.vm"`: api.CodeInvalid, `"instance.vm","count":-1`: api.CodeInvalid,
-		`"instance.vm","count":100001`: api.CodeInvalid, `"instance.vm","count":100000`: api.CodeTooLarge,
+		`"instance.vm","count":100001`: api.CodeInvalid, `"instance.vm","count":100000`: wire.CodeTooLarge,
 	} {
 		_, text := h.raw(state.Viewer, "POST", "/v1/whatif", `{"address":`+body+"}", nil)
 		if !strings.Contains(text, `"code":"`+want) {

@@ -98,7 +98,7 @@ func readDisk(n *node, files map[string]*node) (Disk, error) {
 	if f == nil || f.attr("href") == "" {
 		return d, fmt.Errorf("the OVF names no file for the disk %.80q", d.ID)
 	}
-	d.Name, d.chunkSize, d.size = f.attr("href"), number(f.attr("chunkSize"), 0), number(f.attr("size"), 0)
+	d.Name, d.chunkSize, d.size = f.attr("href"), number(f.attr("chunkSize")), number(f.attr("size"))
 	d.Format, d.Compression = spec.FormatOfName(d.Name)
 	d.Format = cmp.Or(d.Format, formatOf(n))
 	if n.attr("volume-format") == "COW" { // oVirt may state the size of the volume that it has exported.
@@ -142,25 +142,25 @@ var unitPattern = regexp.MustCompile(`^byte\s*\*\s*(2|10)\s*\^\s*(\d{1,2})$`)
 func capacityOf(n *node) int64 {
 	unit := 1.0
 	if m := unitPattern.FindStringSubmatch(n.attr("capacityAllocationUnits")); m != nil {
-		unit = math.Pow(float64(number(m[1], 0)), float64(number(m[2], 0)))
+		unit = math.Pow(float64(number(m[1])), float64(number(m[2])))
 	}
-	if bytes := float64(number(n.attr("capacity"), 0)) * unit; bytes <= MaxVirtual {
+	if bytes := float64(number(n.attr("capacity"))) * unit; bytes <= MaxVirtual {
 		return int64(bytes)
 	}
 	return 0
 }
 
-// number returns the value of a text that is a natural number, and otherwise a default.
-func number(text string, otherwise int64) int64 {
+// number returns the value of a text that is a natural number, and otherwise 0.
+func number(text string) int64 {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 		return n
 	}
-	return otherwise
+	return 0
 }
 
 // Find returns the index of a disk, given its number from 1, the name of its file, or its ID. "" is the first.
 func (a *Appliance) Find(which string) (int, error) {
-	n := number(cmp.Or(which, "1"), 0)
+	n := number(cmp.Or(which, "1"))
 	if n >= 1 && n <= int64(len(a.Disks)) {
 		return int(n - 1), nil
 	}

@@ -80,14 +80,14 @@ func (hw *hardware) rank(disk *node) []int64 {
 		}
 		bus = placeIn(hw.buses, kind)
 	}
-	address, unit := number(controller.value("Address"), 0), number(drive.value("AddressOnParent"), 0)
+	address, unit := number(controller.value("Address")), number(drive.value("AddressOnParent"))
 	return []int64{
 		lastIf(disk.attr("fileRef") == ""), // A blank disk can't boot.
 		placeIn(hw.bootItems, drive.value("InstanceID", "InstanceId")),
 		placeIn(hw.bootPlaces, fmt.Sprintf("%s%d:%d", kind, address, unit)),
-		cmp.Or(number(drive.value("BootOrder"), 0), last), // oVirt's, like the next; 0 is no place
+		cmp.Or(number(drive.value("BootOrder")), last), // oVirt's, like the next; 0 is no place
 		lastIf(disk.attr("boot") != "true"),
-		bus, address, number(controller.value("InstanceID", "InstanceId"), 0), unit,
+		bus, address, number(controller.value("InstanceID", "InstanceId")), unit,
 	}
 }
 

@@ -5,14 +5,10 @@ import "github.com/novaplan/novaplan/reconcile/hypervisor"
 // Driver is a part of libvirt that has a daemon of its own on a modular host.
 type Driver string
 
-// The drivers that novaplan uses.
+// The drivers that advice names. Any other hypervisor.Subdriver converts to a Driver too.
 const (
-	QEMU      Driver = "qemu"
-	Storage   Driver = "storage"
-	Network   Driver = "network"
-	Interface Driver = "interface"
-	NWFilter  Driver = "nwfilter"
-	Secret    Driver = "secret"
+	QEMU    Driver = "qemu"
+	Storage Driver = "storage"
 )
 
 func (d Driver) modularDaemon() string { return "virt" + string(d) + "d" }

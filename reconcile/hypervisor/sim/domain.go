@@ -36,7 +36,7 @@ type domain struct {
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
 	Marks     []memoryMark      `json:",omitempty"`
 
-	Edits []hypervisor.HandEdit `json:",omitempty"` // see World.EditDomain
+	Edits []hypervisor.HandEdit `json:",omitempty"` // see World.editAll
 
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration

@@ -9,19 +9,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// EditDomain acts like `virsh edit`, or like a command with --live if the edit is Live. There is no XML here, so the
-// edit is only reported, kept and dropped.
-func (w *World) EditDomain(hostName, uuid string, e hypervisor.HandEdit) error {
-	return w.actOnDomain(hostName, uuid, func(t *txn, h *host, d *domain) error {
-		if e.Live && !d.Power.Active() {
-			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
-		}
-		d.Edits = append(slices.Clip(d.Edits), e)
-		t.logDomain(h, uuid)
-		return nil
-	})
-}
-
 const rootCache = "/domain/devices/disk[serial='root']/driver/@cache"
 
 // SampleEdit returns an edit of a sort: "cache" is one that travels, "title" a live one, "usb" one that is tied to its
@@ -47,7 +34,8 @@ func SampleEdit(sort string) (hypervisor.HandEdit, bool) {
 	return e, e.Path != ""
 }
 
-// editAll gives all guests of a host a SampleEdit, or switches their autostart on.
+// editAll gives all guests of a host a SampleEdit, or switches their autostart on. There is no XML here, so an edit
+// is only reported, kept and dropped.
 func (w *World) editAll(hostName, sort string) error {
 	e, ok := SampleEdit(sort)
 	if !ok && sort != "autostart" {

@@ -57,7 +57,7 @@ func (p Proxy) Serve(ctx context.Context, c *cli.Context) error {
 			return fmt.Errorf("console: %w", err)
 		}
 		viewers.Go(func() {
-			if err := proxyViewer(ctx, c, viewer, p.Dial); err != nil {
+			if err := proxyViewer(ctx, viewer, p.Dial); err != nil {
 				c.PrintError(err)
 			}
 		})
@@ -104,7 +104,7 @@ func (p Proxy) probe(ctx context.Context) (others string, err error) {
 }
 
 // proxyViewer copies data between one viewer and the display.
-func proxyViewer(ctx context.Context, c *cli.Context, viewer net.Conn, open Dialer) error {
+func proxyViewer(ctx context.Context, viewer net.Conn, open Dialer) error {
 	defer viewer.Close()
 	stream, _, err := open(ctx)
 	if err != nil {

@@ -20,7 +20,7 @@ var systemSockets = []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemu
 func Libvirtd(ctx context.Context, e Endpoint) (net.Conn, error) {
 	switch e.Transport {
 	case TransportSSH:
-		return dialSSH(ctx, e)
+		return dialSSH(e)
 	case TransportTLS:
 		return dialTLS(ctx, e)
 	case TransportTCP:

@@ -2,7 +2,6 @@ package dial
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -96,7 +95,7 @@ func sshLoginArguments(e Endpoint) []string {
 
 // dialSSH runs ssh and uses its standard input and output as the connection. It returns before the login completes, so
 // a login failure is returned by the first Read.
-func dialSSH(_ context.Context, e Endpoint) (net.Conn, error) {
+func dialSSH(e Endpoint) (net.Conn, error) {
 	conn, err := startProcess(exec.Command("ssh", sshArguments(e)...), func(stderr string, err error) error {
 		return explainSSH(e, stderr, err)
 	})

@@ -185,14 +185,9 @@ func (b *board) free(sockets []busAddress) []busAddress {
 	return slices.DeleteFunc(slices.Clone(sockets), func(a busAddress) bool { return b.used[a] })
 }
 
-// ReadPCI returns the addresses of a domain's devices, and how many volumes it can have without a restart, counting
-// those that it has. The latter is nil if it is unknown. A rescued guest reports no addresses, since its disks may have
-// made room for the rescue disk.
-func ReadPCI(text string) (addresses hypervisor.PCIAddresses, mostVolumes *int) {
-	return ParseDump(text).PCI()
-}
-
-// PCI is ReadPCI for XML that is parsed already.
+// PCI returns the addresses of a domain's devices, and how many volumes it can have without a restart, counting those
+// that it has. The latter is nil if it is unknown. A rescued guest reports no addresses, since its disks may have made
+// room for the rescue disk.
 func (d Dump) PCI() (addresses hypervisor.PCIAddresses, mostVolumes *int) {
 	if d.root == nil {
 		return nil, nil

@@ -130,7 +130,7 @@ func TestPlaceKeepsWhatLibvirtChose(t *testing.T) {
 		"board": "pcie", "bus/pcie-to-pci-bridge": "01:00.0 13", "watchdog/i6300esb": "0d:01.0", "disk/root": "05:00.0",
 		"nic/52:54:00:00:00:0a": "1c:00.0", "virtio-serial": "04:00.0", "disk/config": "06:00.0", "disk/v4": "0a:00.0",
 	}
-	if got, _ := domainxml.ReadPCI(placed(t, def)); fmt.Sprint(got) != fmt.Sprint(def.PCI) {
+	if got, _ := domainxml.ParseDump(placed(t, def)).PCI(); fmt.Sprint(got) != fmt.Sprint(def.PCI) {
 		t.Errorf("got  %v\nwant %v", got, def.PCI)
 	}
 }
@@ -141,7 +141,7 @@ func TestNewGuestTakesAllItsVolumes(t *testing.T) {
 		def.Machine, def.NewHardware, def.Properties = machine, true, map[string]string{"os_type": "windows"}
 		def.Disks = ownDisks("root", "ephemeral", "swap", "config")
 		live := placed(t, def)
-		_, most := domainxml.ReadPCI(live)
+		_, most := domainxml.ParseDump(live).PCI()
 		if *most < spec.MaxVolumes {
 			t.Errorf("%s has room for %d volumes", machine, *most)
 		}
@@ -170,7 +170,7 @@ func FuzzPlace(f *testing.F) {
 	f.Add(`<domain><devices/></domain>`, "bus/pci-bridge", "00:05.0 2", true)
 	f.Add(`<domain/>`, "disk/vda", "00:05.0", true)
 	f.Fuzz(func(t *testing.T, text, key, address string, isNew bool) {
-		known, _ := domainxml.ReadPCI(text)
+		known, _ := domainxml.ParseDump(text).PCI()
 		def := hypervisor.Definition{NewHardware: isNew, PCI: known.Plus(hypervisor.PCIAddresses{key: address})}
 		if got, err := domainxml.Place(text, def); err == nil {
 			if _, err := xmlpatch.Parse(got); err != nil {

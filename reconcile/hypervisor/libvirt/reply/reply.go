@@ -53,7 +53,6 @@ const (
 	EBUSY        Errno = 16
 	EEXIST       Errno = 17
 	ENOTDIR      Errno = 20
-	EINVAL       Errno = 22
 	ENOSPC       Errno = 28
 	EROFS        Errno = 30
 	ENAMETOOLONG Errno = 36

@@ -1,0 +1,4 @@
+package api
+
+// ParsePlanOptions lets tests validate options without a request.
+var ParsePlanOptions = parsePlanOptions
