@@ -22,8 +22,7 @@ func coldSteps() []Step {
 		sameStorageStep(),
 		checkFoundStep(),
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since. " +
 			"A revert takes the disks that the destination has kept, and copies only volumes and the config drive.",

@@ -11,10 +11,7 @@ import (
 func rebootSteps(end ...Step) []Step {
 	begin := []Step{checkDomainStep(), wasOnStep()}
 	return append(append(begin, end...),
-		Step{
-			Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.",
-			Is: wasStopped, Do: forceOff, Committed: true,
-		},
+		committedCutStep(),
 		Step{Name: "redefine", Does: "Regenerate the domain's definition.", Is: mustKeepDefinition, Do: defineForBoot},
 		bootFirmwareStep(),
 		Step{
@@ -30,9 +27,7 @@ func rebootSteps(end ...Step) []Step {
 }
 
 func softRebootSteps() []Step {
-	return rebootSteps(Step{Name: "shutdown",
-		Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-		Is:   wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }})
+	return rebootSteps(shutdownStep(wasStopped))
 }
 
 func hardRebootSteps() []Step { return rebootSteps() }

@@ -34,10 +34,8 @@ func unrescueSteps() []Step {
 func exchangeSteps(defines, verifies string) []Step {
 	return []Step{
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
-			Do: forceOff, Committed: true},
+		shutdownStep(wasStopped),
+		committedCutStep(),
 		{Name: "define", Does: defines, Is: isDefined, Do: defineDomain, Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isRunningOnReplacements, Do: startGuest},
 		{Name: "booted", Does: verifies, Do: verifyOnReplacements, Committed: true, Final: true},

@@ -80,10 +80,8 @@ func revertSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
-			Do: forceOff, Committed: true},
+		shutdownStep(wasStopped),
+		committedCutStep(),
 		{Name: "define", Does: "Define the domain with the copies and its previous size.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,

@@ -10,10 +10,21 @@ import (
 func stopSteps() []Step {
 	return []Step{
 		stampRequestStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 	}
+}
+
+// shutdownStep asks the guest to shut down, unless isStopped reports that the guest has stopped already.
+func shutdownStep(isStopped func(context.Context, *Runner) (bool, error)) Step {
+	return Step{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+		Is: isStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }}
+}
+
+// committedCutStep cuts the power in a sequence that starts the guest again; see wasStopped.
+func committedCutStep() Step {
+	return Step{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.",
+		Is: wasStopped, Do: forceOff, Committed: true}
 }
 
 // recordedStop returns the guest's recorded stop, which may be newer than the operation, or nil.

@@ -13,8 +13,7 @@ func terminateSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		saveFirmwareStep(),
 		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
