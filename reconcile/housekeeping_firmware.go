@@ -90,7 +90,7 @@ func (c *Controller) refreshFirmwareOn(
 		if err != nil && !errors.Is(err, firmware.ErrBooting) {
 			failed = cmp.Or(failed, fmt.Errorf("%s: %w", in.Address, err))
 		}
-		if ctx.Err() != nil || errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
+		if ctx.Err() != nil || hypervisor.IsUnanswered(err) {
 			break
 		}
 	}

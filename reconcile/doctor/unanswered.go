@@ -14,7 +14,7 @@ import (
 // unlessUnanswered returns a check that has ended with err. If that is for want of an answer, nothing is known of the
 // check's subject, so its explanation and its fix are replaced.
 func (c *checker) unlessUnanswered(err error, check planner.Check) planner.Check {
-	lost := errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) ||
+	lost := hypervisor.IsUnanswered(err) ||
 		errors.Is(err, context.DeadlineExceeded)
 	if !lost || hypervisor.FailedSubdriver(err) != "" {
 		return check

@@ -445,7 +445,7 @@ func (g *Guest) TakeBack(ctx context.Context, commitUndo func() error) error {
 			err = g.writePart(ctx, part, former.Path, c.Given)
 		}
 	}
-	if err != nil && !isUnanswered(err) && ctx.Err() == nil {
+	if err != nil && !hypervisor.IsUnanswered(err) && ctx.Err() == nil {
 		err = g.setAside(ctx, former, fmt.Sprintf("it didn't get its former %s back: %v", former.Noun(), err))
 	}
 	if err != nil {

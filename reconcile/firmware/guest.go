@@ -89,7 +89,7 @@ func (g *Guest) keepCurrentAs(ctx context.Context, use state.FirmwareUse, name s
 
 // warnUnlessPassing turns an error into a warning, unless another try may do better.
 func (g *Guest) warnUnlessPassing(ctx context.Context, what string, err error) error {
-	if err == nil || isUnanswered(err) || errors.Is(err, journal.ErrLost) || ctx.Err() != nil {
+	if err == nil || hypervisor.IsUnanswered(err) || errors.Is(err, journal.ErrLost) || ctx.Err() != nil {
 		return err
 	}
 	g.Warn(what + ": " + err.Error())

@@ -24,10 +24,6 @@ type Reader interface {
 // ErrBooting means that a guest wrote to its UEFI variables during each read, as it does while it boots.
 var ErrBooting = errors.New("the guest is writing to its UEFI variables")
 
-func isUnanswered(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
-}
-
 // wholeOrNil returns UEFI variables or the state of a TPM, unless they are blank or shorter than their header says.
 // It knows the headers of an EDK II firmware volume and of swtpm, and accepts any other.
 func wholeOrNil(content []byte) []byte {
@@ -145,7 +141,7 @@ func (g *Guest) WriteTPM(ctx context.Context, host spec.Address, content []byte)
 
 // EndTPMWrites keeps a late write from taking effect at the destination, where the guest may arrive in another way.
 func (g *Guest) EndTPMWrites(ctx context.Context) error {
-	if _, err := g.ReadTPM(ctx, g.Op.To); isUnanswered(err) {
+	if _, err := g.ReadTPM(ctx, g.Op.To); hypervisor.IsUnanswered(err) {
 		return err
 	}
 	return nil

@@ -190,7 +190,7 @@ func (k *Keeper) Read(
 		return nil, nil
 	}
 	err := k.fillCopy(ctx, h, f, old)
-	if isUnanswered(err) || ctx.Err() != nil {
+	if hypervisor.IsUnanswered(err) || ctx.Err() != nil {
 		return nil, cmp.Or(err, ctx.Err())
 	}
 	// The next start by hand makes a blank TPM, which would pass for the newer one.

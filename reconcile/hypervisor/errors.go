@@ -40,6 +40,11 @@ var (
 // is full. The mirror ends by itself and can't become the disk. Its target stays open until then.
 var ErrCopyEnding = fmt.Errorf("%w: the aborted copy ends once its pool takes writes again", ErrState)
 
+// IsUnanswered reports whether err means that the host gave no answer, as opposed to a refusal.
+func IsUnanswered(err error) bool {
+	return errors.Is(err, ErrUnreachable) || errors.Is(err, ErrUnknown)
+}
+
 // UnreachableReason returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for
 // messages that already state both. It shortens a SubdriverError likewise, and no other error.
 func UnreachableReason(err error) string {

@@ -211,7 +211,7 @@ func listFiles(ctx context.Context, conn hypervisor.Storage, seen *observedPool,
 
 // isUnresponsive reports whether an error means that the host, or its storage driver, doesn't respond.
 func isUnresponsive(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) ||
+	return hypervisor.IsUnanswered(err) ||
 		hypervisor.FailedSubdriver(err) != ""
 }
 

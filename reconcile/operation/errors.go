@@ -32,9 +32,7 @@ var (
 var errArrived = errors.New("it has arrived")
 
 // isUnanswered reports whether err means that the host gave no answer, so that its state is unknown.
-func isUnanswered(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
-}
+func isUnanswered(err error) bool { return hypervisor.IsUnanswered(err) }
 
 // isSilent reports whether err is consistent with the host being off. A host whose libvirt spoke is on.
 func isSilent(err error) bool {

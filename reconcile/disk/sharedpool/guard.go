@@ -7,7 +7,6 @@ package sharedpool
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -64,11 +63,6 @@ func guardedPools(st state.State) map[string]bool {
 		}
 	}
 	return paths
-}
-
-// isSilent reports whether a read got no answer.
-func isSilent(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
 }
 
 func bootOf(ctx context.Context, h hypervisor.Host) (string, error) {

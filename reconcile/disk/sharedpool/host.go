@@ -217,7 +217,7 @@ func (h host) admit(ctx context.Context, disks ...string) error {
 		if err == nil {
 			_, err = h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(volume), Shared: true}, path.Base(volume))
 		}
-		if isSilent(err) {
+		if hypervisor.IsUnanswered(err) {
 			return err
 		} else if err != nil { // Its sentinel would be taken to be about the domain.
 			return fmt.Errorf("%w: %s can't use the shared volume %s: %v", hypervisor.ErrRefused, h.block.Name, disk, err)

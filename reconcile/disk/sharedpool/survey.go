@@ -45,7 +45,7 @@ func (s *Survey) Examine(ctx context.Context, h *spec.Host, conn hypervisor.Host
 	groups, ok := hypervisor.As[hypervisor.GroupIdentifier](conn)
 	if ok && time.Since(s.guard.disksOf(h, pool).at) > maxAge {
 		ids, err := groups.PhysicalVolumes(ctx, hypervisor.Pool{Path: pool.Path, Shared: pool.Shared})
-		if isSilent(err) {
+		if hypervisor.IsUnanswered(err) {
 			return err
 		} else if err == nil {
 			s.guard.disks.Store(place{h.URI, pool.Path}, physicalVolumes{ids, time.Now()})
@@ -59,7 +59,7 @@ func (s *Survey) Examine(ctx context.Context, h *spec.Host, conn hypervisor.Host
 	if err == nil {
 		err = s.checkSameLockspace(ctx, h, pool, id)
 	}
-	if err != nil && !isSilent(err) {
+	if err != nil && !hypervisor.IsUnanswered(err) {
 		s.unleased.Store(place{h.URI, pool.Path}, err)
 		return nil
 	}

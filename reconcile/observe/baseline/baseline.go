@@ -8,7 +8,6 @@ package baseline
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -79,7 +78,7 @@ func CPU(ctx context.Context, req Request) (Result, error) {
 		return Result{}, err
 	}
 	switch lacks, err := req.Host.CompareCPU(ctx, cpu); {
-	case isLost(err):
+	case hypervisor.IsUnanswered(err):
 		return Result{}, err
 	case err != nil || lacks != "":
 		cpu = req.Origin.CPU
@@ -146,7 +145,7 @@ func (req Request) connectAny(ctx context.Context, hosts []spec.Address) hypervi
 
 // intersect returns the baseline of the first CPU and the others, skipping CPUs that the host refuses.
 func intersect(ctx context.Context, host hypervisor.Facts, cpus []string) (string, error) {
-	if common, err := host.BaselineCPU(ctx, cpus); err == nil || isLost(err) {
+	if common, err := host.BaselineCPU(ctx, cpus); err == nil || hypervisor.IsUnanswered(err) {
 		return common, err
 	}
 	common := cpus[0]
@@ -154,7 +153,7 @@ func intersect(ctx context.Context, host hypervisor.Facts, cpus []string) (strin
 		switch next, err := host.BaselineCPU(ctx, []string{common, other}); {
 		case err == nil:
 			common = next
-		case isLost(err):
+		case hypervisor.IsUnanswered(err):
 			return "", err
 		}
 	}
@@ -163,14 +162,14 @@ func intersect(ctx context.Context, host hypervisor.Facts, cpus []string) (strin
 
 // restate returns cpu without the model and features that the peer doesn't know, or unchanged if that isn't possible.
 func (p peer) restate(ctx context.Context, newest hypervisor.Facts, cpu string) (string, error) {
-	if lacks, err := p.conn.CompareCPU(ctx, cpu); err == nil && lacks == "" || isLost(err) {
+	if lacks, err := p.conn.CompareCPU(ctx, cpu); err == nil && lacks == "" || hypervisor.IsUnanswered(err) {
 		return cpu, err
 	}
 	restated, err := newest.ExpandCPU(ctx, cpu)
 	if err == nil {
 		restated, err = p.conn.BaselineCPU(ctx, []string{p.CPU, restated})
 	}
-	if err != nil && !isLost(err) {
+	if err != nil && !hypervisor.IsUnanswered(err) {
 		return cpu, nil
 	}
 	return restated, err
@@ -190,9 +189,4 @@ func findExcluded(ctx context.Context, peers []peer, cpu string) []Exclusion {
 		}
 	}
 	return excluded
-}
-
-// isLost reports whether a call got no answer, as opposed to a refusal.
-func isLost(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
 }

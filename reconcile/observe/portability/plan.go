@@ -2,7 +2,6 @@ package portability
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -207,7 +206,7 @@ func (j *judge) onHost(ctx context.Context, a spec.Address, f func(context.Conte
 	}
 	ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(h, askTimeout))
 	defer cancel()
-	if err = f(ctx, to); errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) {
+	if err = f(ctx, to); hypervisor.IsUnanswered(err) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.silent[a] = true

@@ -221,7 +221,7 @@ func (s *survey) mayRunOn(host spec.Address) bool {
 func (s *survey) checkUnread(host spec.Address, err error) {
 	name, block := s.hostName(host), s.st.Desired.Index.Hosts[host]
 	isSilent := block == nil || hypervisor.SpeakerOf(err) != hypervisor.SpeakerLibvirt &&
-		(errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown))
+		hypervisor.IsUnanswered(err)
 	if !s.mayRunOn(host) || isSilent && planner.WrittenOff(s.st, host) {
 		return
 	}
