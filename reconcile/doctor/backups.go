@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -33,7 +34,7 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 		}
 	}
 	measured := make([]planner.BackupProblem, len(rest))
-	c.forEach(len(rest), func(i int) { measured[i] = c.checkRoomForCopy(ctx, rest[i]) })
+	loop.Parallel(len(rest), c.Parallel, func(i int) { measured[i] = c.checkRoomForCopy(ctx, rest[i]) })
 	for _, p := range append(problems, measured...) {
 		if p.Why != "" {
 			checks = append(checks, planner.Check{Host: cmp.Or(p.Host, "controller"), Name: "backup blocks",

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 )
 
@@ -12,7 +13,7 @@ func (c *checker) checkBuckets(ctx context.Context) []planner.Check {
 		return nil
 	}
 	checks := make([]planner.Check, len(c.Spec.Buckets))
-	c.forEach(len(checks), func(i int) {
+	loop.Parallel(len(checks), c.Parallel, func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, 4*c.Timeout)
 		defer cancel()
 		check := planner.Check{Host: "controller", Name: string(c.Spec.Buckets[i].Address)}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -56,7 +57,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 		c.paused = attention.FindPausedPools(req.State, req.Observed)
 	}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
-	c.forEach(len(perHost), func(i int) {
+	loop.Parallel(len(perHost), c.Parallel, func(i int) {
 		perHost[i] = append(c.checkHost(ctx, &req.Spec.Hosts[i]), c.checkFenceDevices(ctx, i)...)
 	})
 	perPair := c.checkMigrations(ctx)
@@ -110,24 +111,6 @@ func (c *checker) isForeign(s *spec.Host) bool {
 
 // advice returns the wording of fixes for a host.
 func (c *checker) advice(s *spec.Host) distro.Host { return distro.Of(c.info(s)) }
-
-// forEach calls f for 0..n-1, with at most Parallel calls running at once.
-func (c *checker) forEach(n int, f func(int)) {
-	var wait sync.WaitGroup
-	next := make(chan int)
-	for range min(n, c.Parallel) {
-		wait.Go(func() {
-			for i := range next {
-				f(i)
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	wait.Wait()
-}
 
 // statusOf returns the status of a finding that `novaplan status` lists too.
 func statusOf(kind attention.Kind) planner.CheckStatus {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
@@ -24,7 +25,7 @@ func (c *checker) checkGuestCPUs(ctx context.Context) []planner.Check {
 		}
 	}
 	perHost := make([][]planner.Check, len(c.Spec.Hosts))
-	c.forEach(len(perHost), func(i int) {
+	loop.Parallel(len(perHost), c.Parallel, func(i int) {
 		if s := &c.Spec.Hosts[i]; len(suspects[s.Address]) > 0 {
 			perHost[i] = c.checkInvariantTSC(ctx, s, suspects[s.Address])
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -97,7 +98,7 @@ func (c *checker) askAll(ctx context.Context, member string, targets []target) (
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	found := make([][]finding, len(questions))
-	(&checker{Request: Request{Parallel: max(1, c.Parallel/maxTargets)}}).forEach(len(questions), func(i int) {
+	loop.Parallel(len(questions), max(1, c.Parallel/maxTargets), func(i int) {
 		var err error
 		wait := time.Duration(len(questions[i])/c.Parallel+1) * (2*hypervisor.SwitchTimeout + 4*c.Timeout)
 		found[i], err = c.ask(ctx, member, questions[i], wait)

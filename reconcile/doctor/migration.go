@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -48,7 +49,7 @@ func (c *checker) migrationPairs() [][2]*spec.Host {
 func (c *checker) checkMigrations(ctx context.Context) []planner.Check {
 	pairs := c.migrationPairs()
 	checks := make([]planner.Check, len(pairs))
-	c.forEach(len(pairs), func(first int) {
+	loop.Parallel(len(pairs), c.Parallel, func(first int) {
 		from := pairs[first][0]
 		if first > 0 && pairs[first-1][0] == from {
 			return

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
@@ -57,7 +58,7 @@ func Answer(ctx context.Context, hosts Hosts, req Request, question []byte) []by
 		return nil
 	}
 	c, found := &checker{Request: req, hosts: hosts}, make([]finding, len(q.Reach))
-	c.forEach(len(found), func(i int) {
+	loop.Parallel(len(found), c.Parallel, func(i int) {
 		if err := c.try(ctx, q.Reach[i]); err != nil {
 			found[i] = finding{shortenProblem(err.Error()), errors.Is(err, hypervisor.ErrNoAgent)}
 		}

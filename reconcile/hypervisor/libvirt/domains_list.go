@@ -9,6 +9,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
@@ -278,20 +279,6 @@ func together(reads ...func() error) error {
 // runConcurrently runs fn for 0..n-1, at most limit at a time, and returns the first error by index.
 func runConcurrently(n, limit int, fn func(i int) error) error {
 	errs := make([]error, n)
-	slots := make(chan struct{}, limit)
-	var wait sync.WaitGroup
-	for i := range n {
-		slots <- struct{}{}
-		wait.Go(func() {
-			errs[i] = fn(i)
-			<-slots
-		})
-	}
-	wait.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	loop.Parallel(n, limit, func(i int) { errs[i] = fn(i) })
+	return cmp.Or(errs...)
 }

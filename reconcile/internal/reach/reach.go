@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -115,16 +116,7 @@ func (f *Fleet) ChangeWhile(isAllowed func(state.State) bool, change func() erro
 
 // ForEachHost calls do for each host, with at most f.Parallel calls running at once.
 func (f *Fleet) ForEachHost(hosts []spec.Address, do func(spec.Address)) {
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, f.Parallel)
-	for _, address := range hosts {
-		slots <- struct{}{}
-		wait.Go(func() {
-			do(address)
-			<-slots
-		})
-	}
-	wait.Wait()
+	loop.Parallel(len(hosts), f.Parallel, func(i int) { do(hosts[i]) })
 }
 
 // HostName returns the host's name for messages.

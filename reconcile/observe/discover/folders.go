@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -111,7 +112,7 @@ func (f *Fleet) listFolders(declared []spec.Pool) {
 func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.StorageSurveyor, declared []spec.Pool) {
 	f.listFolders(declared)
 	for round := range min(2, len(f.Hosts)) {
-		forEach(len(f.Hosts), func(i int) {
+		loop.Parallel(len(f.Hosts), parallel, func(i int) {
 			for _, folder := range f.Folders {
 				if v := folder.Views[i]; surveyors[i] != nil && round == 0 {
 					v.Files = f.Hosts[i].listFolder(ctx, surveyors[i], folder.Path)
@@ -129,7 +130,7 @@ func (f *Fleet) surveyFolders(ctx context.Context, surveyors []hypervisor.Storag
 			}
 		}
 	}
-	forEach(len(f.Hosts), func(i int) {
+	loop.Parallel(len(f.Hosts), parallel, func(i int) {
 		peeker, ok := surveyors[i].(poolPeeker)
 		for _, folder := range f.Folders {
 			if ok && len(folder.Guests) > 0 {

@@ -9,8 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
@@ -56,7 +56,7 @@ func Look(
 	ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target, declared ...spec.Pool,
 ) (*Fleet, error) {
 	hosts, conns := make([]*Host, len(targets)), make([]hypervisor.Host, len(targets))
-	forEach(len(targets), func(i int) {
+	loop.Parallel(len(targets), parallel, func(i int) {
 		h := &Host{Target: targets[i]}
 		conns[i], h.Err = driver.Open(ctx, h.Target)
 		if h.Err == nil {
@@ -150,16 +150,3 @@ func isUnanswered(err error) bool {
 
 // parallel is how many hosts are read at once.
 const parallel = 16
-
-func forEach(n int, fn func(i int)) {
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, parallel)
-	for i := range n {
-		slots <- struct{}{}
-		wait.Go(func() {
-			fn(i)
-			<-slots
-		})
-	}
-	wait.Wait()
-}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
@@ -11,7 +12,7 @@ import (
 
 // judgeMoves completes the obstacles of all guests. to is parallel to Hosts.
 func (f *Fleet) judgeMoves(ctx context.Context, to []*portability.Destination, declared []spec.Pool) {
-	forEach(len(f.Hosts), func(i int) {
+	loop.Parallel(len(f.Hosts), parallel, func(i int) {
 		for _, g := range f.Hosts[i].Guests {
 			if g.IsStamped() || g.Err != nil {
 				continue

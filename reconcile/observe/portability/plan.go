@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -174,18 +175,12 @@ func byHost[T any](items []T, hostOf func(T) spec.Address, do func(T)) {
 	for _, item := range items {
 		groups[hostOf(item)] = append(groups[hostOf(item)], item)
 	}
-	var wait sync.WaitGroup
-	slots := make(chan struct{}, parallel)
-	for _, group := range groups {
-		slots <- struct{}{}
-		wait.Go(func() {
-			defer func() { <-slots }()
-			for _, item := range group {
-				do(item)
-			}
-		})
-	}
-	wait.Wait()
+	hosts := slices.Collect(maps.Keys(groups))
+	loop.Parallel(len(hosts), parallel, func(i int) {
+		for _, item := range groups[hosts[i]] {
+			do(item)
+		}
+	})
 }
 
 // onHost calls f with a host that has answered so far, and reports whether that succeeded.
