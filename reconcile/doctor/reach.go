@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
@@ -68,10 +69,7 @@ func Answer(ctx context.Context, hosts Hosts, req Request, question []byte) []by
 }
 
 func shortenProblem(text string) string {
-	if len(text) > maxProblem {
-		return strings.ToValidUTF8(text[:maxProblem], "") + "..."
-	}
-	return cmp.Or(text, "it fails")
+	return cmp.Or(phrase.Truncate(text, maxProblem), "it fails")
 }
 
 func (c *checker) try(ctx context.Context, t target) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -136,7 +137,7 @@ func (t *turn) commit(ctx context.Context, c state.SetFencing) error {
 }
 
 // shorten limits a text for the record.
-func shorten(text string) string { return commit.Truncate(text, 600) }
+func shorten(text string) string { return phrase.Truncate(text, 600) }
 
 func refuse(format string, args ...any) error {
 	return &state.Refusal{Code: state.WrongPhase, Message: fmt.Sprintf(format, args...)}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func newProblem(a spec.Address, outcome, format string, args ...any) state.SiteProblem {
-	detail := commit.Truncate(fmt.Sprintf(format, args...), maxDetail)
+	detail := phrase.Truncate(fmt.Sprintf(format, args...), maxDetail)
 	return state.SiteProblem{Address: a, Outcome: outcome, Detail: detail}
 }
 
@@ -90,7 +90,7 @@ func (s *shutdown) finish(ctx context.Context, st state.State, v view) error {
 		for _, p := range c.Site.Problems {
 			c.Message += fmt.Sprintf("; %s: %s", p.Address, p.Outcome)
 		}
-		c.Message = commit.Truncate(c.Message, 4*maxDetail)
+		c.Message = phrase.Truncate(c.Message, 4*maxDetail)
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -36,7 +37,7 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	commands := make([]state.Command, len(notes))
 	for i, n := range notes {
 		commands[i].Note = &state.Note{
-			Kind: "drift", Address: n.Address, Message: Truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
+			Kind: "drift", Address: n.Address, Message: phrase.Truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
 		}
 	}
 	results, err := rec.ProposeAll(ctx, commands...)
@@ -50,14 +51,6 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 		}
 	}
 	return nil, nil
-}
-
-// Truncate cuts text that is longer than limit bytes, and marks the cut.
-func Truncate(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:max(limit, 0)], "") + "..."
 }
 
 // summarizeNotes counts notes by kind, which is their text up to the first colon.

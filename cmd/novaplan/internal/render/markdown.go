@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -62,7 +63,7 @@ func PlanMarkdown(p *wire.Plan, o Options, about Comment) string {
 
 	var m markdown
 	m.paragraph("### " + verdict(p))
-	m.paragraph(prose(cut(summaryOf(details), summaryRoom)))
+	m.paragraph(prose(phrase.Truncate(summaryOf(details), summaryRoom)))
 	m.code("text", errors, errorsRoom)
 	if lacks := unfollowable(p); len(lacks.Warnings) > 0 {
 		m.paragraph("**Missing or refused after the merge:**")

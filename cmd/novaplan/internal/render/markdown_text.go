@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Text of users and hosts appears in a comment only as code. Backslashes would not do, because forges look for
@@ -40,7 +41,7 @@ func (m *markdown) code(language, text string, room int) {
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		line = cut(escape.Line(line), min(maxCodeLine, room/2))
+		line = phrase.Truncate(escape.Line(line), min(maxCodeLine, room/2))
 		// Indented, a fence doesn't end the block, and GitLab takes no slash for a quick action.
 		if start := strings.TrimLeft(line, " \t"); strings.HasPrefix(start, "```") || strings.HasPrefix(start, "/") {
 			line = "    " + line
@@ -66,14 +67,6 @@ func withoutMiddle(lines []string, room int) []string {
 	return append(append(lines[:head:head], gap), lines[tail:]...)
 }
 
-// cut shortens text to about most bytes.
-func cut(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "..."
-}
-
 // plainWord matches a word that means nothing to Markdown or to a forge.
 var plainWord = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\(?([A-Za-z0-9][A-Za-z0-9'-]*|[0-9]+\.[0-9]+|-[a-z]+)\)?[.,;:]?$`)
@@ -92,5 +85,5 @@ func prose(text string) string {
 
 // codeSpan returns any text as inline code. Backticks become apostrophes, so that none can end it.
 func codeSpan(text string) string {
-	return "`" + strings.ReplaceAll(cut(escape.Line(text), maxCodeLine), "`", "'") + "`"
+	return "`" + strings.ReplaceAll(phrase.Truncate(escape.Line(text), maxCodeLine), "`", "'") + "`"
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,7 +58,7 @@ func (t *HostTracker) TryHosts(ctx context.Context, hosts []spec.Host, login fun
 				t.tried[h.Address] = attempt{uri: h.URI, due: time.Now().Add(hostInterval)}
 			default:
 				t.tried[h.Address] = attempt{
-					uri: h.URI, why: shorten(err.Error(), maxReasonBytes), failures: t.tried[h.Address].failures + 1,
+					uri: h.URI, why: phrase.Truncate(err.Error(), maxReasonBytes), failures: t.tried[h.Address].failures + 1,
 					due: time.Now().Add(hostRetry),
 				}
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Check is one thing that a member examines about itself.
@@ -138,12 +139,5 @@ func (r Report) Encode() []byte {
 // shortenLine bounds a problem and its remedy each, so that a long error doesn't displace the remedy.
 func shortenLine(line string) string {
 	problem, remedy, _ := strings.Cut(line, "\n")
-	return strings.TrimSuffix(shorten(problem, maxLineBytes)+"\n"+shorten(remedy, maxLineBytes), "\n")
-}
-
-func shorten(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes], "") + "..."
+	return strings.TrimSuffix(phrase.Truncate(problem, maxLineBytes)+"\n"+phrase.Truncate(remedy, maxLineBytes), "\n")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -89,7 +90,7 @@ func bound(value string) string {
 		return value
 	}
 	sum := sha256.Sum256([]byte(value))
-	return fmt.Sprintf("%s (digest %x)", shorten(value, maxValueBytes), sum[:4])
+	return fmt.Sprintf("%s (digest %x)", phrase.Truncate(value, maxValueBytes), sum[:4])
 }
 
 func formatSet(list []string) string {

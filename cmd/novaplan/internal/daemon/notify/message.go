@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Kind is what a notice is about.
@@ -163,10 +164,7 @@ func (m *Message) seal(occasion ...any) {
 
 // shorten returns text as one line of about most bytes or fewer.
 func shorten(text string, most int) string {
-	if text = escape.Line(text); len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "..."
-	}
-	return text
+	return phrase.Truncate(escape.Line(text), most)
 }
 
 // title names the newest notice of the gravest kind. Good news hides no bad news.
