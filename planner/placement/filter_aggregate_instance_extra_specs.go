@@ -2,7 +2,6 @@ package placement
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -11,22 +10,7 @@ import (
 // has the scope aggregate_instance_extra_specs or none: one of the values that the aggregates give
 // the key must match, and there must be one. A value may be a list separated by commas.
 func aggregateInstanceExtraSpecs() Filter {
-	unmet := func(f *Fleet, r *Request, i int) string {
-		if r.Flavor == nil {
-			return ""
-		}
-		for _, key := range slices.Sorted(maps.Keys(r.Flavor.ExtraSpecs)) {
-			if reason := unmetAggregateSpec(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); reason != "" {
-				return reason
-			}
-		}
-		return ""
-	}
-	return Filter{
-		Name: "aggregate_instance_extra_specs", Static: true,
-		Passes: func(f *Fleet, r *Request, i int) bool { return unmet(f, r, i) == "" },
-		Why:    unmet,
-	}
+	return extraSpecsFilter("aggregate_instance_extra_specs", unmetAggregateSpec)
 }
 
 func unmetAggregateSpec(h *Host, key, wanted string) string {

@@ -10,19 +10,25 @@ import (
 // computeCapabilities passes hosts that meet every `capabilities:a:b` extra spec of the flavor. A host without that
 // capability is rejected. An unscoped key counts only if the host has such a capability, and other scopes are ignored.
 func computeCapabilities() Filter {
+	return extraSpecsFilter("compute_capabilities", unmetCapability)
+}
+
+// extraSpecsFilter passes hosts that meet every extra spec of the flavor. unmetSpec returns why a host fails one extra
+// spec, or "".
+func extraSpecsFilter(name string, unmetSpec func(h *Host, key, wanted string) string) Filter {
 	unmet := func(f *Fleet, r *Request, i int) string {
 		if r.Flavor == nil {
 			return ""
 		}
 		for _, key := range slices.Sorted(maps.Keys(r.Flavor.ExtraSpecs)) {
-			if reason := unmetCapability(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); reason != "" {
+			if reason := unmetSpec(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); reason != "" {
 				return reason
 			}
 		}
 		return ""
 	}
 	return Filter{
-		Name: "compute_capabilities", Static: true,
+		Name: name, Static: true,
 		Passes: func(f *Fleet, r *Request, i int) bool { return unmet(f, r, i) == "" },
 		Why:    unmet,
 	}

@@ -97,22 +97,11 @@ func (h *host) findLiveNIC(ctx context.Context, action, id, mac string) (string,
 
 // readLiveNIC applies pick to the XML of a running domain.
 func (h *host) readLiveNIC(ctx context.Context, action, id string, pick func(string) (string, error)) (string, error) {
-	dom, err := domainRef(id)
+	text, err := h.readLiveXML(ctx, action, id)
 	if err != nil {
-		return "", h.failChange(action, err)
+		return "", err
 	}
-	state, err := h.readState(ctx, dom)
-	if err != nil {
-		return "", h.failRead(action, err)
-	}
-	if !state.isActive() {
-		return "", h.failAs(action, hypervisor.ErrState, "it is off")
-	}
-	text, err := h.readXML(ctx, dom, 0)
-	if err == nil {
-		text, err = pick(text)
-	}
-	if err != nil {
+	if text, err = pick(text); err != nil {
 		return "", h.failRead(action, err)
 	}
 	return text, nil
