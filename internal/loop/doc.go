@@ -1,3 +1,3 @@
 // Package loop has the building blocks of long-running loops: a cancellable Sleep, the growing Delay between retries,
-// and a Backoff that schedules them. Package task runs such loops. Parallel runs the rounds of a short loop at once.
+// and a Backoff that schedules them. Package task runs such loops. Parallel bounds concurrent calls.
 package loop

@@ -1,7 +1,10 @@
 package loop
 
 import (
+	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -11,4 +14,26 @@ func TestDelayDoublesUpToTheLongest(t *testing.T) {
 			t.Errorf("after %d failures: got %v, want %v", failures, got, seconds*time.Second)
 		}
 	}
+}
+
+func TestParallelCallsEachOnceWithinItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var begun atomic.Int32
+		calls, release := make([]int, 5), make(chan struct{})
+		go func() {
+			synctest.Wait()
+			if n := begun.Load(); n != 2 {
+				t.Errorf("%d calls run at once, want 2", n)
+			}
+			close(release)
+		}()
+		Parallel(len(calls), 2, func(i int) {
+			begun.Add(1)
+			<-release
+			calls[i]++
+		})
+		if !slices.Equal(calls, []int{1, 1, 1, 1, 1}) {
+			t.Errorf("calls by index: %v", calls)
+		}
+	})
 }

@@ -14,6 +14,8 @@ func TestWording(t *testing.T) {
 		{Count(1, "host", "hosts"), "1 host"},
 		{List(abc, 3), "a, b, c"},
 		{List(abc, 2), "a, b and 1 more"},
+		{Truncate("abc", 3), "abc"},
+		{Truncate("aéb", 2), "a..."},
 		{Join(nil, "or"), ""},
 		{Join(abc[:1], "or"), "a"},
 		{Join(abc, "or"), "a, b or c"},

@@ -37,7 +37,8 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	commands := make([]state.Command, len(notes))
 	for i, n := range notes {
 		commands[i].Note = &state.Note{
-			Kind: "drift", Address: n.Address, Message: phrase.Truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
+			Kind: "drift", Address: n.Address, Message: phrase.Truncate(n.Text, maxNoteBytes-len(n.Address)),
+			By: ByController,
 		}
 	}
 	results, err := rec.ProposeAll(ctx, commands...)

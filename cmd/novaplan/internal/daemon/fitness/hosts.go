@@ -58,8 +58,8 @@ func (t *HostTracker) TryHosts(ctx context.Context, hosts []spec.Host, login fun
 				t.tried[h.Address] = attempt{uri: h.URI, due: time.Now().Add(hostInterval)}
 			default:
 				t.tried[h.Address] = attempt{
-					uri: h.URI, why: phrase.Truncate(err.Error(), maxReasonBytes), failures: t.tried[h.Address].failures + 1,
-					due: time.Now().Add(hostRetry),
+					uri: h.URI, why: phrase.Truncate(err.Error(), maxReasonBytes),
+					failures: t.tried[h.Address].failures + 1, due: time.Now().Add(hostRetry),
 				}
 			}
 		})
