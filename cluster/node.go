@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -288,15 +289,8 @@ type slogWriter struct{ logger *slog.Logger }
 
 // Write logs one line.
 func (w slogWriter) Write(p []byte) (int, error) {
-	w.logger.Debug(string(trimNewline(p)))
+	w.logger.Debug(strings.TrimSuffix(string(p), "\n"))
 	return len(p), nil
-}
-
-func trimNewline(p []byte) []byte {
-	if len(p) > 0 && p[len(p)-1] == '\n' {
-		return p[:len(p)-1]
-	}
-	return p
 }
 
 var _ io.Closer = (*Node)(nil)

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,15 +93,9 @@ func (o *Options) setDefaults() {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.Handshake == 0 {
-		o.Handshake = 10 * time.Second
-	}
-	if o.HalfOpen == 0 {
-		o.HalfOpen = 512
-	}
-	if o.PerHost == 0 {
-		o.PerHost = 64
-	}
+	o.Handshake = cmp.Or(o.Handshake, 10*time.Second)
+	o.HalfOpen = cmp.Or(o.HalfOpen, 512)
+	o.PerHost = cmp.Or(o.PerHost, 64)
 }
 
 // resolveAdvertise returns the address to advertise, with port 0 replaced by the port that was opened.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -65,18 +66,11 @@ func showDifference(c *cli.Context, d *wire.Difference) error {
 			return err
 		}
 		for _, a := range b.Attributes {
-			if _, err := fmt.Fprintf(c.Out, "    %s: %s -> %s\n",
-				a.Name, orNone(render.Printable(a.Old)), orNone(render.Printable(a.New))); err != nil {
+			before, after := cmp.Or(render.Printable(a.Old), "(none)"), cmp.Or(render.Printable(a.New), "(none)")
+			if _, err := fmt.Fprintf(c.Out, "    %s: %s -> %s\n", a.Name, before, after); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-func orNone(text string) string {
-	if text == "" {
-		return "(none)"
-	}
-	return text
 }

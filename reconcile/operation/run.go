@@ -436,35 +436,17 @@ func (r *Runner) failedUndoOutcome(ctx context.Context, cause, err error) Outcom
 
 // isPastFinalStep reports whether a step marked Final was committed.
 func (r *Runner) isPastFinalStep(reached []Step) bool {
-	for _, s := range reached {
-		if s.Final && r.isCommitted(s.Name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(reached, func(s Step) bool { return s.Final && r.isCommitted(s.Name) })
 }
 
 // canUndo reports whether any step that was reached has an Undo.
 func canUndo(reached []Step) bool {
-	for _, s := range reached {
-		if s.Undo != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(reached, func(s Step) bool { return s.Undo != nil })
 }
 
 // mayHaveChangedHost reports whether any step that was reached may have had an effect on a host.
 func (r *Runner) mayHaveChangedHost(reached []Step) bool {
-	if r.resumed {
-		return true
-	}
-	for _, s := range reached {
-		if r.begun[s.Name] {
-			return true
-		}
-	}
-	return false
+	return r.resumed || slices.ContainsFunc(reached, func(s Step) bool { return r.begun[s.Name] })
 }
 
 func (r *Runner) trace(step string, when TracePoint) {

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,23 +104,7 @@ func flavorOf(c *wire.Change) string {
 
 // intersect returns the elements of a that are also in b.
 func intersect(a, b []string) []string {
-	same := true
-	for _, d := range a {
-		if !slices.Contains(b, d) {
-			same = false
-			break
-		}
-	}
-	if same {
-		return a
-	}
-	var out []string
-	for _, d := range a {
-		if slices.Contains(b, d) {
-			out = append(out, d)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(a), func(d string) bool { return !slices.Contains(b, d) })
 }
 
 // label is the address shown for the group: instance.web[*] for several.
@@ -146,15 +131,8 @@ func attributesText(c *wire.Change) string {
 		case c.Reason.Code == "block-added", c.Reason.Code == "block-removed":
 			parts[i] = a.Name + " " + a.Old + a.New
 		default:
-			parts[i] = a.Name + " " + orNone(a.Old) + " -> " + orNone(a.New)
+			parts[i] = a.Name + " " + cmp.Or(a.Old, "none") + " -> " + cmp.Or(a.New, "none")
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "none"
-	}
-	return s
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -52,10 +53,7 @@ func (b *Buckets) refillTimes(key string, now time.Time) (full time.Time, missin
 }
 
 func (b *Buckets) put(key string, full, now time.Time) {
-	limit := b.MaxKeys
-	if limit == 0 {
-		limit = defaultMaxKeys
-	}
+	limit := cmp.Or(b.MaxKeys, defaultMaxKeys)
 	if b.full == nil {
 		b.full = map[string]time.Time{}
 	}
@@ -75,10 +73,7 @@ func (b *Buckets) evict(now time.Time) {
 			fullest, at = key, full
 		}
 	}
-	limit := b.MaxKeys
-	if limit == 0 {
-		limit = defaultMaxKeys
-	}
+	limit := cmp.Or(b.MaxKeys, defaultMaxKeys)
 	if len(b.full) >= limit {
 		delete(b.full, fullest)
 	}

@@ -66,15 +66,9 @@ func (c *checker) setDefaults() {
 	or((*string)(&c.Profile), string(cluster.LAN))
 	or(&c.Address, DefaultAddress)
 	or(&c.Metrics, MetricsAuthenticated)
-	if c.Grace == 0 {
-		c.Grace = defaultGrace
-	}
-	if c.UsageInterval == 0 {
-		c.UsageInterval = defaultUsageInterval
-	}
-	if c.ObserveInterval == 0 {
-		c.ObserveInterval = driftcontrol.DefaultInterval
-	}
+	c.Grace = cmp.Or(c.Grace, defaultGrace)
+	c.UsageInterval = cmp.Or(c.UsageInterval, defaultUsageInterval)
+	c.ObserveInterval = cmp.Or(c.ObserveInterval, driftcontrol.DefaultInterval)
 	or(&c.DataDir, os.Getenv("STATE_DIRECTORY")) // set by systemd
 	or(&c.DataDir, DefaultDataDir)
 	or(&c.SimDir, filepath.Join(c.DataDir, "hosts"))
