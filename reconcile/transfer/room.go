@@ -182,7 +182,7 @@ func measureChain(ctx context.Context, open OpenPool, at disk.Ref, v hypervisor.
 		if h, err = open(at.Pool); err == nil {
 			v, err = at.Get(ctx, h)
 		}
-		if err != nil && !errors.Is(err, hypervisor.ErrUnreachable) && !errors.Is(err, hypervisor.ErrUnknown) {
+		if err != nil && !hypervisor.IsUnanswered(err) {
 			return sum, nil
 		}
 	}
