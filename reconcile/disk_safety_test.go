@@ -205,6 +205,7 @@ func TestUndoStartsNoGuestOnAFormerDisk(t *testing.T) {
 		l.do(planner.Ask{Action: planner.AskRebuild, Instance: in.Address})
 		want := l.workByHand(l.hostName(in.Host), in.UUID, 7)
 		l.setPower(spec.Shelved)
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume"})
 		l.approveThen(func() { l.must(l.openHost(host).DefineDomain(t.Context(), old)) })
 		time.Sleep(10 * time.Minute)
 		if l.lastOperation(state.Shelve).Phase != state.Failed || l.runningTotal() > 0 {

@@ -41,7 +41,7 @@ func TestLostAnswers(t *testing.T) {
 		"put files back": {"CreateVolume", "UploadVolume", "ResizeVolume"},
 
 		"live adopted": {"CreateVolume", "UploadCompared", "SetAutostart", "Migrate"},
-		"cold adopted": {"CopyDisk", "SendVolume", "DefineDomain"},
+		"cold adopted": {"CopyVolume", "SendVolume", "DefineDomain"},
 		"other pools":  {"CreateVolume", "MirrorDisk", "PivotDisk", "RepointDisks"},
 	}
 	for _, s := range scenarios {
