@@ -96,6 +96,23 @@ func TestUndoStaysOpenWhileAGuestCanArriveOnADoomedFile(t *testing.T) {
 	}
 }
 
+// A slow deletion holds libvirt's lock on the pool, so the file can't be read either. That doesn't prove it gone.
+func TestUndoStaysOpenWhileADoomedFileCannotBeRead(t *testing.T) {
+	for name, makeGuest := range guestsWithoutFence {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				makeGuest(l)
+				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+				l.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm2", Method: "GetVolume"})
+				time.Sleep(30 * time.Minute)
+				if op := l.lastOperation(state.Migrate); op.Phase.Final() {
+					t.Errorf("the migration is %s\n%s", op.Phase, l.dump())
+				}
+			})
+		})
+	}
+}
+
 // A config drive keeps a late migration out only once it is deleted.
 func TestUndoStaysOpenIfTheConfigDriveCannotBeDeleted(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

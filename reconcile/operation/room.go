@@ -40,7 +40,7 @@ func (r *Runner) checkRoomToMove(ctx context.Context, at disk.Ref, disks []state
 	if err != nil || needed <= free {
 		return err
 	}
-	return fmt.Errorf("%w: the disks of %s take %d MiB, and %s on %s has %d left", hypervisor.ErrNoSpace,
+	return fmt.Errorf("%w: the disks of %s take %d MiB, and %s on %s has %d MiB left", hypervisor.ErrNoSpace,
 		r.inst.Address, needed/mib, at.Pool.Path, r.hostName(at.Host), free/mib)
 }
 

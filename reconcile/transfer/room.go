@@ -73,7 +73,7 @@ func (t *transfer) checkRoomFor(ctx context.Context, converted int64) error {
 			return err
 		}
 		if needs[pool] > free {
-			return fmt.Errorf("%w: copying %s takes up to %d MiB, pool %s on %s has %d left", hypervisor.ErrNoSpace,
+			return fmt.Errorf("%w: copying %s takes up to %d MiB, pool %s on %s has %d MiB left", hypervisor.ErrNoSpace,
 				t.From.Name, (needs[pool]+mib-1)/mib, pool.Pool.Path, t.hostName(pool.Host), free/mib)
 		}
 	}

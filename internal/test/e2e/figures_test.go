@@ -90,7 +90,7 @@ type span struct {
 // inCopies returns the time that the calls spent copying disks.
 func inCopies(calls []span) (sum time.Duration) {
 	for _, c := range calls {
-		if c.call == "UploadCompared" || c.call == "SendVolume" || c.call == "CopyDisk" {
+		if c.call == "UploadCompared" || c.call == "SendVolume" || c.call == "CopyDisk" || c.call == "CopyVolume" {
 			sum += c.to.Sub(c.from)
 		}
 	}

@@ -48,9 +48,11 @@ func (m Monitor) compare(original, copied any, length, bytesPerSecond int64) err
 	if err != nil {
 		return err
 	}
+	// For each buffer of holes QEMU zeroes 16 MiB of memory, because the target can't be told to skip them. So the buffer
+	// is that of a larger disk.
 	return m.run("blockdev-mirror", object{
 		"job-id": comparisonJob, "device": "np-both", "target": "np-nothing", "sync": "full", "auto-dismiss": false,
-		"buf-size": MirrorBuffer(length, bytesPerSecond),
+		"buf-size": MirrorBuffer(16*length, bytesPerSecond),
 	})
 }
 
