@@ -2,6 +2,8 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +105,13 @@ func TestUndoStaysOpenWhileADoomedFileCannotBeRead(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
 				makeGuest(l)
 				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+				isDeleting := func(step string) bool { return strings.HasPrefix(step, "deleting ") }
+				for range 600 {
+					if slices.ContainsFunc(l.lastOperation(state.Migrate).Steps, isDeleting) {
+						break
+					}
+					time.Sleep(time.Second)
+				}
 				l.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm2", Method: "GetVolume"})
 				time.Sleep(30 * time.Minute)
 				if op := l.lastOperation(state.Migrate); op.Phase.Final() {
