@@ -51,7 +51,8 @@ func (r *Runner) putImagesBackForStart(ctx context.Context, host spec.Address) e
 	switch {
 	case r.op.Action == state.Create && r.op.Kind != state.Undelete, r.env.Record.State().Level < state.LevelDrift:
 		return nil
-	case r.journal().UndoCause() != nil || r.op.Phase == state.Revoking: // The guest ran on it, and an undo waits for no pool.
+	case r.journal().UndoCause() != nil || r.op.Phase == state.Revoking:
+		// The guest ran on it, and an undo waits for no pool.
 		return nil
 	case host != inst.Host:
 		inst = new(r.migratedInstance())

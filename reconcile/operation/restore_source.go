@@ -16,7 +16,9 @@ import (
 )
 
 // restoreDisk creates the volume that replaces one disk, from the operation's snapshot or from a chain of backups.
-func (r *Runner) restoreDisk(ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref) (err error) {
+func (r *Runner) restoreDisk(
+	ctx context.Context, chain []*state.Backup, one state.Replacement, at disk.Ref,
+) (err error) {
 	req := transfer.Request{To: at, Format: disk.TraitsOf(at.Pool).Format, Bytes: one.To.Bytes, Create: r.createLike}
 	if s := r.op.Backup.Snapshot; s != nil {
 		p, _ := s.Part(one.From.Name)

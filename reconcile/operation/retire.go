@@ -183,8 +183,8 @@ func (r *Runner) abandonFile(ctx context.Context, f journal.File, undoCause erro
 
 // isProvenOurs reports whether a file may go to the trash without a look at it.
 func (r *Runner) isProvenOurs(f journal.File) bool {
-	return !f.Is(journal.Namesake) || r.isCommitted(journal.FileStep(journal.StepMade, f.Of, f.Attempt)) && !f.Disk.Borrowed &&
-		!r.isOthersNamesake(f)
+	return !f.Is(journal.Namesake) || r.isCommitted(journal.FileStep(journal.StepMade, f.Of, f.Attempt)) &&
+		!f.Disk.Borrowed && !r.isOthersNamesake(f)
 }
 
 // strandedDisks returns the files that an undone operation may have left on a dead host, for Outcome.Left. The record
@@ -200,7 +200,8 @@ func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
 	if r.journal().HasRecordedReplacements() || r.env.Record.State().Level < state.LevelLifecycle {
 		return nil
 	}
-	for _, f := range r.journal().FilesWhere(func(f journal.File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }) {
+	isStranded := func(f journal.File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }
+	for _, f := range r.journal().FilesWhere(isStranded) {
 		d := f.Disk
 		d.Pool, d.Volume = state.Pool{}, state.Attached{}
 		if f.Ref.Pool != r.pool() {

@@ -315,8 +315,8 @@ func (r *Runner) keepsInstanceOnFailure() bool {
 // go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
 // NICs may be back. The same goes for a snapshot with parts and for a replica, some of which may be gone.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
-	creates := r.op.Action == state.Create ||
-		slices.ContainsFunc(r.journal().FilledFiles(), func(f journal.File) bool { return f.Is(journal.StartsBlank) }) // an empty volume
+	isEmptyVolume := func(f journal.File) bool { return f.Is(journal.StartsBlank) }
+	creates := r.op.Action == state.Create || slices.ContainsFunc(r.journal().FilledFiles(), isEmptyVolume)
 	if !creates && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
 		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate {
 		return nil

@@ -164,7 +164,8 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 		New: r.observeDomain(ctx, r.op.To, r.inst.Generation+1, off),
 	}
 	for i, to := range r.journal().DestDisks() {
-		if d := r.inst.Disks[i]; (r.journal().IsCopied(d) || r.journal().IsReverted(d)) && d.Role != string(hypervisor.DiskConfig) {
+		d := r.inst.Disks[i]
+		if (r.journal().IsCopied(d) || r.journal().IsReverted(d)) && d.Role != string(hypervisor.DiskConfig) {
 			s.Old.Disks, s.New.Disks = append(s.Old.Disks, d), append(s.New.Disks, to)
 		}
 	}

@@ -255,7 +255,8 @@ func (r *Runner) cacheSnapshot(
 	own.claimChecked, own.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
 	own.inst = nil // Its steps leave the recorded instance alone.
 	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
-		err := own.copySnapshotPart(ctx, s, s.AllParts()[0], transfer.Request{To: disk.Named(to, pool, volume), Format: format})
+		into := transfer.Request{To: disk.Named(to, pool, volume), Format: format}
+		err := own.copySnapshotPart(ctx, s, s.AllParts()[0], into)
 		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
 			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
 		}

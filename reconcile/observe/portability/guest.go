@@ -1,5 +1,5 @@
-// Package portability decides whether a guest can move, and where to. `init`, `adopt`, the planner and the operations all
-// ask it, so that none promises what another refuses.
+// Package portability decides whether a guest can move, and where to. `init`, `adopt`, the planner and the operations
+// all ask it, so that none promises what another refuses.
 //
 // [Guest.Obstacles] holds wherever the guest goes, and [Guest.ObstaclesAt] adds what one host lacks. [Plan] asks both
 // for every move of a plan. Nothing here changes a host.
