@@ -77,7 +77,7 @@ func (c *Cache) findImageUsers(
 		}
 	}
 	var mu sync.Mutex
-	search := &overlaySearch{listed: map[hypervisor.Pool]bool{}}
+	search := &overlaySearch{turn: make(chan struct{}, 1), listed: map[hypervisor.Pool]bool{}}
 	c.ForEachHost(slices.Sorted(maps.Keys(ask)), func(a spec.Address) {
 		users, err := c.fileUsersOn(ctx, st, a, search)
 		mu.Lock()
@@ -93,7 +93,7 @@ func (c *Cache) findImageUsers(
 // overlaySearch lists each shared pool through the first host that has it. The gate searches only the pools of the host
 // that deletes, which covers a local image but not a shared one.
 type overlaySearch struct {
-	mu     sync.Mutex
+	turn   chan struct{} // holds a value while a host lists a shared pool
 	listed map[hypervisor.Pool]bool
 }
 
@@ -107,8 +107,12 @@ func (s *overlaySearch) list(
 	if !p.Shared {
 		return h.SelectVolumes(ctx, p, disk.MayBeOverlay)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	if s.listed[p] {
 		return nil, nil
 	}
