@@ -104,7 +104,7 @@ type Env struct {
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName
 	deleting  sync.Map // set of operationFile values whose deletion couldn't be committed; see sendDeletion
-	released  sync.Map // set of the steps with stepReleasedPrefix, that couldn't be committed; see canCommit
+	released  sync.Map // set of the steps with journal.StepReleased that couldn't be committed; see canCommit
 	borrowed  sync.Map // by fileKey, a *borrowedFile
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
