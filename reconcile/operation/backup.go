@@ -2,15 +2,11 @@ package operation
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // backupSteps copy all disks of an instance to a store.
@@ -45,15 +41,6 @@ func (r *Runner) madeBackup() *state.Backup {
 }
 
 func isBackedUp(_ context.Context, r *Runner) (bool, error) { return r.madeBackup() != nil, nil }
-
-// backupStore returns where the backup goes. A pool is reached through the instance's host.
-func (r *Runner) backupStore() state.BackupStore {
-	where := r.op.Backup.Store
-	if where.InPool() {
-		where.Host = r.inst.Host
-	}
-	return where
-}
 
 func backUp(ctx context.Context, r *Runner) error {
 	ctx = r.withLoneDisk(ctx)
@@ -96,126 +83,6 @@ func backUp(ctx context.Context, r *Runner) error {
 		return err
 	}
 	return r.tender().Record.CommitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
-}
-
-// saveDisks puts the disks into the store, verifies their files, and completes b.
-func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
-	if r.streamsBackup() {
-		return r.streamBackup(ctx, store, b, parent, token)
-	}
-	if err := r.copyToScratch(ctx, b, parent, token); err != nil {
-		return err
-	}
-	if r.staysOnHost() {
-		return r.packScratch(ctx, b, token)
-	}
-	return r.saveScratch(ctx, store, b, token)
-}
-
-// describeBackup returns the backup's metadata before anything is copied.
-func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
-	b := state.Backup{Instance: r.journal().Subject().Address, UUID: r.journal().Subject().UUID, Store: r.backupStore()}
-	if err := r.describeSubject(ctx, &b); err != nil {
-		return b, err
-	}
-	for _, one := range r.journal().Subject().BackedUpDisks() {
-		bytes, err := r.measureDisk(ctx, one.Disk)
-		if err != nil {
-			return b, fmt.Errorf("disk %s: %w", one.Name, err)
-		}
-		b.Disks = append(b.Disks, state.BackupDisk{
-			Name: one.Name, Path: one.Path, Volume: one.Volume.UUID, Serial: one.Volume.Serial, Bytes: bytes,
-			FirstPath: one.FirstPath,
-		})
-	}
-	if len(b.Disks) == 0 {
-		return b, fmt.Errorf("%w: %s has no disk", ErrInvalid, r.inst.Address)
-	}
-	return b, nil
-}
-
-// findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
-// chain is in this store, undamaged and shorter than the limit. Otherwise next gets the reason.
-func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Backup, error) {
-	st := r.env.Record.State()
-	all, want := st.BackupsOf(r.journal().Subject().UUID), r.desired.Index.BackupSubject(next.Instance)
-	if len(all) == 0 || all[0].Instance.Tenant() != r.inst.Address.Tenant() {
-		return r.noParent(next, state.FullFirst)
-	}
-	chain, flaw := st.Chain(all[0])
-	if flaw != "" {
-		return r.noParent(next, state.FullBroken)
-	}
-	if want == nil || want.Backup == nil || len(chain) >= want.Backup.ChainLength() {
-		return r.noParent(next, state.FullChain)
-	}
-	if r.op.Backup.Full {
-		return r.noParent(next, state.FullScheduled)
-	}
-	inspector := r.tender().NewInspector()
-	for _, b := range chain {
-		if !b.Store.Same(r.backupStore()) {
-			return r.noParent(next, state.FullPlace)
-		}
-		if b.IsPlain() != r.staysOnHost() || b.Store.Key != r.backupStore().Key {
-			return r.noParent(next, state.FullFormat)
-		}
-		if flaw, err := inspector.FindFlaw(ctx, b); err != nil {
-			return nil, err
-		} else if flaw != "" {
-			return r.noParent(next, state.FullBroken)
-		}
-	}
-	return all[0], nil
-}
-
-// copyToScratch copies the disks into new temporary files, and notes in b how.
-func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, token string) error {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
-	if err != nil {
-		return err
-	}
-	rooms, err := r.roomForScratch(ctx, h, parent != nil)
-	if err != nil {
-		return err
-	}
-	copies := make([]hypervisor.DiskCopy, len(b.Disks))
-	for n, d := range b.Disks {
-		if err := r.createEmpty(ctx, r.journal().ScratchRef(token, n), disk.CopyFormat, d.Bytes); err != nil {
-			return err
-		}
-		copies[n] = r.diskCopy(b, parent, n)
-		copies[n].To = r.journal().ScratchRef(token, n).Path()
-	}
-	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
-	return r.whileRoomLasts(ctx, h, rooms, false, func(ctx context.Context) error { // A full pool ends this job.
-		b.At = time.Now().UTC()
-		done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, progress)
-		if err == nil {
-			r.noteCopied(b, parent, done)
-		}
-		return err
-	})
-}
-
-// saveScratch compresses the temporary files into the store.
-func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.Backup, token string) error {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
-	if err != nil {
-		return err
-	}
-	store = r.tender().Verifying(store, b)
-	for n := range b.Disks {
-		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
-		err := backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
-			_, err := transfer.Download(ctx, h, r.journal().ScratchRef(token, n), w, progress)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // deleteBackupAttempts removes all traces of attempts that made no backup. A store that fails must not keep the

@@ -91,3 +91,12 @@ func (w *progressWriter) Write(p []byte) (int, error) {
 	w.progress(w.done, w.total)
 	return len(p), nil
 }
+
+// backupStore returns where the backup goes. A pool is reached through the instance's host.
+func (r *Runner) backupStore() state.BackupStore {
+	where := r.op.Backup.Store
+	if where.InPool() {
+		where.Host = r.inst.Host
+	}
+	return where
+}
