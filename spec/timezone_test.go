@@ -1,12 +1,9 @@
 package spec
 
 import (
-	"archive/zip"
 	"flag"
-	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,10 +11,10 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "rewrite timezones.txt from the time zone database of the Go toolchain")
+var tzdata = flag.String("tzdata", "", "rewrite timezones.txt from this folder, such as /usr/share/zoneinfo")
 
 func TestTimeZones(t *testing.T) {
-	if *update {
+	if *tzdata != "" {
 		writeTimeZones(t)
 		return
 	}
@@ -31,6 +28,7 @@ func TestTimeZones(t *testing.T) {
 	for name, want := range map[string]string{
 		"UTC": "+0000 +0000", "Europe/Berlin": "+0100 +0200", "Europe/Dublin": "+0000 +0100",
 		"America/New_York": "-0500 -0400", "Australia/Lord_Howe": "+1100 +1030", "Asia/Kathmandu": "+0545 +0545",
+		"America/Vancouver": "-0700 -0700",
 	} {
 		january := time.Date(2027, 1, 15, 0, 0, 0, 0, TimeZone(name))
 		if got := january.Format("-0700 ") + january.AddDate(0, 6, 0).Format("-0700"); got != want {
@@ -50,17 +48,23 @@ func writeTimeZones(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	root, err := exec.Command("go", "env", "GOROOT").Output()
+	source, err := os.ReadFile(filepath.Join(*tzdata, "tzdata.zi"))
 	must(err)
-	database, err := zip.OpenReader(filepath.Join(strings.TrimSpace(string(root)), "lib", "time", "zoneinfo.zip"))
-	must(err)
-	defer database.Close()
+	names := TimeZoneNames() // A name that a spec may have is never dropped.
+	for line := range strings.Lines(string(source)) {
+		if words := strings.Fields(line); words[0] == "Z" {
+			names = append(names, words[1])
+		} else if words[0] == "L" {
+			names = append(names, words[2])
+		}
+	}
+	slices.Sort(names)
 	lines := map[string]string{}
-	for _, f := range database.File {
-		data, err := fs.ReadFile(database, f.Name)
+	for _, name := range slices.Compact(names) {
+		data, err := os.ReadFile(filepath.Join(*tzdata, name))
 		must(err)
 		parts := strings.Split(string(data), "\n")
-		lines[parts[len(parts)-2]] += " " + f.Name
+		lines[parts[len(parts)-2]] += " " + name
 	}
 	text := ""
 	for _, rule := range slices.Sorted(maps.Keys(lines)) {
