@@ -87,9 +87,13 @@ func (h *host) thawIfFrozen(ctx context.Context, dom golibvirt.Domain) error {
 func (h *host) sendThaw(ctx context.Context, dom golibvirt.Domain) (int32, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), thawTimeout)
 	defer cancel()
-	return queryWithin(ctx, h, thawTimeout, func(rpc *golibvirt.Libvirt) (int32, error) {
+	thawed, err := queryWithin(ctx, h, thawTimeout, func(rpc *golibvirt.Libvirt) (int32, error) {
 		return rpc.DomainFsthaw(dom, nil, 0)
 	})
+	if reply.IsFreezeLapsed(err) {
+		return 0, nil
+	}
+	return thawed, err
 }
 
 // isThawUnanswered reports whether a thaw has not reached libvirt, or has timed out there behind another command.

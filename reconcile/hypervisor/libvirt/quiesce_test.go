@@ -105,6 +105,19 @@ func TestEarlyThawIsNotQuiesced(t *testing.T) {
 	})
 }
 
+func TestFreezeThatWindowsHasEndedIsNotQuiesced(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		newFakeAgent(f, 0)
+		f.handle(procThaw, func(c *fakeClient, call packet) {
+			c.fail(call, uint32(golibvirt.ErrInternalError), "internal error: unable to execute QEMU agent command "+
+				"'guest-fsfreeze-thaw': couldn't hold writes: fsfreeze is limited up to 10 seconds")
+		})
+		if quiesced, err := h.whileQuiesced(t.Context(), golibvirt.Domain{}, func() error { return nil }); quiesced || err != nil {
+			t.Errorf("quiesced %v: %v", quiesced, err)
+		}
+	})
+}
+
 // EndCopy must not succeed while the freeze of a dead controller is still under way.
 func TestEndCopyWaitsForAFreeze(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
