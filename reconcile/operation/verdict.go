@@ -85,6 +85,10 @@ func (r *Runner) checkObstacles(ctx context.Context, g *portability.Guest) error
 	if r.op.Action == state.TakeSnapshot {
 		for _, clause := range g.NotInCopies() {
 			r.warn(fmt.Sprintf("the copy of %s holds only the present state of its disks: %s", r.inst.Address, clause))
+			if r.op.Kind == state.Elsewhere {
+				r.warn("`virsh snapshot-revert` can kill a guest that has backups: first shut it down, and remove the " +
+					"disk's bitmaps with `qemu-img bitmap --remove`")
+			}
 		}
 	}
 	return nil
