@@ -73,6 +73,27 @@ func (f *fleet) record(op state.Operation) {
 	f.State.Operations = f.State.Operations.With("1", &op)
 }
 
+// backUp gives db a backup for each of the last nights, the newest first.
+func (f *fleet) backUp(nights ...string) {
+	const day = 24 * time.Hour
+	f.spec.Buckets = []spec.Bucket{{Address: "bucket.far", Endpoint: "http://localhost", Bucket: "far"}}
+	f.spec.Instances[0].Backup = &spec.Backup{Interval: day, Folder: "b", CopyTo: "bucket.far"}
+	for n, night := range nights {
+		b := &state.Backup{ID: fmt.Sprint(n), Instance: db, UUID: f.db.UUID, At: f.Now.Add(-time.Duration(n) * day)}
+		switch night {
+		case "copied":
+			b.Copies = []state.BackupStore{{Bucket: f.spec.Buckets[0].URL()}}
+		case "damaged":
+			b.Damage = "a file is missing"
+		case "sent":
+			f.record(state.Operation{Action: state.TakeSnapshot, Kind: state.Elsewhere, Phase: state.Running})
+		}
+		f.State.Backups = f.State.Backups.With(b.ID, b)
+	}
+	f.State.Desired = state.NewDesired(f.spec)
+	f.State = f.State.Reindex()
+}
+
 func (f *fleet) stopForRoll(stage state.RollStage) {
 	f.host.Domains[0].Power, f.db.Stopped = planner.PowerOff, true
 	f.State.Roll = &state.Roll{
@@ -91,7 +112,7 @@ func (f *fleet) strand(outcome string) {
 }
 
 func TestFind(t *testing.T) {
-	const down = "critical guest_down instance.db"
+	const down, uncopied = "critical guest_down instance.db", "warning backup_uncopied instance.db"
 	for name, c := range map[string]struct {
 		change func(*fleet)
 		want   string
@@ -125,7 +146,12 @@ func TestFind(t *testing.T) {
 		"unmounted": {func(f *fleet) {
 			f.host.Inventory.Pools[0].AvailableMiB, f.host.Idle = 0, []planner.IdlePool{{Path: "/nas", Why: "empty"}}
 		}, "critical storage_missing host.a"},
-		"backup just due": {func(f *fleet) { f.spec.Instances[0].Backup = &spec.Backup{Interval: 50 * time.Minute} }, ""},
+		"backup just due":            {func(f *fleet) { f.spec.Instances[0].Backup = &spec.Backup{Interval: 50 * time.Minute} }, ""},
+		"backups copied":             {func(f *fleet) { f.backUp("copied", "copied") }, ""},
+		"backup damaged":             {func(f *fleet) { f.backUp("copied", "damaged") }, "warning backup_damaged instance.db"},
+		"backup not copied":          {func(f *fleet) { f.backUp("", "copied") }, uncopied},
+		"backup being copied":        {func(f *fleet) { f.backUp("sent", "copied") }, ""},
+		"copies of backups too slow": {func(f *fleet) { f.backUp("sent", "", "", "copied") }, uncopied},
 		"backup late and failed": {func(f *fleet) {
 			f.spec.Instances[0].Backup = &spec.Backup{Interval: time.Minute}
 			f.record(state.Operation{Action: state.TakeSnapshot, Snapshot: &state.DiskSnapshot{BackupOf: f.db.UUID},

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -16,7 +17,11 @@ func (f *finder) addBackups() {
 		f.add(keyOf(BackupFailing, p.Instance, ""), "its backup block won't work: "+p.Why,
 			"once that is mended, "+adviseBackup(p.Instance, st.Desired.BackupRules(p.Instance)))
 	}
+	sending := map[spec.Address]bool{}
 	for _, op := range st.Operations.All() {
+		if op.Kind == state.Elsewhere && !op.Phase.Final() {
+			sending[op.BackedUp()] = true
+		}
 		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.MakesBackup() &&
 			(last == nil || op.Ended.After(last.Ended)) {
 			failed[op.BackedUp()] = op
@@ -24,6 +29,7 @@ func (f *finder) addBackups() {
 	}
 	for turn := range planner.BackupTurns(st) {
 		a, noun := turn.Address, turn.Rules.Noun()
+		f.addKeptBackups(turn.Address, turn.Rules, sending[a])
 		if op := failed[a]; op != nil && op.Ended.After(turn.Since) {
 			f.add(keyOf(BackupFailing, a, ""), fmt.Sprintf("its last %s failed: %s", noun, op.Error),
 				"once that is mended, "+adviseBackup(a, turn.Rules))
@@ -41,6 +47,42 @@ func (f *finder) addBackups() {
 		} else if turn.Rules.StartWithin > 0 {
 			item.Remedy += "; it comes first in its next window, and if that recurs, raise window or parallel_per_host"
 		}
+	}
+}
+
+// addKeptBackups lists a guest or volume that has a damaged backup, or lacks its off-site copy. sending says that a
+// backup of it is under way.
+func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool) {
+	have, ok := f.State.BackupSubject(a)
+	if !ok || !rules.Elsewhere() {
+		return
+	}
+	all := f.State.BackupsOf(have.UUID)
+	if at := slices.IndexFunc(all, func(b *state.Backup) bool { return b.Damage != "" }); at >= 0 {
+		f.add(keyOf(BackupDamaged, a, ""), fmt.Sprintf("its backup %s is damaged: %s", all[at].ID, all[at].Damage),
+			"once its files are back, "+advise.Command("backup verify %s", all[at].ID)+" reads them again; otherwise "+
+				advise.Command("backup delete %s", all[at].ID)+" gives it up")
+	}
+	bucket := f.State.Desired.Index.Buckets[rules.CopyTo]
+	if bucket == nil || len(all) == 0 {
+		return
+	}
+	there, behind := "no backup", all[0].At.Sub(all[len(all)-1].At)
+	at := slices.IndexFunc(all, func(b *state.Backup) bool {
+		return slices.ContainsFunc(b.Places(), state.BackupStore{Bucket: bucket.URL()}.Same)
+	})
+	if at >= 0 {
+		there, behind = "no backup after "+all[at].At.UTC().Format("2006-01-02 15:04 MST"), all[0].At.Sub(all[at].At)
+	}
+	what := fmt.Sprintf("%s of it is in %s", there, bucket.Address)
+	switch {
+	case at == 0:
+	case !sending:
+		f.add(keyOf(BackupUncopied, a, ""), what,
+			"the next backup copies what is missing, and "+adviseBackup(a, rules)+" now")
+	case behind > 2*rules.Interval+rules.Interval/2:
+		f.add(keyOf(BackupUncopied, a, ""), what,
+			"a copy is being sent; if copies take this long, raise bandwidth or the interval in its backup block")
 	}
 }
 

@@ -33,6 +33,8 @@ const (
 	CopyHeld        Kind = "copy_held"
 	BackupFailing   Kind = "backup_failing"
 	BackupOverdue   Kind = "backup_overdue"
+	BackupDamaged   Kind = "backup_damaged"
+	BackupUncopied  Kind = "backup_uncopied"
 	Failover        Kind = "failover"
 	NPlusOne        Kind = "n_plus_one"
 	MemberUnhealthy Kind = "member_unhealthy"
@@ -92,6 +94,8 @@ var kinds = []traits{
 	{CopyHeld, warning, shortDelay, "the copy was purged"},
 	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
 	{BackupOverdue, warning, shortDelay, "no backup is overdue any more"},
+	{BackupDamaged, warning, shortDelay, "none of its backups is known to be damaged"},
+	{BackupUncopied, warning, longDelay, "its off-site copy is no longer behind"},
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
 	{NPlusOne, warning, longDelay, "N+1 holds again"},
 	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},

@@ -143,7 +143,8 @@ groups:
         expr: |
           max by (job, kind) (
             novaplan_attention{severity="warning",
-              kind!~"unreached|backup_failing|backup_overdue|failover|n_plus_one|drift|plan_waiting|spec_refused",
+              kind!~"unreached|failover|n_plus_one|drift|plan_waiting|spec_refused",
+              kind!~"backup_failing|backup_overdue|backup_damaged|backup_uncopied",
               kind!~"host_silent|storage_missing|pool_filling|fencing|fence_device|member_unhealthy|certificate"}
           ) > 0
         for: 15m
@@ -161,7 +162,8 @@ groups:
       - alert: NovaplanGuestsUnprotected
         expr: |
           max by (job, kind) (
-            novaplan_attention{severity="warning",kind=~"backup_failing|backup_overdue|failover|n_plus_one"}
+            novaplan_attention{severity="warning",
+              kind=~"backup_failing|backup_overdue|backup_damaged|backup_uncopied|failover|n_plus_one"}
           ) > 0
         for: 15m
         labels: {severity: warning}
