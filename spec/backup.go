@@ -29,6 +29,8 @@ type Backup struct {
 	KeepDaily   int `json:"keep_daily,omitempty"`
 	KeepWeekly  int `json:"keep_weekly,omitempty"`
 	KeepMonthly int `json:"keep_monthly,omitempty"`
+	// VerifyBudget limits the reading of older backups in 30 days, in percent of a full one; 0 means DefaultVerifyBudget.
+	VerifyBudget int `json:"verify_budget,omitempty"`
 
 	// At is the time of day at which backups are due, in the layout TimeOfDay. With "", they are due one Interval after
 	// the last. See BackupSchedule.
@@ -37,6 +39,12 @@ type Backup struct {
 	TimeZone       string        `json:"time_zone,omitempty"` // see the function TimeZone; "": UTC
 	BandwidthMiBps int           `json:"bandwidth,omitempty"` // of each backup; 0: no limit
 }
+
+// DefaultVerifyBudget is the default of Backup.VerifyBudget.
+const DefaultVerifyBudget = 200
+
+// VerifyPercent returns VerifyBudget or its default.
+func (b *Backup) VerifyPercent() int { return cmp.Or(b.VerifyBudget, DefaultVerifyBudget) }
 
 // TimeOfDay is the layout of Backup.At.
 const TimeOfDay = "15:04"

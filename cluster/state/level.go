@@ -75,6 +75,11 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			level = max(level, LevelTeams)
 		}
 	}
+	for in := range s.BackupSubjects {
+		if in.Backup.VerifyBudget != 0 {
+			level = max(level, LevelDrift)
+		}
+	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
 		if ops[i].Action == Stop && ops[i].Kind == Hard {

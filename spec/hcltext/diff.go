@@ -26,7 +26,8 @@ var implied = map[string]string{
 	"native_tls": "auto", "on_timeout": "abort", "auto_converge": "true", "parallel_per_host": "2",
 	"parallel_total": "8", "patience": "1m", "quiet_time": "2m", "on_failure": "warn", "fence.level": "1",
 	"survive.on_failure": "warn", "ceph.replicas": "3", "priority": "0", "nic.port_security": "true",
-	"cache": "default", // An unset value would be printed as "none", which is a cache mode.
+	"backup.verify_budget": "200",
+	"cache":                "default", // An unset value would be printed as "none", which is a cache mode.
 }
 
 // Diff compares two structs of package spec that have the same type, as the language writes them. Either may be nil.

@@ -1,6 +1,8 @@
 package lang
 
 import (
+	"fmt"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +86,30 @@ func TestMistakesInBackupPolicies(t *testing.T) {
 	} {
 		if !Check(t.Context(), &s, nil).HasErrors() {
 			t.Errorf("%+v is accepted", s.Backup)
+		}
+	}
+}
+
+func TestFolderIsReadAsMeantOrRefused(t *testing.T) {
+	problem := func(folder string) string {
+		return diagnosticsText(load(t, oneFile(withBackups(fmt.Sprintf("at = \"01:00\"\nfolder = %q", folder), "")), Options{}))
+	}
+	for folder, want := range map[string]string{
+		"s3://backups/site-a": "bucket block", "s3:host/backups": "bucket block", "bucket.offsite": "bucket block",
+		"nas:/export": "mount the share", "root@nas:backups": "mount the share", "smb://nas/b": "mount the share",
+		`\\nas\backups`: "mount the share", "//nas/backups": "mount the share", `D:\backups`: "drive letters",
+		"pool.nas": "without quotes", "~/backups": "No shell", "$HOME/b": "No shell", "/mnt/backups ": "space",
+	} {
+		if got := problem(folder); !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
+			t.Errorf("%s: want %q, got:\n%s", folder, want, got)
+		}
+		if plain := plainFolder(folder); problem(plain) != "" || path.Clean(plain) != path.Clean(folder) {
+			t.Errorf("%s: the advice %q fails: %s", folder, plain, problem(plain))
+		}
+	}
+	for _, folder := range []string{"backups", "../b", "/mnt/nas:1/b", "daily/01:00", "pool.nas/b"} {
+		if got := problem(folder); got != "" {
+			t.Errorf("%s: %s", folder, got)
 		}
 	}
 }

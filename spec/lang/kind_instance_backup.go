@@ -61,12 +61,7 @@ var backupFields = []field[backupBlock]{
 			}
 		}),
 	textField("folder", func(b *backupBlock) *string { return &b.Folder }).
-		withDoc("folder on the controller that keeps backups of all disks").
-		withCheck(func(a *arg, b *backupBlock) {
-			if err := spec.CheckBackupFolder(b.Folder, a.ev.tenant); err != nil {
-				a.invalid("%q can't keep backups: %s.", b.Folder, err)
-			}
-		}),
+		withDoc("folder on the controller that keeps backups of all disks").withCheck(checkBackupFolder),
 	refField("bucket", "bucket", func(b *backupBlock) *spec.Address { return &b.Bucket }).
 		withDoc("bucket that keeps backups of all disks"),
 	refOrFalse("copy_to", "bucket", func(b *backupBlock) *spec.Address { return &b.CopyTo }).
@@ -85,6 +80,9 @@ var backupFields = []field[backupBlock]{
 		withDefaultDoc("0").withDoc("the same for weeks"),
 	intField("keep_monthly", 0, 1000, func(b *backupBlock) *int { return &b.KeepMonthly }).
 		withDefaultDoc("0").withDoc("the same for months"),
+	intField("verify_budget", 1, 1000, func(b *backupBlock) *int { return &b.VerifyBudget }).
+		withDefaultDoc(strconv.Itoa(spec.DefaultVerifyBudget)).
+		withDoc("how much of its older backups is read again in 30 days, in percent of a full backup"),
 	intField("bandwidth", 0, 1<<20, func(b *backupBlock) *int { return &b.BandwidthMiBps }).
 		withDefaultDoc("0, no limit").withDoc("limit for each backup, in MiB/s before compression"),
 }
@@ -186,5 +184,8 @@ func (ev *evaluator) checkBackup(at hcl.Range, b *backupBlock) {
 	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
 		ev.errorOnce(at, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
 			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
+	case !b.Elsewhere() && b.VerifyBudget > 0:
+		ev.errorOnce(at, "No place for backups", "verify_budget needs a pool, a folder or a bucket in the backup block. "+
+			"Without one, it takes snapshots of the root disk.")
 	}
 }

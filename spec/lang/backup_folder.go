@@ -1,0 +1,59 @@
+package lang
+
+import (
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// otherPlaces are the names by which other tools, a shell or our own commands mean something else than a subfolder.
+var otherPlaces = []struct {
+	pattern       *regexp.Regexp
+	pathOnWindows bool
+	advice        string
+}{
+	{regexp.MustCompile(`(?i)^(s3|s3a|b2|gs|https?):|^bucket\.[^/]+$`), false,
+		"For S3 storage, declare a bucket block and write bucket = bucket.NAME."},
+	{regexp.MustCompile(`^pool\.[^/]+$`), false, "For a pool, write pool = pool.NAME, without quotes."},
+	{regexp.MustCompile(`^[A-Za-z]:[\\/]`), true, "This machine has no drive letters: write a path such as /mnt/backups."},
+	{regexp.MustCompile(`^(\\\\|//[^/])`), true, mountAdvice},
+	{regexp.MustCompile(`^[^/\\]+:`), false, mountAdvice},
+	{regexp.MustCompile(`^(~|\$|%\w+%)`), false, "No shell expands it: write the whole path."},
+	{regexp.MustCompile(`^\s|\s$`), false, "Remove the space at its beginning or end."},
+}
+
+const mountAdvice = "novaplan mounts nothing: mount the share and name that path, or declare it as a pool."
+
+// checkBackupFolder refuses a folder that would silently keep the backups on the controller's own disk.
+func checkBackupFolder(a *arg, b *backupBlock) {
+	if err := spec.CheckBackupFolder(b.Folder, a.ev.tenant); err != nil {
+		a.invalid("%q can't keep backups: %s.", b.Folder, err)
+		return
+	}
+	if a.ev.replay != nil { // A spec that an earlier release has accepted stays in force.
+		return
+	}
+	for _, place := range otherPlaces {
+		if !place.pattern.MatchString(b.Folder) {
+			continue
+		}
+		if !place.pathOnWindows || runtime.GOOS != "windows" {
+			a.invalid("%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q.",
+				b.Folder, place.advice, plainFolder(b.Folder))
+		}
+		return
+	}
+}
+
+// plainFolder returns a name of the same folder that has no other meaning.
+func plainFolder(folder string) string {
+	if strings.TrimSpace(folder) != folder {
+		folder += "/"
+	}
+	if strings.HasPrefix(folder, "/") {
+		return "/" + strings.TrimLeft(folder, "/")
+	}
+	return "./" + folder
+}
