@@ -141,9 +141,9 @@ instance "cart" {
 `
 )
 
-// newSite starts three hosts and three servers, and pushes the first commit.
-func newSite(t *testing.T) *site {
-	f := newCounterFleet(t, 3, "")
+// newEmptySite prepares the machines of three servers, and an empty repository.
+func newEmptySite(t *testing.T, lab *labtest.Lab) *site {
+	f := &fleet{t: t, lab: lab, image: lab.CounterImage()}
 	c := &trio{fleet: f, desk: f.lab.Machine("desk", 210), witness: watch(t, f.lab)}
 	s := &site{guarded: &guarded{c, map[string]string{}}, root: t.TempDir()}
 	f.dir, f.via, f.served = t.TempDir(), c.desk.CommandPrefix(), true
@@ -157,6 +157,13 @@ func newSite(t *testing.T) *site {
 	s.serveIntranet()
 	s.put("pager.url", s.intra+"/pager/secret-part\n")
 	s.shell(`cd "$0" && mkdir -p backups/daily && git init -q --bare -b main origin && git clone -q origin checkout`, s.root)
+	return s
+}
+
+// newSite starts three hosts and three servers, and pushes the first commit.
+func newSite(t *testing.T) *site {
+	s := newEmptySite(t, labtest.Up(t, 3))
+	f := s.fleet
 	image, err := os.ReadFile(f.image)
 	f.must(err)
 	text := fmt.Sprintf(siteBase, s.intra, sha256.Sum256(image))
@@ -182,8 +189,14 @@ func (s *site) put(name, text string) {
 func (s *site) mergeWebGuests(count int) {
 	s.t.Helper()
 	s.put("checkout/modules/web/web.np.hcl", fmt.Sprintf(siteModule, count))
+	s.push(fmt.Sprintf("Run %d web guests", count))
+}
+
+// push commits the checkout, and pushes it.
+func (s *site) push(message string) {
+	s.t.Helper()
 	s.shell(`cd "$0/checkout" && git add -A && git -c user.name=ann -c user.email=ann@example.org commit -qm "$1" &&
-git push -q origin HEAD:main`, s.root, fmt.Sprintf("Run %d web guests", count))
+git push -q origin HEAD:main`, s.root, message)
 }
 
 // serveIntranet serves the image and receives notices, on the lab's own network.
