@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // compress uses QEMU's monitor, because no job of libvirt compresses. The copier's disks only give it access.
@@ -65,7 +66,7 @@ func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource)
 		if err != nil {
 			return err
 		}
-		if err := monitor.CompareNodes(nodes[0], nodes[1], c.Bytes, c.BytesPerSecond); isRefusal(err) {
+		if err := c.beginComparison(ctx, monitor, nodes[0], nodes[1]); isRefusal(err) {
 			return fmt.Errorf("%w: %v", errNoQuorum, err)
 		} else if err != nil {
 			return err
@@ -81,6 +82,17 @@ func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource)
 	}
 	c.h.opts.Logger.Info("only samples of a copy are compared", "file", c.To.Path, "error", err)
 	return c.compareSamples(ctx, disks)
+}
+
+// beginComparison starts to compare two nodes. A compressed increment is compared only where it or its source has
+// clusters. A full copy has them everywhere, most of them zeros, which a mirror passes faster.
+func (c volumeCopy) beginComparison(ctx context.Context, monitor storagexml.Monitor, original, copied string) error {
+	if !c.Compress || c.Full {
+		return monitor.CompareNodes(original, copied, c.Bytes, c.BytesPerSecond)
+	}
+	return monitor.CompareLayers(original, copied, c.Bytes, c.BytesPerSecond, func(poll func() (bool, error)) error {
+		return pollJob(ctx, poll)
+	})
 }
 
 // compareSamples compares the checksums of pieces of two disks.

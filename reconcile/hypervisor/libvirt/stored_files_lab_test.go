@@ -4,6 +4,7 @@ package libvirt_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -75,9 +76,12 @@ func TestCopyVolumeCompares(t *testing.T) {
 	for _, tc := range []struct {
 		lacks                  string
 		compress, full, spoilt bool
+		at                     string // where it is spoilt, if not in its data
 	}{
 		{compress: true}, {compress: true, spoilt: true}, {spoilt: true}, {lacks: "zstd", compress: true},
 		{lacks: "quorum"}, {lacks: "quorum", compress: true, spoilt: true},
+		{compress: true, spoilt: true, at: "1023M"}, {compress: true, full: true, spoilt: true, at: "1023M"},
+		{lacks: "blkdebug", compress: true}, {lacks: "blkdebug", spoilt: true},
 		{compress: true, full: true}, {lacks: `compress","file`, compress: true, full: true},
 	} {
 		w.shell(`qemu-img create -f qcow2 $0.copy 1G`, from)
@@ -85,7 +89,7 @@ func TestCopyVolumeCompares(t *testing.T) {
 		h := w.openEdited(func(p []byte) []byte {
 			// Only the copier that compares has the copy as a read-only disk.
 			if tc.spoilt && bytes.Contains(p, []byte(`.copy"/><readonly/>`)) {
-				once.Do(func() { w.shell(`qemu-io -c "write -P 9 1M 1" $0.copy`, from) })
+				once.Do(func() { w.shell(`qemu-io -c "write -P 9 $1 1" $0.copy`, from, cmp.Or(tc.at, "1M")) })
 			}
 			return misspell(p, tc.lacks)
 		})

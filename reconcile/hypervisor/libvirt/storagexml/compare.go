@@ -10,6 +10,12 @@ import (
 // comparisonJob is the ID of QEMU's job that compares two disks.
 const comparisonJob = "np-compare"
 
+// A comparison copies one of these nodes into the other.
+const (
+	quorumNode = "np-both"
+	sinkNode   = "np-nothing"
+)
+
 // BeginComparison starts to compare a range of a file with the domain's read-only disk, for which libvirt has no call.
 // QEMU mirrors a quorum of both into nothing, and a read of the quorum fails where they differ. A speed of 0 means no
 // limit. It applies to reads of the file, because a limit of the job would count holes too.
@@ -25,33 +31,57 @@ func (m Monitor) BeginComparison(file string, offset, length, bytesPerSecond int
 		return fmt.Errorf("%w: QEMU has %d read-only disks to compare with", hypervisor.ErrAborted, len(drives))
 	}
 	original := object{"driver": "raw", "offset": offset, "size": length, "file": reopened(file)}
-	return m.compare(original, drives[0].Inserted.Node, length, bytesPerSecond)
+	if err := m.openQuorum(original, drives[0].Inserted.Node, length, bytesPerSecond); err != nil {
+		return err
+	}
+	return m.mirrorQuorum(length, bytesPerSecond)
 }
 
 // CompareNodes is BeginComparison for the first bytes of two read-only nodes.
 func (m Monitor) CompareNodes(original, copied string, length, bytesPerSecond int64) error {
-	return m.compare(object{"driver": "raw", "size": length, "file": original},
+	if err := m.openQuorumOf(original, copied, length, bytesPerSecond); err != nil {
+		return err
+	}
+	return m.mirrorQuorum(length, bytesPerSecond)
+}
+
+// openQuorumOf is openQuorum for the first bytes of two nodes.
+func (m Monitor) openQuorumOf(original, copied string, length, bytesPerSecond int64) error {
+	return m.openQuorum(object{"driver": "raw", "size": length, "file": original},
 		object{"driver": "raw", "size": length, "file": copied}, length, bytesPerSecond)
 }
 
-func (m Monitor) compare(original, copied any, length, bytesPerSecond int64) error {
+// openQuorum adds quorumNode and sinkNode.
+func (m Monitor) openQuorum(original, copied any, length, bytesPerSecond int64) error {
 	original, err := m.limit(original, bytesPerSecond)
-	for _, node := range []object{
-		{"driver": "quorum", "node-name": "np-both", "read-only": true, "vote-threshold": 2,
-			"children": []any{original, copied}},
-		{"driver": "null-co", "node-name": "np-nothing", "size": length},
-	} {
-		if err == nil {
-			err = m.run("blockdev-add", node)
-		}
-	}
 	if err != nil {
 		return err
 	}
-	// For each buffer of holes QEMU zeroes 16 MiB of memory, because the target can't be told to skip them. So the buffer
-	// is that of a larger disk.
+	err = m.run("blockdev-add", object{
+		"driver": "quorum", "node-name": quorumNode, "read-only": true, "vote-threshold": 2,
+		"children": []any{original, copied},
+	})
+	if err != nil {
+		return err
+	}
+	// The null driver can't skip holes, so for each run of them QEMU zeroes as much memory as one write may have. That
+	// is 16 MiB, which takes far longer than all else. blkdebug lowers it for runs that are shorter than
+	// opt-write-zero.
+	err = m.run("blockdev-add", object{
+		"driver": "blkdebug", "node-name": sinkNode, "image": object{"driver": "null-co", "size": length},
+		"max-transfer": 256 << 10, "opt-write-zero": 1 << 30,
+	})
+	if err != nil { // QEMU can be built without that driver.
+		return m.run("blockdev-add", object{"driver": "null-co", "node-name": sinkNode, "size": length})
+	}
+	return nil
+}
+
+// mirrorQuorum starts to read all of quorumNode. Each buffer of holes has its cost, so the buffer is that of a larger
+// disk.
+func (m Monitor) mirrorQuorum(length, bytesPerSecond int64) error {
 	return m.run("blockdev-mirror", object{
-		"job-id": comparisonJob, "device": "np-both", "target": "np-nothing", "sync": "full", "auto-dismiss": false,
+		"job-id": comparisonJob, "device": quorumNode, "target": sinkNode, "sync": "full", "auto-dismiss": false,
 		"buf-size": MirrorBuffer(16*length, bytesPerSecond),
 	})
 }
@@ -64,6 +94,8 @@ func (m Monitor) PollComparison() (done, total int64, equal bool, err error) {
 		return 0, 0, false, err
 	case job.Error != "":
 		return 0, 0, false, fmt.Errorf("%w: the copy differs or can't be read: %s", hypervisor.ErrAborted, job.Error)
+	case job.Status == "concluded" && job.Type == "backup":
+		return job.Done, job.Total, true, nil
 	case job.Status == "concluded": // A mirror that has read everything stays ready.
 		return 0, 0, false, fmt.Errorf("%w: the comparison has ended early", hypervisor.ErrAborted)
 	}
@@ -73,6 +105,7 @@ func (m Monitor) PollComparison() (done, total int64, equal bool, err error) {
 // jobState is an entry of query-jobs.
 type jobState struct {
 	ID     string `json:"id"`
+	Type   string `json:"type"`
 	Status string `json:"status"`
 	Error  string `json:"error"`
 	Done   int64  `json:"current-progress"`
