@@ -49,7 +49,7 @@ func TestDiskMayBeLargerThanThePoolOfItsBackups(t *testing.T) {
 		l.spec.Volumes[0].Size = 2048
 		l.settle("create")
 		l.backUpNow()
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "BackUpDisks", After: 10 * time.Minute})
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CopyVolume", After: 10 * time.Minute})
 		time.AfterFunc(time.Minute, func() { l.world.SetPoolFull("kvm1", "/srv/nfs", true) })
 		l.do(backUp)
 		l.wantLastFailure(state.TakeSnapshot, "must keep the files of the backup")

@@ -3,36 +3,62 @@ package operation
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // saveDisks puts the disks into the store, verifies their files, and completes b.
 func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
-	if r.streamsBackup() {
-		return r.streamBackup(ctx, store, b, parent, token)
-	}
-	if err := r.copyToScratch(ctx, b, parent, token); err != nil {
-		return err
-	}
-	if r.staysOnHost() {
-		return r.packScratch(ctx, b, token)
-	}
-	return r.saveScratch(ctx, store, b, token)
-}
-
-// copyToScratch copies the disks into new temporary files, and notes in b how.
-func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, token string) error {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
+	route, err := r.readDisks(ctx, store, b, parent, token)
 	if err != nil {
 		return err
 	}
-	rooms, err := r.roomForScratch(ctx, h, parent != nil)
+	return r.storeDisks(ctx, route, store, b, token)
+}
+
+// readDisks is the part of a backup that needs the guest. It returns the route that the backup has taken.
+func (r *Runner) readDisks(
+	ctx context.Context, store backup.Store, b, parent *state.Backup, token string,
+) (backupRoute, error) {
+	route, rooms, err := r.findBackupRoute(ctx, b, parent)
+	switch {
+	case err != nil:
+	case route == routeStream:
+		err = r.streamBackup(ctx, store, b, parent, token)
+	default:
+		err = r.copyToScratch(ctx, route, rooms, b, parent, token)
+	}
+	return route, err
+}
+
+// storeDisks is the rest of saveDisks. It needs only the host and the temporary files.
+func (r *Runner) storeDisks(
+	ctx context.Context, route backupRoute, store backup.Store, b *state.Backup, token string,
+) error {
+	switch route {
+	case routeBeside, routeInPool:
+		return r.packScratch(ctx, b, token)
+	case routeDownload:
+		return r.saveScratch(ctx, store, b, token)
+	}
+	return nil
+}
+
+// copyToScratch copies the disks into new temporary files, and notes in b how. It ends before one of the rooms is full.
+func (r *Runner) copyToScratch(
+	ctx context.Context, route backupRoute, rooms []scratchRoom, b, parent *state.Backup, token string,
+) error {
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err == nil && route == routeBeside {
+		err = r.commitStep(ctx, journal.StepBeside+token)
+	}
 	if err != nil {
 		return err
 	}
@@ -43,9 +69,12 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 		}
 		copies[n] = r.diskCopy(b, parent, n)
 		copies[n].To = r.journal().ScratchRef(token, n).Path()
+		if route == routeBeside && !r.readsSharedStorage() { // The sooner the guest is free, the better.
+			copies[n].BytesPerSecond = 0
+		}
 	}
 	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
-	return r.whileRoomLasts(ctx, h, rooms, false, func(ctx context.Context) error { // A full pool ends this job.
+	return r.whileRoomLasts(ctx, h, rooms, route == routeBeside && b.Running, func(ctx context.Context) error {
 		b.At = time.Now().UTC()
 		done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, progress)
 		if err == nil {
@@ -53,6 +82,11 @@ func (r *Runner) copyToScratch(ctx context.Context, b, parent *state.Backup, tok
 		}
 		return err
 	})
+}
+
+// readsSharedStorage reports whether reading the disks takes bandwidth from the network.
+func (r *Runner) readsSharedStorage() bool {
+	return slices.ContainsFunc(r.backedUpDisks(), func(d state.Disk) bool { return r.inst.PoolOf(d).Shared })
 }
 
 // saveScratch compresses the temporary files into the store.

@@ -32,14 +32,14 @@ func (s hostStore) Checksum(ctx context.Context, name string) (hypervisor.FileSu
 	return s.r.transfers().Checksum(ctx, s.pool.Sibling(name))
 }
 
-// packScratch has the host compress the temporary files into the files of the backup, which lie beside them.
+// packScratch has the host compress the temporary files into the files of the backup.
 func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string) error {
 	if err := r.commitStep(ctx, journal.StepPacking+b.ID); err != nil {
 		return err
 	}
 	for n := range b.Disks {
 		d, from := &b.Disks[n], r.journal().ScratchRef(token, n)
-		to := from.Sibling(backup.PlainFile(b.ID, n))
+		to := disk.Named(r.inst.Host, r.journal().ScratchPool(), backup.PlainFile(b.ID, n))
 		err := r.createEmpty(ctx, to, disk.CopyFormat, d.Bytes)
 		if err == nil {
 			err = r.packFile(ctx, from, to, d)

@@ -22,6 +22,11 @@ const (
 	mostForZeros = 2 << 30
 	// fastestFill is the bytes a second at which a pool is assumed to fill between two looks at it.
 	fastestFill = 1 << 30
+	// These are the longest times between two looks at a pool. A look opens every file, and a pool of backups has many.
+	lookInterval       = time.Minute
+	backupLookInterval = 10 * time.Minute
+	// lookPatience is how much longer than it takes to fill a pool a guest's backup goes on without a look at it.
+	lookPatience = time.Minute
 	// stallInterval is the time between two looks at a guest whose writes depend on a backup.
 	stallInterval = 5 * time.Second
 )
@@ -30,6 +35,7 @@ const (
 const (
 	forOverwritten = "the blocks that the guest overwrites during the backup: make room there, or back up while the " +
 		"guest writes less"
+	forCopies = "the temporary copies of the disks: make room there, or back up again, which then needs less"
 	forBackup = "the files of the backup: make room there, or give the backup block another pool"
 )
 
@@ -69,16 +75,37 @@ func (s scratchRoom) check() error {
 		ErrInvalid, hypervisor.ErrNoSpace, s.pool.Path, s.host, s.free/mib, s.purpose)
 }
 
+// lasts returns the least time until the pool is down to its reserve.
+func (s scratchRoom) lasts() time.Duration {
+	return time.Second/2 + time.Duration((s.free-s.reserve)/fastestFill)*time.Second
+}
+
 // watch fails when the pool is down to its reserve, unless done is closed before. It looks more often the less is left.
-func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, done <-chan struct{}) error {
-	for s.check() == nil {
+//
+// If a guest's writes need the room, it also fails once nobody can tell that there is any. Another pool that hangs is
+// enough for that, because libvirt then measures none.
+func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, holdsGuest bool, done <-chan struct{}) error {
+	longest := lookInterval
+	if s.purpose == forBackup {
+		longest, holdsGuest = backupLookInterval, false
+	}
+	for seen := time.Now(); s.check() == nil; {
 		select {
 		case <-done:
 			return nil
-		case <-time.After(time.Second/2 + time.Duration(min((s.free-s.reserve)/fastestFill, 60))*time.Second):
+		case <-time.After(min(s.lasts(), longest)):
 		}
-		if info, err := h.EnsurePool(ctx, s.pool); err == nil { // The copy itself notices a host that is gone.
-			s.free = info.Available
+		doubt, looking, cancel := seen.Add(s.lasts()+lookPatience), ctx, func() {}
+		if holdsGuest {
+			looking, cancel = context.WithDeadline(ctx, doubt)
+		}
+		info, err := h.EnsurePool(looking, s.pool)
+		cancel()
+		if err == nil { // The copy itself notices a host that is gone.
+			s.free, seen = info.Available, time.Now()
+		} else if holdsGuest && !time.Now().Before(doubt) {
+			return fmt.Errorf("%w: %s doesn't tell how much room pool %s has left, and the guest would pause without "+
+				"any: %s shows whether a pool hangs (%v)", ErrInvalid, s.host, s.pool.Path, advise.Command("doctor"), err)
 		}
 	}
 	return s.check()
@@ -128,7 +155,7 @@ func (r *Runner) whileRoomLasts(
 		}
 	}
 	for _, room := range rooms {
-		watchers.Go(func() { end(room.watch(ctx, h, working.Done())) })
+		watchers.Go(func() { end(room.watch(ctx, h, holdsGuest, working.Done())) })
 	}
 	if holdsGuest {
 		watchers.Go(func() { end(watchGuest(ctx, h, uuid, working.Done())) })
@@ -161,19 +188,24 @@ func DisksThatMustFit(
 	})
 }
 
-// roomForScratch checks the room for a backup's temporary copies, and returns the pool's if that is to be watched.
-func (r *Runner) roomForScratch(ctx context.Context, h hypervisor.Host, incremental bool) ([]scratchRoom, error) {
-	var disks []state.Disk
-	for _, d := range r.journal().Subject().BackedUpDisks() {
-		disks = append(disks, d.Disk)
+// checkRoomInPool fails if the store's pool lacks room for the DisksThatMustFit.
+func (r *Runner) checkRoomInPool(ctx context.Context, incremental bool) error {
+	disks := DisksThatMustFit(r.env.Record.State(), r.inst, r.backedUpDisks(), r.op.Backup.Store.Pool, incremental)
+	if len(disks) == 0 {
+		return nil
 	}
-	if !r.staysOnHost() {
-		return nil, r.checkRoomForCopies(ctx, r.journal().ScratchPool(), disks)
+	return r.checkRoomForCopies(ctx, r.journal().ScratchPool(), disks)
+}
+
+// roomInPool checks the room for temporary copies in the store's pool, and returns it.
+func (r *Runner) roomInPool(ctx context.Context, incremental bool) ([]scratchRoom, error) {
+	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
+	if err != nil {
+		return nil, err
 	}
-	needed, free, err := r.measureRoomBeside(ctx, r.journal().ScratchRef("", 0), disks, 0)
+	needed, free, err := r.measureRoomBeside(ctx, r.journal().ScratchRef("", 0), r.backedUpDisks(), 0)
 	if err == nil && needed > free {
-		err = r.checkRoomForCopies(ctx, r.journal().ScratchPool(),
-			DisksThatMustFit(r.env.Record.State(), r.inst, disks, r.op.Backup.Store.Pool, incremental))
+		err = r.checkRoomInPool(ctx, incremental)
 	}
 	if err != nil {
 		return nil, err

@@ -16,11 +16,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// streamsBackup reports whether the disks go straight into the store, without a copy on their host.
-func (r *Runner) streamsBackup() bool {
-	return r.env.Record.State().Level >= state.LevelRealSize && !r.staysOnHost()
-}
-
 // streamBackup compresses the disks into the store as they arrive, and completes b. It reads the files back once the
 // host has let the disks go.
 func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {

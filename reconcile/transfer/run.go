@@ -154,10 +154,13 @@ func (t *transfer) convert(ctx context.Context, files []File, to disk.Ref, forma
 	return h.CopyVolume(ctx, to.Copier(), c, t.copyProgress("copying", t.From.Name))
 }
 
-// Compress has a host fill an existing qcow2 file with the compressed twin of another in its pool, for a disk of that
-// many bytes. The caller watches the pool's room, and ends the copier.
+// Compress has a host fill an existing qcow2 file with the compressed twin of another that it reaches, for a disk of
+// that many bytes. The caller watches the pool's room.
 func (e *Env) Compress(ctx context.Context, from, to disk.Ref, name string, bytes int64, isFull bool) error {
 	h, err := e.Pool(ctx, to.Host, to.Pool)
+	if err == nil {
+		err = e.commitCopiers(ctx, to.Host)
+	}
 	if err != nil {
 		return err
 	}

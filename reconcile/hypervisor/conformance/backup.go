@@ -32,6 +32,13 @@ func testBackup(t *testing.T, s *suite) {
 		disks := []hypervisor.DiskCopy{
 			{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since, MarkInMemory: inMemory},
 		}
+		changes, err := s.a.MeasureChanges(ctx, def.UUID, disks)
+		must(t, err)
+		for i, d := range disks {
+			if _, measured := changes[d.Path]; measured != want[i] {
+				t.Errorf("since %q the changes are %v; want those of %s: %v", since, changes, d.Path, want[i])
+			}
+		}
 		done, err := s.a.BackUpDisks(ctx, def.UUID, disks, mark, nil)
 		must(t, err)
 		if !slices.Equal(done.Incremental, want) {

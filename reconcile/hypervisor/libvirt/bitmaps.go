@@ -170,6 +170,7 @@ type bitmap struct {
 	Inconsistent bool   `json:"inconsistent"`
 	Persistent   bool   `json:"persistent"`
 	Recording    bool   `json:"recording"`
+	DirtyBytes   int64  `json:"count"`
 }
 
 // dropBroken removes our inconsistent bitmaps from all disks.

@@ -166,7 +166,7 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		return h.failChange(action, err)
 	}
 	if pool, known := h.knownPool(stagingDir); known {
-		staging{h, copierID(id), pool}.sweep(ctx)
+		defer staging{h, copierID(id), pool}.sweep(ctx) // A pool that hangs must not keep the guest's job alive.
 	}
 	ctx = h.apartIfOnCeph(ctx, id)
 	if err := h.onBitmaps(ctx, dom, bitmaps.forget); errors.As(err, new(*lostError)) {

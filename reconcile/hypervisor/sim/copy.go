@@ -101,12 +101,7 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*d
 	if err != nil {
 		return nil, err
 	}
-	for ; v != nil; _, v = t.w.findDisk(h, v.BackingPath) {
-		copying.bytes += v.Allocated
-		if v.BackingPath == "" {
-			break
-		}
-	}
+	copying.bytes = t.w.allocatedInChain(h, v)
 	if target.isDevice() {
 		copying.bytes = min(copying.bytes, target.Bytes)
 	}

@@ -209,6 +209,16 @@ func (t timedHost) UndefineDomain(ctx context.Context, uuid string) error {
 	})
 }
 
+func (t timedHost) MeasureChanges(
+	ctx context.Context, uuid string, disks []hypervisor.DiskCopy,
+) (changes map[string]int64, err error) {
+	err = t.do(ctx, "MeasureChanges", t.call, func(ctx context.Context) (err error) {
+		changes, err = t.host.MeasureChanges(ctx, uuid, disks)
+		return err
+	})
+	return changes, err
+}
+
 func (t timedHost) DropMarks(ctx context.Context, uuid string, marks []string) error {
 	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.host.DropMarks(ctx, uuid, marks) })
 }

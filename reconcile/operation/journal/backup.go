@@ -18,8 +18,8 @@ func (j Journal) Subject() *state.Instance {
 	return j.Instance
 }
 
-// ScratchPool returns the pool of a backup's temporary files. That is the store's pool if there is one, so that they
-// don't fill a pool that guests write to.
+// ScratchPool returns the pool of a backup's temporary copies, unless those lie beside the disks. That is the store's
+// pool if there is one.
 func (j Journal) ScratchPool() hypervisor.Pool {
 	if where := j.Op.Backup.Store; where.InPool() {
 		return disk.HostPool(where.Pool)
@@ -29,24 +29,35 @@ func (j Journal) ScratchPool() hypervisor.Pool {
 
 // ScratchRef refers to an attempt's temporary copy of the n-th disk.
 func (j Journal) ScratchRef(token string, n int) disk.Ref {
+	if j.IsCommitted(StepBeside + token) {
+		return j.BesideRef(token, n)
+	}
 	return disk.Named(j.Instance.Host, j.ScratchPool(), disk.ScratchName(j.Instance.UUID, token, n))
 }
 
-// StreamRefs returns the temporary volumes of an attempt that streams the n-th disk. scratch keeps the blocks that the
-// guest overwrites meanwhile, and lies beside the disk if that is a file. snapshot is the disk's instant snapshot, or
-// the zero Ref if the attempt takes none.
-func (j Journal) StreamRefs(token string, n int) (scratch, snapshot disk.Ref) {
+// BesideRef refers to a temporary file for the n-th disk that the guest's writes may wait for. It lies beside the disk
+// if that is a file, and otherwise with the other files of the instance.
+func (j Journal) BesideRef(token string, n int) disk.Ref {
 	d, name := j.Subject().BackedUpDisks()[n].Disk, disk.ScratchName(j.Instance.UUID, token, n)
-	switch at := j.RefOf(j.Instance.Host, d); {
-	case j.IsCommitted(StepStreamSnapshots + token):
-		return at.FileBeside(name), at.Snapshot(disk.PartName(j.Instance.UUID, token, n))
-	case disk.AreFiles(at.Pool) && !strings.HasPrefix(d.Path, "/dev/"):
-		return at.Sibling(name), disk.Ref{}
+	if at := j.RefOf(j.Instance.Host, d); disk.AreFiles(at.Pool) && !strings.HasPrefix(d.Path, "/dev/") {
+		return at.Sibling(name)
 	}
-	return disk.Named(j.Instance.Host, disk.HostPool(j.Instance.Pool.FilePool()), name), disk.Ref{}
+	return disk.Named(j.Instance.Host, disk.HostPool(j.Instance.Pool.FilePool()), name)
 }
 
-func (j Journal) isStreamed(token string) bool {
+// StreamRefs returns the temporary volumes of an attempt that streams the n-th disk. scratch keeps the blocks that the
+// guest overwrites meanwhile. snapshot is the disk's instant snapshot, or the zero Ref if the attempt takes none.
+func (j Journal) StreamRefs(token string, n int) (scratch, snapshot disk.Ref) {
+	if !j.IsCommitted(StepStreamSnapshots + token) {
+		return j.BesideRef(token, n), disk.Ref{}
+	}
+	at := j.RefOf(j.Instance.Host, j.Subject().BackedUpDisks()[n].Disk)
+	return at.FileBeside(disk.ScratchName(j.Instance.UUID, token, n)),
+		at.Snapshot(disk.PartName(j.Instance.UUID, token, n))
+}
+
+// IsStreamed reports whether an attempt streams the disks.
+func (j Journal) IsStreamed(token string) bool {
 	return j.IsCommitted(StepStream+token) || j.IsCommitted(StepStreamSnapshots+token)
 }
 

@@ -92,7 +92,7 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		return j.replacementFiles(token)
 	case j.Op.Action == state.Create, j.Op.Action == state.Replicate:
 		return j.returningFiles(token)
-	case j.isStreamed(token):
+	case j.IsStreamed(token):
 		return j.streamFiles(token)
 	case j.Op.Kind == state.Elsewhere:
 		for n := range j.Subject().BackedUpDisks() {

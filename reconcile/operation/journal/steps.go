@@ -67,6 +67,9 @@ const (
 	StepStreamSnapshots = "streaming snapshots " // instant snapshots of the disks are read
 )
 
+// StepBeside is followed by the token of an attempt whose temporary copies lie beside the disks; see Journal.BesideRef.
+const StepBeside = "copying beside "
+
 // A backup that its host writes commits these steps, each followed by the backup's ID.
 const (
 	StepPacking = "packing " // its plain files may exist

@@ -1,0 +1,63 @@
+package libvirt
+
+import (
+	"context"
+	"slices"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// MeasureChanges implements hypervisor.Backups.
+func (h *host) MeasureChanges(ctx context.Context, id string, disks []hypervisor.DiskCopy) (map[string]int64, error) {
+	var paths []string
+	for _, d := range disks {
+		paths = append(paths, d.Path)
+	}
+	ctx = h.apartIfOnCeph(ctx, id, paths...)
+	measured := make(chan map[string]int64, 1) // The work on a copier outlasts a cancelled call.
+	err := h.withOpenDisks(ctx, "measure the changes of", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+		changes, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (map[string]int64, error) {
+			copies := make([]backupCopy, len(open))
+			for i := range open {
+				copies[i] = newBackupCopy(open[i], disks[i])
+			}
+			return bitmaps{rpc, dom}.measure(copies)
+		})
+		measured <- changes
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return <-measured, nil
+}
+
+// measure returns the dirty bytes of the copies that can be incremental, by their paths.
+func (d bitmaps) measure(copies []backupCopy) (map[string]int64, error) {
+	if err := d.vet(copies); err != nil {
+		return nil, err
+	}
+	text, err := d.rpc.DomainGetXMLDesc(d.dom, 0)
+	if err != nil {
+		return nil, err
+	}
+	disks, err := domainxml.LiveDisks(text)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := d.list()
+	if err != nil && !isMonitorDenied(err) {
+		return nil, err
+	}
+	changes := map[string]int64{}
+	for _, c := range copies {
+		all := nodes[topNode(nodes, disks[c.dev].Node)]
+		if at := slices.IndexFunc(all, func(b bitmap) bool { return b.Name == c.since }); at >= 0 && c.since != "" {
+			changes[c.Path] = all[at].DirtyBytes
+		}
+	}
+	return changes, nil
+}
