@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"context"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -30,40 +32,84 @@ func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem
 }
 
 // checkBackupFolders returns observed.Fleet.BackupFolders for the spec in force and desired, which may be nil. A mount
-// that hangs holds it up only briefly, and keeps only one thread.
+// that hangs holds it up only once and briefly, and keeps one thread for each folder.
 func (c *Controller) checkBackupFolders(
 	ctx context.Context, st state.State, desired *spec.Spec,
 ) map[spec.Address]string {
 	return c.findFolderFaults(ctx, st, withBackupFolders(st, desired))
 }
 
-// findFolderFaults is checkBackupFolders for the given instances.
+// findFolderFaults is checkBackupFolders for the given instances. Each folder is checked by itself, because they may be
+// different mounts.
 func (c *Controller) findFolderFaults(
 	ctx context.Context, st state.State, instances []*spec.Instance,
 ) map[spec.Address]string {
 	if len(instances) == 0 {
 		return nil
 	}
-	timeout := time.NewTimer(c.opts.Connect)
-	defer timeout.Stop()
-	answer := make(chan map[spec.Address]string, 1)
-	for turn := c.checkingFolders; ; turn = nil {
-		select {
-		case turn <- struct{}{}:
+	users := map[string][]*spec.Instance{}
+	for _, in := range instances {
+		users[in.Backup.Folder] = append(users[in.Backup.Folder], in)
+	}
+	found := make(chan map[spec.Address]string, len(users))
+	for folder, instances := range users {
+		go func() { found <- c.checkFolder(ctx, st, folder, instances) }()
+	}
+	faults := map[spec.Address]string{}
+	for range users {
+		maps.Copy(faults, <-found)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return faults
+}
+
+// checkFolder is findFolderFaults for the instances of one folder.
+func (c *Controller) checkFolder(
+	ctx context.Context, st state.State, folder string, instances []*spec.Instance,
+) map[spec.Address]string {
+	var found map[spec.Address]string
+	if c.folderLooks.run(ctx, folder, c.opts.Connect, func() { found = c.opts.Backups.Faults(st, instances) }) {
+		return found
+	}
+	faults := map[spec.Address]string{}
+	for _, in := range instances {
+		faults[in.Address] = "the folder " + folder + " for backups doesn't answer: check the controller's mounts"
+	}
+	return faults
+}
+
+// folderLooks holds the running *folderLook of each folder.
+type folderLooks struct{ running sync.Map }
+
+type folderLook struct {
+	deadline time.Time
+	done     chan struct{}
+}
+
+// run calls look when the folder's earlier look has ended, and reports whether it has returned within limit. While an
+// earlier look is overdue, it gives up at once.
+func (l *folderLooks) run(ctx context.Context, folder string, limit time.Duration, look func()) bool {
+	for {
+		own := &folderLook{deadline: time.Now().Add(limit), done: make(chan struct{})}
+		running, isBusy := l.running.LoadOrStore(folder, own)
+		if !isBusy {
 			go func() {
-				defer c.checkingFolders.Unlock()
-				answer <- c.opts.Backups.Faults(st, instances)
+				look()
+				l.running.Delete(folder)
+				close(own.done)
 			}()
-		case faults := <-answer:
-			return faults
-		case <-ctx.Done():
-			return nil
-		case <-timeout.C:
-			faults := map[spec.Address]string{}
-			for _, in := range instances {
-				faults[in.Address] = "a folder for backups doesn't answer: check the controller's mounts"
+		}
+		select {
+		case <-running.(*folderLook).done:
+			if !isBusy {
+				return true
 			}
-			return faults
+		case <-ctx.Done():
+			return false
+		case <-time.After(time.Until(running.(*folderLook).deadline)):
+			return false
 		}
 	}
 }

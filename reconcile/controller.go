@@ -54,8 +54,8 @@ type Controller struct {
 	aborts       aborts
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
-	approving       chanMutex // serialises approvals and the work that must not overlap with one
-	checkingFolders chanMutex // held while the folders for backups are looked at
+	approving   chanMutex // serialises approvals and the work that must not overlap with one
+	folderLooks folderLooks
 	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.
 	frozen      sync.RWMutex
 	driftStatus atomic.Pointer[drift.Status] // nil unless the drift controller is running
@@ -75,7 +75,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c := &Controller{
 		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
 		loop:      newLoopStatus(),
-		approving: make(chanMutex, 1), checkingFolders: make(chanMutex, 1),
+		approving: make(chanMutex, 1),
 	}
 	c.hosts.unseal = c.unseal
 	c.fleet = &reach.Fleet{
