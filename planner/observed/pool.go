@@ -16,6 +16,8 @@ type IdlePool struct {
 	Why string
 	// Lost means that recorded files are missing, together with the storage that they were on.
 	Lost bool
+	// Hung means that its storage hangs, and with it any guest that has a disk there.
+	Hung bool
 	// Cure is set if the storage is there but unusable, for the reason in Why. It tells the operator what to do.
 	Cure string
 }

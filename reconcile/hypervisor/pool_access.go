@@ -20,6 +20,22 @@ const (
 	PoolClosedToQEMU PoolFault = "QEMU can't write to a test file in it"
 )
 
+// The faults of a directory pool that doesn't answer, on a host that does. They say nothing about its files.
+const (
+	PoolHung       PoolFault = "the host answers, but the pool's storage hangs"
+	PoolDriverHung PoolFault = "the host answers, but libvirt's storage driver hangs"
+	PoolSlow       PoolFault = "the host answers, but libvirt hasn't finished a call for the pool in time"
+)
+
+// IsSilence reports whether the fault is that of a directory pool that doesn't answer.
+func (f PoolFault) IsSilence() bool { return f == PoolHung || f == PoolDriverHung || f == PoolSlow }
+
+// IsPoolSilent reports whether err is a PoolError whose fault is silence.
+func IsPoolSilent(err error) bool {
+	refusal, ok := errors.AsType[*PoolError](err)
+	return ok && refusal.Fault.IsSilence()
+}
+
 // PoolError is an ErrRefused whose cause is the pool's storage.
 type PoolError struct {
 	Fault PoolFault

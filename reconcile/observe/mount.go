@@ -19,7 +19,7 @@ type RootSizer interface {
 }
 
 // checkPoolMounted decides whether the storage of a pool of known size is present. If so, it allows the driver to start
-// an inactive pool. It fails only if the host doesn't respond.
+// an inactive pool. It fails only if the host or the pool doesn't respond.
 func (ob Observer) checkPoolMounted(
 	ctx context.Context, address spec.Address, conn hypervisor.Storage, s *observedPool,
 ) error {
@@ -30,13 +30,13 @@ func (ob Observer) checkPoolMounted(
 	hasMountPoint := s.pool.Traits().Files
 	if hasMountPoint && !e.isConclusive() {
 		files, err := s.peek(ctx, conn, hypervisor.NamesOnly)
-		if isUnresponsive(err) {
+		if isUnresponsive(err) || hypervisor.IsPoolSilent(err) {
 			return err
 		}
 		e.files, e.crowded = files, errors.Is(err, hypervisor.ErrTooManyFiles)
 		if root, ok := conn.(RootSizer); ok {
 			size, err := root.RootSize(ctx)
-			if isUnresponsive(err) {
+			if isUnresponsive(err) || hypervisor.IsPoolSilent(err) && !e.hasOwnFile() {
 				return err
 			}
 			e.root = size >> 20

@@ -180,6 +180,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		o.QEMUUser = strconv.Itoa(user.UID)
 	}
 	err = v.await(ctx, hypervisor.Reading, "reading its guests and networks", func(ctx context.Context) error {
+		ob.probePools(ctx, conn)
 		if err := ob.readClaim(ctx, conn, o); err != nil {
 			return err
 		}

@@ -28,6 +28,24 @@ type DiskMeter interface {
 	MeasureDisks(ctx context.Context, dirs []string) map[string]hypervisor.DiskSize
 }
 
+// PoolProber is implemented by hosts that must find the pools that hang before they are asked about any. Calls for
+// those then fail at once with a PoolError.
+type PoolProber interface {
+	ProbePools(ctx context.Context, pools []hypervisor.Pool)
+}
+
+func (ob Observer) probePools(ctx context.Context, conn hypervisor.Storage) {
+	prober, can := conn.(PoolProber)
+	if !can || ob.Brief {
+		return
+	}
+	pools := make([]hypervisor.Pool, len(ob.Pools))
+	for i := range ob.Pools {
+		pools[i] = disk.HostPool(state.NewPool(ob.Pools[i]))
+	}
+	prober.ProbePools(ctx, pools)
+}
+
 // observedPool is the raw observation of one pool on one host.
 type observedPool struct {
 	pool           *spec.Pool
@@ -130,6 +148,9 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 		seen.info = hypervisor.PoolInfo{Capacity: before.CapacityMiB << 20, Available: before.AvailableMiB << 20}
 	}
 	err = ob.checkPoolMounted(ctx, address, v.conn, &seen)
+	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
+		return faultyPool(p, refusal.Fault, advice), nil
+	}
 	if seen.doubt == "" && seen.info.ReadOnly {
 		if err == nil && len(seen.recordedFiles) > 0 { // It can still show which disks are missing.
 			err = listFiles(ctx, v.conn, &seen, nil)
@@ -183,6 +204,7 @@ func (ob Observer) measureDisks(ctx context.Context, v *visit) map[string]int64 
 // faultyPool describes a pool that is there and takes no disks.
 func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) observedPool {
 	idle := &planner.IdlePool{Path: p.Path, Why: string(fault), Cure: advice.MendPool(p.Path, fault)}
+	idle.Hung = fault == hypervisor.PoolHung
 	return observedPool{pool: p, idle: idle, doubt: idle.Why}
 }
 
@@ -238,7 +260,9 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 			if s.doubt == string(hypervisor.PoolReadOnly) {
 				ob.noteAbsent(s, o)
 			}
-			if before != nil {
+			if before != nil && hypervisor.PoolFault(s.doubt).IsSilence() {
+				o.Inventory.Pools = append(o.Inventory.Pools, *before)
+			} else if before != nil {
 				o.Inventory.Pools = append(o.Inventory.Pools, withoutFreeSpace(*before))
 			}
 			continue

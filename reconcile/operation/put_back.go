@@ -71,6 +71,8 @@ func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error 
 		base, err := r.findLostImage(hypervisor.WithMaxAge(ctx, time.Hour), at)
 		if base.Name != "" {
 			base, err = r.findLostImage(ctx, at)
+		} else if hypervisor.IsPoolSilent(err) && r.mayBeHalfPutBack(at) {
+			return fmt.Errorf("an image in %s may be only partly put back, which can't be checked now: %w", at.Pool.Path, err)
 		} else if r.op.Action != state.PutBack && (!isUnanswered(err) || hypervisor.FailedSubdriver(err) != "") {
 			continue // QEMU needs neither a pool nor libvirt's storage driver, and says itself what it lacks.
 		}
@@ -82,6 +84,23 @@ func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error 
 		}
 	}
 	return nil
+}
+
+// mayBeHalfPutBack reports whether the record knows of an unfinished attempt to put back an image beside an overlay.
+// QEMU wouldn't notice that such an image is incomplete.
+func (r *Runner) mayBeHalfPutBack(overlay disk.Ref) bool {
+	st := r.env.Record.State()
+	for _, op := range st.Operations.All() {
+		if op.Action != state.PutBack || op.Phase == state.Done || op.Phase == state.Pending {
+			continue
+		}
+		in, ok := st.Instances.Get(string(op.Instance))
+		if ok && (in.Host == overlay.Host || overlay.Pool.Shared) &&
+			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Dir() == overlay.Pool.Path }) {
+			return true
+		}
+	}
+	return false
 }
 
 // findLostImage returns the cached image that backs an overlay, if that isn't intact. Otherwise the Ref is zero. The

@@ -6,11 +6,8 @@ import (
 	encoding "encoding/binary"
 	"io"
 	"net"
-	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
 // slowLink is a proxy in front of a libvirtd, which delays every call.
@@ -70,12 +67,9 @@ func checkSlowHost(f *fleet) {
 	link.slowLogin.Store(false)
 	link.hungStorage.Store(true)
 	f.env = []string{"NOVAPLAN_HOST_TIMEOUTS=measure=1s"}
-	f.run("plan").ok().
-		says("kvm1 is on, but too slow (measuring its pools: no answer within 1s, the measure timeout").
-		neverSays("fenced")
-	want := []wire.LeftOut{{Address: `host.kvm["1"]`, Name: "kvm1", Spoke: "libvirt", TimedOut: "measure"}}
-	if got := f.plan().LeftOut; !slices.Equal(got, want) {
+	f.run("plan").ok().says("of kvm1 isn't usable", "hasn't finished a call for the pool in time").neverSays("fenced")
+	if got := f.plan().LeftOut; len(got) > 0 {
 		f.t.Errorf("left out: %+v", got)
 	}
-	f.run("doctor").exits(1).says("too slow", "-host-timeouts measure=").neverSays("ls -ld")
+	f.run("doctor").exits(1).says("hasn't finished a call for the pool in time").neverSays("ls -ld")
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
-// never starts those by itself, and networked pools, which HoldStalled reports.
+// never starts those by itself, and those that HoldStalled reports.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	for _, path := range h.Observed.Unlistable {
 		out.Warn(plan.Message{
@@ -29,7 +29,7 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	}
 	for i := range h.Observed.Idle {
 		p := &h.Observed.Idle[i]
-		if p.Why == "" && p.IsOwn() || isNetworked(p.Path) {
+		if p.Why == "" && p.IsOwn() || isStalled(p) {
 			continue
 		}
 		m := plan.Message{
@@ -56,9 +56,11 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 
 func isNetworked(pool string) bool { return spec.PoolTypeAt(pool).Traits().Networked }
 
-// HoldStalled warns once of each fault of a networked pool, however many hosts have it. In a plan that nobody asked for
-// it returns the instances with a disk there, because a start or a backup would only hang with the pool. It also
-// warns of full pools.
+func isStalled(p *observed.IdlePool) bool { return p.Hung || p.Why != "" && isNetworked(p.Path) }
+
+// HoldStalled warns once of each fault of a networked pool, and of each pool that hangs, however many hosts have it. In
+// a plan that nobody asked for it returns the instances with a disk there, because a start or a backup would only hang
+// with the pool. It also warns of full pools.
 func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held []spec.Address) {
 	warnFullPools(given, hosts, out)
 	var faults []observed.IdlePool
@@ -68,7 +70,7 @@ func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held
 			continue
 		}
 		for _, p := range h.Observed.Idle {
-			if !isNetworked(p.Path) || p.Why == "" {
+			if !isStalled(&p) {
 				continue
 			}
 			affected[p] = append(affected[p], h.Address())
@@ -102,7 +104,7 @@ func findUsers(st state.State, host spec.Address, pool string) (users []spec.Add
 	for _, a := range st.Residents(host) {
 		in, ok := st.Instances.Get(string(a))
 		if ok && in.Host == host &&
-			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Path == pool }) {
+			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Dir() == pool }) {
 			users = append(users, a)
 		}
 	}

@@ -24,6 +24,13 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 			"an NFS export needs rw too"
 	case hypervisor.PoolUnreadable, hypervisor.PoolUnwritable:
 		return h.ExportPool()
+	case hypervisor.PoolHung:
+		return "bring back the server or device behind " + dir + ", which `grep -F " + dir + " /proc/mounts` or dmesg " +
+			"names; until then avoid `virsh pool-list`, which would block libvirt's other pools too"
+	case hypervisor.PoolDriverHung:
+		return "look in dmesg for a mount that hangs, and bring its server back; if there is none: " + h.Restart(Storage)
+	case hypervisor.PoolSlow:
+		return "look in dmesg for trouble with its storage; a healthy pool that takes this long has too many files"
 	case hypervisor.PoolBroken:
 		return "look for the cause in dmesg, then mount again what this shows: findmnt -T " + dir
 	case hypervisor.PoolClosedToQEMU:

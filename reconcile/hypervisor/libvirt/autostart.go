@@ -48,7 +48,7 @@ func (h *host) FindManualPool(ctx context.Context, pool hypervisor.Pool) (*hyper
 	if err != nil || doc.Type == "dir" {
 		return nil, h.failRead(action, err)
 	}
-	manual, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (*hypervisor.ManualPool, error) {
+	manual, err := query(h.forPool(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (*hypervisor.ManualPool, error) {
 		persistent, err := rpc.StoragePoolIsPersistent(ref)
 		if err != nil || persistent == 0 {
 			return &hypervisor.ManualPool{Name: ref.Name, Transient: true}, err

@@ -19,7 +19,7 @@ func (h *host) MarkBoot(ctx context.Context) error {
 	if marked, err := h.IsBootMarked(ctx); marked || err != nil {
 		return err
 	}
-	return h.failChange("mark this boot", h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return h.failChange("mark this boot", h.do(forNewPool(ctx, bootMarkDir), func(rpc *golibvirt.Libvirt) error {
 		_, err := rpc.StoragePoolCreateXML(storagexml.EncodePool(storagexml.BootMark, uuid.New(), bootMarkDir),
 			golibvirt.StoragePoolCreateWithBuild)
 		return err
@@ -28,6 +28,7 @@ func (h *host) MarkBoot(ctx context.Context) error {
 
 // IsBootMarked implements hypervisor.Boots.
 func (h *host) IsBootMarked(ctx context.Context) (bool, error) {
+	ctx = needing(ctx, storageNeed{dir: bootMarkDir})
 	_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByName(storagexml.BootMark)
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -164,9 +163,7 @@ func (h *host) blameCeph(ctx context.Context, kind callKind, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) || hypervisor.TimedOut(err) == hypervisor.Connecting {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.JobTimeout)
-	defer cancel()
-	if s, down := h.supervisor.session(ctx); down != nil || s.run(ctx, h.opts.JobTimeout, ping) != nil {
+	if !h.isAnswering(context.WithoutCancel(ctx)) {
 		return err
 	}
 	return cephSilence(kind, err)
@@ -249,18 +246,4 @@ func (c *cephState) forgetUnlisted(listed []golibvirt.DomainStatsRecord) {
 			c.domains.Delete(id)
 		}
 	}
-}
-
-// findPoolBesideCeph finds the active pool of a directory by its UUID, on a host that uses Ceph. libvirt's search by
-// path locks every pool in turn, and so waits for Ceph.
-func (h *host) findPoolBesideCeph(ctx context.Context, dir string) (ref golibvirt.StoragePool, found bool) {
-	for range h.ceph.pools.Range {
-		if ref, found = h.knownPool(dir); !found {
-			ref = ownPoolRef(dir)
-		}
-		active, _ := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.StoragePoolIsActive(ref) })
-		doc, err := h.readPoolXML(ctx, ref)
-		return ref, active == 1 && err == nil && doc.Name == ref.Name && path.Clean(doc.Path) == dir
-	}
-	return ref, false
 }

@@ -18,6 +18,8 @@
 // Files that share a prefix share a subject: found_* inspect domains and storage that novaplan didn't make, without
 // lasting changes, and route_* find the route for a migration's data by experiment. leases* put questions to sanlock.
 // ceph_* keep the volumes of Ceph pools, with as few scans as the truth allows; start with ceph_calls.go.
+// pools_hangs.go keeps a pool whose storage hangs from holding up the others. A new call of the storage driver says in
+// its context which pool it waits for, with forPool or one of its kin.
 //
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
 // sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.

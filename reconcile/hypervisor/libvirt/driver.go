@@ -58,6 +58,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 		access:   map[string]poolAccess{},
 		vouched:  map[string]bool{},
 	}
+	h.hangs.hangs, h.hangs.waiting = map[string]hang{}, map[*storageNeed]context.CancelFunc{}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
 	h.leaseWatches = &d.leaseWatches
@@ -105,6 +106,8 @@ type host struct {
 	ceph       cephState
 	cephLogins func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
 	helpers    atomic.Uint32 // see helperID
+
+	hangs storageHangs
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex
@@ -158,6 +161,13 @@ func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(r
 	if ctx.Value(apartKey{}) != nil {
 		return h.doApart(ctx, limit, fn)
 	}
+	if need, ok := ctx.Value(storageNeedKey{}).(storageNeed); ok {
+		return h.doWatched(ctx, need, limit, fn)
+	}
+	return h.doShared(ctx, limit, fn)
+}
+
+func (h *host) doShared(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	for repeats := 0; ; {
 		s, err := h.supervisor.session(ctx)
 		if err != nil {

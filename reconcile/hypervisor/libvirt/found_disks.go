@@ -37,8 +37,14 @@ func (h *host) volumePath(ctx context.Context, pool, volume string) (file string
 		if reply.Is(err) || hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
 			file, err = "", nil
 		}
+		if hypervisor.IsPoolSilent(err) {
+			file, err = "", nil
+			if dir := h.hangs.folderOf(pool); dir != poolList {
+				file = path.Join(dir, volume)
+			}
+		}
 	}()
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	ref, err := query(h.forPool(ctx, pool), h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByName(pool)
 	})
 	if err != nil {
@@ -49,6 +55,7 @@ func (h *host) volumePath(ctx context.Context, pool, volume string) (file string
 		return "", err
 	}
 	if isFolder(doc) || doc.Type == "logical" { // This holds also while the pool is inactive.
+		h.hangs.folders.Store(pool, path.Clean(doc.Path))
 		return path.Join(doc.Path, volume), nil
 	}
 	vol, err := h.lookupInPool(ctx, ref, volume)

@@ -69,14 +69,14 @@ func (h *host) readImage(ctx context.Context, name, format string) (f imageFile,
 		return err
 	}
 	// A pool of the host's own saves a scan of the folder. It knows the present size, but maybe an old header.
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	ref, err := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolLookupByPath(name)
 	})
 	known := err == nil && !storagexml.IsTemporary(ref.Pool)
 	if known {
 		err = read(ref)
 	}
-	if reply.Is(err) || err == nil && !known {
+	if reply.Is(err) || hypervisor.IsPoolSilent(err) || err == nil && !known {
 		err = h.inFolder(ctx, path.Dir(name), func(pool golibvirt.StoragePool) error {
 			ref, err := h.lookupInPool(ctx, pool, path.Base(name))
 			if err != nil {

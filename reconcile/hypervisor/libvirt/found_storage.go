@@ -20,7 +20,7 @@ import (
 
 // surveyPools returns the pools that are folders, Ceph pools or volume groups, active or not, in order of name.
 func (h *host) surveyPools(ctx context.Context) ([]hypervisor.FoundPool, error) {
-	refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+	refs, err := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		refs, _, err := rpc.ConnectListAllStoragePools(1, 0)
 		return refs, err
 	})

@@ -60,29 +60,20 @@ func (h *host) measurePool(
 }
 
 func (h *host) readPoolSize(ctx context.Context, ref golibvirt.StoragePool) (hypervisor.PoolInfo, error) {
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
+	return query(h.forPool(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
 		_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
 		return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
 	})
 }
 
 func (h *host) readPoolXML(ctx context.Context, ref golibvirt.StoragePool) (storagexml.Pool, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+	text, err := query(h.forPool(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.StoragePoolGetXMLDesc(ref, 0)
 	})
 	if err != nil {
 		return storagexml.Pool{}, err
 	}
 	return storagexml.DecodePool(text)
-}
-
-func (h *host) findActivePool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
-	if ref, found := h.findPoolBesideCeph(ctx, dir); found {
-		return ref, nil
-	}
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolLookupByTargetPath(dir)
-	})
 }
 
 // lookupPool returns the libvirt pool for a path, and starts it if necessary. Unlike openPool, it never defines one.
@@ -143,6 +134,7 @@ func (h *host) rememberPool(dir string, ref golibvirt.StoragePool) {
 	h.poolMu.Lock()
 	defer h.poolMu.Unlock()
 	h.pools[dir] = ref
+	h.hangs.folders.Store(ref.Name, dir)
 }
 
 func (h *host) forgetPool(pool hypervisor.Pool) {
@@ -171,12 +163,14 @@ func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool,
 // createPool defines and starts a pool, creating the directory of a local one. If libvirt refuses the start, the
 // definition is removed again.
 func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	adding := forNewPool(ctx, pool.Path)
+	ref, err := query(adding, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolDefineXML(poolDefinition(path.Clean(pool.Path)), 0)
 	})
 	if err != nil {
 		return ref, err
 	}
+	h.hangs.folders.Store(ref.Name, path.Clean(pool.Path))
 	flags := golibvirt.StoragePoolCreateWithBuild
 	if pool.Shared {
 		flags = golibvirt.StoragePoolCreateNormal
@@ -184,14 +178,14 @@ func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 	err = h.startPool(ctx, ref, flags)
 	if reply.Is(err) {
 		// The start error takes precedence.
-		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
+		_ = h.do(adding, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
 	}
 	return ref, err
 }
 
 // startPool starts a pool unless it is already active.
 func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, flags golibvirt.StoragePoolCreateFlags) error {
-	ctx = hypervisor.ForMeasuring(ctx)
+	ctx = h.forPool(hypervisor.ForMeasuring(ctx), ref.Name)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolCreate(ref, flags) })
 	if reply.HasCode(err, golibvirt.ErrOperationInvalid) {
 		return nil // another client has just started it

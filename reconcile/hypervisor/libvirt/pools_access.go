@@ -49,6 +49,7 @@ func (h *host) isReadOnly(ctx context.Context, dir string) bool {
 	defer func() { <-h.poolLock }()
 	id := uuid.NewSHA1(poolNamespace, []byte("absent from "+dir))
 	name := "np-absent-" + id.String()
+	ctx = forNewPool(ctx, dir)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { // One function, so that the pool goes even if ctx ends.
 		ref, err := rpc.StoragePoolDefineXML(storagexml.EncodePool(name, id, path.Join(dir, name)), 0)
 		if err != nil {
@@ -90,7 +91,8 @@ func (h *host) probePermissions(
 ) (permissions *storagexml.Permissions, err error) {
 	h.rememberAccess(dir, poolAccess{})
 	spec := hypervisor.VolumeSpec{Name: storagexml.TemporaryName(time.Now()), Format: "raw"}
-	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { // One function, so that the file goes even if ctx ends.
+	inPool := h.forPool(ctx, ref.Name)
+	err = h.do(inPool, func(rpc *golibvirt.Libvirt) error { // One function, so that the file goes even if ctx ends.
 		file, err := rpc.StorageVolCreateXML(ref, storagexml.EncodeVolume(spec, nil), 0)
 		if err != nil {
 			return err
@@ -246,7 +248,7 @@ func mapWriteError(err error) error {
 		return &hypervisor.PoolError{Fault: hypervisor.PoolReadOnly, Err: err}
 	case reply.HasErrno(err, reply.EACCES, reply.EPERM):
 		return &hypervisor.PoolError{Fault: hypervisor.PoolUnwritable, Err: err}
-	case reply.HasErrno(err, reply.EIO, reply.ESTALE):
+	case reply.HasErrno(err, reply.EIO, reply.ESTALE, reply.ENOTCONN, reply.ETIMEDOUT, reply.EHOSTDOWN):
 		return &hypervisor.PoolError{Fault: hypervisor.PoolBroken, Err: err}
 	}
 	return err

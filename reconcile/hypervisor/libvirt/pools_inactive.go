@@ -26,10 +26,18 @@ func (p *inactivePool) describe() *hypervisor.InactivePool {
 
 // findInactivePool returns the inactive pool with the given path, or nil if there is none.
 func (h *host) findInactivePool(ctx context.Context, dir string) (*inactivePool, error) {
-	inactive, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+	if guess, err := h.guessPool(ctx, dir); err != nil {
+		return nil, err
+	} else if guess != nil && !guess.isActive {
+		return &guess.inactivePool, nil
+	}
+	inactive, err := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		pools, _, err := rpc.ConnectListAllStoragePools(1, golibvirt.ConnectListStoragePoolsInactive)
 		return pools, err
 	})
+	if hypervisor.IsPoolSilent(err) && h.isPathFree(ctx, dir) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -42,6 +50,7 @@ func (h *host) findInactivePool(ctx context.Context, dir string) (*inactivePool,
 			return nil, err
 		}
 		if path.Clean(doc.Path) == dir {
+			h.hangs.folders.Store(ref.Name, dir)
 			return &inactivePool{ref, doc}, nil
 		}
 	}
@@ -67,7 +76,7 @@ func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir strin
 	if !p.mountsStorage() && !h.isVouched(dir) {
 		var files int32
 		err := h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) (err error) {
-			files, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
+			files, err = query(h.forPool(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (int32, error) {
 				return rpc.StoragePoolNumOfVolumes(ref)
 			})
 			return err

@@ -79,7 +79,7 @@ func (h *host) ConfirmPool(ctx context.Context, pool hypervisor.Pool, file strin
 		h.rememberPool(dir, ref)
 		v, err = h.describeVolume(ctx, volumeRef(ref, file))
 	}
-	if reply.Is(err) {
+	if reply.Is(err) || isNotFound(err) {
 		return false, nil
 	}
 	return v.Path == path.Join(dir, file) && !h.isReadOnly(ctx, dir), h.failRead("pool "+pool.Path, err)
@@ -140,15 +140,18 @@ func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvi
 	for n := 1; n <= maxTransientPools; n++ {
 		alias := strings.TrimSuffix(path.Clean(dir), "/") + strings.Repeat("/.", n)
 		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), alias)
-		ref, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+		ref, err = query(forNewPool(ctx, dir), h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 			return rpc.StoragePoolCreateXML(text, 0)
 		})
 		if !reply.HasCode(err, golibvirt.ErrOperationFailed) {
 			break
 		}
-		if other, err := h.findActivePool(ctx, alias); err == nil && storagexml.IsAbandoned(other.Name, time.Now()) {
+		if other, err := h.searchPool(ctx, alias); err == nil && storagexml.IsAbandoned(other.Name, time.Now()) {
 			h.destroyTransientPool(ctx, other)
 		}
+	}
+	if err == nil {
+		h.hangs.folders.Store(ref.Name, path.Clean(dir))
 	}
 	return ref, mapPoolError(err)
 }
@@ -159,5 +162,7 @@ const cleanupTimeout = 10 * time.Second
 func (h *host) destroyTransientPool(ctx context.Context, ref golibvirt.StoragePool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.stretch(cleanupTimeout))
 	defer cancel()
+	defer h.hangs.folders.Delete(ref.Name)
+	ctx = needing(ctx, storageNeed{dir: h.hangs.folderOf(ref.Name), altersList: true})
 	_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolDestroy(ref) })
 }

@@ -63,7 +63,7 @@ func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error
 
 // scanPool waits for the volumes that other clients are creating, and scans the pool.
 func (h *host) scanPool(ctx context.Context, ref golibvirt.StoragePool) error {
-	ctx = hypervisor.ForMeasuring(ctx)
+	ctx = h.forPool(hypervisor.ForMeasuring(ctx), ref.Name)
 	deadline := time.Now().Add(h.opts.stretch(busyTimeout))
 	for {
 		err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolRefresh(ref, 0) })

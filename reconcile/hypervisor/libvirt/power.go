@@ -77,6 +77,9 @@ func pauseReason(reason golibvirt.DomainPausedReason) string {
 
 // StartDomain implements hypervisor.Domains.
 func (h *host) StartDomain(ctx context.Context, id string) error {
+	if err := h.refuseHungDisks(ctx, id); err != nil {
+		return h.failRead("start domain "+id, err)
+	}
 	if err := h.renewLogins(ctx, id); err != nil {
 		return h.failRead("start domain "+id, err)
 	}

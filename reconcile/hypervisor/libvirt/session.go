@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type session struct {
 	// renewNow asks the supervisor for a new session, and replaced is closed once there is one.
 	renewNow chan renewal
 	replaced chan struct{}
+	// successor is set before replaced is closed.
+	successor *session
 	// listsAllBridges caches the answer of host.listsAllBridges.
 	listsAllBridges atomic.Pointer[bool]
 
@@ -173,11 +176,28 @@ func (s *session) do(ctx context.Context, limit time.Duration, fn func(rpc *goli
 	received := s.conn.Received()
 	err := s.acquireSlot(ctx)
 	if err == nil {
-		err = s.run(ctx, limit, fn)
-		<-s.slots
+		err = s.runInSlot(ctx, limit, fn)
 	}
 	if errors.Is(err, context.DeadlineExceeded) && s.conn.Err() == nil && s.conn.Received() > received {
 		return hypervisor.WithSpeaker(err, hypervisor.SpeakerLibvirt)
+	}
+	return err
+}
+
+// runInSlot is run, and frees the caller's slot. A call that waits for storage keeps it until it is answered, so that
+// such calls can never silence the heartbeat.
+func (s *session) runInSlot(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
+	if ctx.Value(storageNeedKey{}) == nil {
+		defer func() { <-s.slots }()
+		return s.run(ctx, limit, fn)
+	}
+	endCall := sync.OnceFunc(func() { <-s.slots })
+	err := s.run(ctx, limit, func(rpc *golibvirt.Libvirt) error {
+		defer endCall()
+		return fn(rpc)
+	})
+	if !errors.As(err, new(*lostError)) {
+		endCall()
 	}
 	return err
 }

@@ -60,13 +60,19 @@ func (c *sideSession) connectBeside(ctx context.Context, h *host, limit time.Dur
 	return s, nil
 }
 
-// endWith closes a session that has no heartbeat when the shared one breaks.
+// endWith closes a session that has no heartbeat when the shared one breaks, or one that replaces that.
 func (s *session) endWith(shared *session) {
-	select {
-	case <-shared.done():
-		if !shared.isReplaced() {
-			s.close(shared.conn.Err())
+	for {
+		select {
+		case <-shared.replaced:
+		case <-shared.done():
+			if !shared.isReplaced() {
+				s.close(shared.conn.Err())
+				return
+			}
+		case <-s.done():
+			return
 		}
-	case <-s.done():
+		shared = shared.successor
 	}
 }

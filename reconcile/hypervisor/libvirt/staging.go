@@ -31,7 +31,7 @@ func (h *host) withStaging(ctx context.Context, id uuid.UUID, fn func(staging) e
 		return err
 	}
 	pool, err := h.findActivePool(ctx, stagingDir)
-	if isNotFound(err) {
+	if isNotFound(err) || hypervisor.IsPoolSilent(err) {
 		if pool, err = h.createTransientPool(ctx, stagingDir); err == nil {
 			defer h.destroyTransientPool(ctx, pool)
 		} else if isNotFound(err) {

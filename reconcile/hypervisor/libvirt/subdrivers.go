@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // On a modular host, virtproxyd passes all calls on to virtqemud, which passes some on to virtstoraged and its kin.
@@ -106,11 +107,13 @@ func (s *supervisor) replace(stale *session, subdriver hypervisor.Subdriver) *se
 		s.opts.Logger.Debug("dial failed", "uri_host", s.endpoint.Host, "error", err)
 		return stale
 	}
-	s.opts.Logger.Info("connected again, because a daemon of libvirt has restarted", "driver", subdriver)
+	s.opts.Logger.Info("connected again, because a driver of libvirt has restarted or hangs", "driver", subdriver)
 	s.update(func() { s.live = fresh })
+	stale.successor = fresh
 	close(stale.replaced)
 	s.onSession(fresh, true)
 	go stale.closeWhenIdle(s.ctx)
+	go stale.endWith(fresh)
 	return fresh
 }
 
@@ -153,10 +156,14 @@ func (h *host) CheckSubdriver(ctx context.Context, subdriver hypervisor.Subdrive
 
 // pingSubdriver makes a cheap call that the subdriver serves. A refusal counts as an answer.
 func (h *host) pingSubdriver(ctx context.Context, subdriver hypervisor.Subdriver) error {
+	if subdriver == hypervisor.SubdriverStorage {
+		ctx = forNewPool(ctx, bootMarkDir)
+	}
 	_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
 		switch subdriver {
-		case hypervisor.SubdriverStorage:
-			return rpc.ConnectNumOfStoragePools()
+		case hypervisor.SubdriverStorage: // Counting the pools would wait for each of them.
+			_, err := rpc.StoragePoolLookupByName(storagexml.BootMark)
+			return 0, err
 		case hypervisor.SubdriverSecret:
 			return rpc.ConnectNumOfSecrets()
 		case hypervisor.SubdriverNetwork:

@@ -25,7 +25,7 @@ const (
 
 // countProcedures are the procedures by which CheckSubdriver asks each subdriver.
 var countProcedures = map[hypervisor.Subdriver]uint32{
-	hypervisor.SubdriverStorage: 71, hypervisor.SubdriverSecret: 139, hypervisor.SubdriverNetwork: 52,
+	hypervisor.SubdriverStorage: 84, hypervisor.SubdriverSecret: 139, hypervisor.SubdriverNetwork: 52,
 	hypervisor.SubdriverInterface: 126, hypervisor.SubdriverNWFilter: 178, hypervisor.SubdriverNodeDev: 111,
 }
 

@@ -81,7 +81,7 @@ func isOwnPool(ref golibvirt.StoragePool) bool {
 // removePools leaves two kinds of transient pools. Stopping that of a volume group would deactivate other people's
 // volumes, and a missing boot mark would pass for proof of a reboot.
 func (t *tidying) removePools(ctx context.Context) error {
-	pools, err := query(ctx, t.h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+	pools, err := query(forSearch(ctx), t.h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		pools, _, err := rpc.ConnectListAllStoragePools(1, 0)
 		return pools, err
 	})

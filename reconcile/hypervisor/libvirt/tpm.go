@@ -38,19 +38,24 @@ func (h *host) withTPM(
 		return err
 	}
 	dir, name := tpmFile(id, version)
-	if earlier, err := h.findActivePool(ctx, dir); err == nil && storagexml.IsTemporary(earlier.Name) {
-		h.destroyTransientPool(ctx, earlier)
-	}
-	pool, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	create := func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), dir)
 		return rpc.StoragePoolCreateXML(text, flags)
-	})
+	}
+	pool, err := query(forNewPool(ctx, dir), h, create)
+	if reply.HasCode(err, golibvirt.ErrOperationFailed) {
+		if earlier, err := h.searchPool(ctx, dir); err == nil && storagexml.IsTemporary(earlier.Name) {
+			h.destroyTransientPool(ctx, earlier)
+		}
+		pool, err = query(forNewPool(ctx, dir), h, create)
+	}
 	if err != nil {
 		if err = mapPoolError(err); isNotFound(err) && flags == golibvirt.StoragePoolCreateNormal {
 			return nil
 		}
 		return err
 	}
+	h.hangs.folders.Store(pool.Name, dir)
 	defer h.destroyTransientPool(ctx, pool)
 	var content bytes.Buffer
 	file, err := h.lookupInPool(ctx, pool, name)

@@ -109,7 +109,7 @@ func (h *host) lookupVolume(ctx context.Context, pool hypervisor.Pool, name stri
 func (h *host) lookupInPool(
 	ctx context.Context, pool golibvirt.StoragePool, name string,
 ) (golibvirt.StorageVol, error) {
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	return query(h.forPool(ctx, pool.Name), h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolLookupByName(pool, name)
 	})
 }
@@ -123,7 +123,7 @@ func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hy
 }
 
 func (h *host) readVolumeXML(ctx context.Context, ref golibvirt.StorageVol) (string, error) {
-	ctx = hypervisor.ForMeasuring(ctx) // It waits for any scan of the pool.
+	ctx = h.forPool(hypervisor.ForMeasuring(ctx), ref.Pool) // It waits for any scan of the pool.
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
 }
 
@@ -184,7 +184,7 @@ func (h *host) poolToCreateIn(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (golibvirt.StoragePool, error) {
 	if spec.Unique {
-		if ref, err := h.findActivePool(ctx, path.Clean(pool.Path)); !reply.Is(err) {
+		if ref, err := h.findActivePool(ctx, path.Clean(pool.Path)); !reply.Is(err) && !isNotFound(err) {
 			return ref, err
 		}
 	}
@@ -232,6 +232,9 @@ func (h *host) CreateVolume(
 		}
 	}
 	volume, err := h.describeVolume(ctx, created)
+	if hypervisor.IsPoolSilent(err) { // A refusal would say that there is no volume.
+		return volume, h.failAs(action, hypervisor.ErrUnknown, "%v", err)
+	}
 	if permissions != nil {
 		doc, readErr := h.readPoolXML(ctx, ref)
 		volume.Exposed = readErr == nil && doc.Exposes(permissions)
@@ -247,7 +250,7 @@ func (h *host) createVolumeXML(
 		return golibvirt.StorageVol{}, &rpcconn.NotSentError{Err: err}
 	}
 	defer scans.turn.Release(1)
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	return query(h.forChangeIn(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolCreateXML(ref, text, 0)
 	})
 }
@@ -263,6 +266,7 @@ func (h *host) explainCreateError(
 		if _, readErr := h.lookupVolume(ctx, pool, name); readErr == nil {
 			return fmt.Errorf("%w: %w", hypervisor.ErrExists, err)
 		}
+	case hypervisor.IsPoolSilent(err):
 	case errors.Is(sentinelFor(err, changeCall), hypervisor.ErrRefused): // A failure of qemu-img has no errno.
 		if _, fault := h.probePermissions(ctx, ref, pool.Path); errors.As(fault, new(*hypervisor.PoolError)) {
 			return fault
@@ -305,5 +309,6 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 }
 
 func (h *host) deleteVolumeRef(ctx context.Context, ref golibvirt.StorageVol) error {
+	ctx = h.forChangeIn(ctx, ref.Pool)
 	return mapWriteError(h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }))
 }

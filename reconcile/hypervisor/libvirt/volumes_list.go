@@ -110,7 +110,7 @@ func (h *host) listVolumeRefs(ctx context.Context, ref golibvirt.StoragePool) ([
 		volumes []golibvirt.StorageVol
 		tooMany int32
 	}
-	listed, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (listing, error) {
+	listed, err := query(h.forPool(ctx, ref.Name), h, func(rpc *golibvirt.Libvirt) (listing, error) {
 		volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
 		if reply.Matches(err, golibvirt.ErrInternalError, reply.FromRPC) { // A broken connection has the same codes.
 			if count, _ := rpc.StoragePoolNumOfVolumes(ref); count > hypervisor.MaxListedFiles {

@@ -188,6 +188,9 @@ func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendRes
 		return Fault{}, sendResult{cut: c.host.cut}
 	}
 	f := t.w.callFault(c.name, method)
+	if c.host.StorageHung && slices.Contains(readsThroughPools, method) {
+		f = Fault{Kind: Fail, Err: errStorageHung}
+	}
 	s := sendResult{cut: c.host.cut, lost: f.Kind == Lose || f.Kind == Late || f.Kind == Drop}
 	if f.Kind == Fail {
 		s.err = fmt.Errorf("%s: %s: %w", c.name, method, f.failure())

@@ -43,17 +43,19 @@ type host struct {
 
 // hostState is the journalled state of a host, other than its domains and volumes.
 type hostState struct {
-	Condition Condition         `json:"condition,omitempty"`
-	Claim     *hypervisor.Claim `json:"claim,omitempty"`
-	Boots     int               `json:"boots,omitempty"`  // counts the losses of power
-	Marked    bool              `json:"marked,omitempty"` // see MarkBoot
-	Board     string            `json:"board,omitempty"`  // its UUID after World.ReplaceBoard
-	Deaf      bool              `json:"deaf,omitempty"`
-	Full      bool              `json:"full,omitempty"`
-	Unmounted []string          `json:"unmounted,omitempty"`
-	Unplugged []string          `json:"unplugged,omitempty"` // names of bridges and networks that are gone
-	Links     map[string]string `json:"links,omitempty"`     // targets of symbolic links, by path
-	TPMs      map[string]string `json:"tpms,omitempty"`      // their states; see tpmKey
+	Condition   Condition         `json:"condition,omitempty"`
+	Claim       *hypervisor.Claim `json:"claim,omitempty"`
+	Boots       int               `json:"boots,omitempty"`  // counts the losses of power
+	Marked      bool              `json:"marked,omitempty"` // see MarkBoot
+	Board       string            `json:"board,omitempty"`  // its UUID after World.ReplaceBoard
+	Deaf        bool              `json:"deaf,omitempty"`
+	Full        bool              `json:"full,omitempty"`
+	Unmounted   []string          `json:"unmounted,omitempty"`
+	HungPools   []string          `json:"hung_pools,omitempty"`   // see World.SetPoolHung
+	StorageHung bool              `json:"storage_hung,omitempty"` // see World.SetStorageHung
+	Unplugged   []string          `json:"unplugged,omitempty"`    // names of bridges and networks that are gone
+	Links       map[string]string `json:"links,omitempty"`        // targets of symbolic links, by path
+	TPMs        map[string]string `json:"tpms,omitempty"`         // their states; see tpmKey
 
 	Reservations []hypervisor.Reservation `json:"reservations,omitempty"`
 

@@ -27,7 +27,7 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		if d.Power.Active() {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
-		if err := c.host.requireLease(); err != nil {
+		if err := cmp.Or(c.host.requireLease(), c.host.reachDisks(&d.Def)); err != nil {
 			return err
 		}
 		if err := t.w.checkBootable(t, c.host, &d.Def); err != nil {

@@ -23,6 +23,7 @@ unready HOST N                      the next N boots there never get ready; with
 tell HOST ADDRESS[,ADDRESS]         the agents of all guests there say that they have these
 full|free HOST [POOL]               the pool has no space; has space again
 unmount|mount HOST POOL             a shared pool vanishes from the host; is back
+stall|unstall HOST [POOL]           the pool's storage hangs, or else libvirt's storage driver; answers again
 stop|start HOST POOL                a local pool is inactive; active again
 unplug|plug HOST NETWORK            a bridge or libvirt network vanishes from the host; is back
 manual|transient HOST NAME          a libvirt network, or the pool that mounts a path, has no autostart; no definition
@@ -115,6 +116,12 @@ func (w *World) doToHost(verb string, args []string) error {
 			return fmt.Errorf("want %s HOST POOL", verb)
 		}
 		w.SetPoolUnmounted(args[0], rest, verb == "unmount")
+	case "stall", "unstall":
+		if rest == "" {
+			w.SetStorageHung(args[0], verb == "stall")
+		} else {
+			w.SetPoolHung(args[0], rest, verb == "stall")
+		}
 	case "stop", "start":
 		if rest == "" {
 			return fmt.Errorf("want %s HOST POOL", verb)

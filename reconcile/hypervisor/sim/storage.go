@@ -102,6 +102,9 @@ func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
 	if p := w.shared[at]; p != nil && p.Covers {
 		want.Shared = true
 	}
+	if err := h.reachPool(at); err != nil {
+		return nil, err
+	}
 	switch {
 	case spec.PoolTypeAt(at) != spec.PoolDir:
 		return w.findRawPool(h, at, want.Shared)
@@ -150,6 +153,9 @@ func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor
 }
 
 func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if err := h.reachPool(h.resolve(want.Path)); err != nil {
+		return hypervisor.PoolInfo{}, err
+	}
 	if at := h.resolve(want.Path); !want.Shared && path.IsAbs(at) && h.pools[at] == nil {
 		t.logPool(h.pool(at))
 	}

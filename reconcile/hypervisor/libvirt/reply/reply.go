@@ -57,7 +57,10 @@ const (
 	EROFS        Errno = 30
 	ENAMETOOLONG Errno = 36
 	ECONNRESET   Errno = 104
+	ENOTCONN     Errno = 107
+	ETIMEDOUT    Errno = 110
 	ECONNREFUSED Errno = 111
+	EHOSTDOWN    Errno = 112
 	ESTALE       Errno = 116
 	EDQUOT       Errno = 122
 )

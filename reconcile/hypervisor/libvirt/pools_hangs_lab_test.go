@@ -1,0 +1,68 @@
+//go:build lab
+
+package libvirt_test
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/novaplan/novaplan/internal/test/labtest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// signalShare sends a signal to the FUSE processes through which a host of the lab reaches its squashed share.
+func signalShare(t *testing.T, host labtest.Host, signal syscall.Signal) {
+	pids, err := exec.Command("ip", "netns", "pids", host.Netns).Output()
+	must(t, err)
+	for _, text := range strings.Fields(string(pids)) {
+		if name, _ := os.ReadFile("/proc/" + text + "/comm"); string(name) == "bindfs\n" {
+			pid, _ := strconv.Atoi(text)
+			must(t, syscall.Kill(pid, signal))
+		}
+	}
+}
+
+// A server meets the hang first. Each later command learns of it from the server's probe, and starts a new pool.
+func TestHungShareSparesOtherPools(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "lang=de", "shared=squash"))
+	kvm := lab.Hosts[0]
+	nas, local := hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}, hypervisor.Pool{Path: kvm.Local.Inside + "/new"}
+	server := openHost(t, kvm.Name, kvm.URI)
+	_, err := server.EnsurePool(t.Context(), nas)
+	must(t, err)
+	onShare := defineWithData(t, server, nas, 1<<20)
+
+	signalShare(t, kvm, syscall.SIGSTOP)
+	defer signalShare(t, kvm, syscall.SIGCONT)
+	_, err = server.ListVolumes(t.Context(), nas)
+	wantFault(t, err, hypervisor.PoolHung)
+	wantFault(t, server.StartDomain(t.Context(), onShare.UUID), hypervisor.PoolHung)
+
+	for range 3 {
+		command := openHost(t, kvm.Name, kvm.URI)
+		command.(interface {
+			ProbePools(context.Context, []hypervisor.Pool)
+		}).ProbePools(t.Context(), []hypervisor.Pool{local, nas})
+		_, err = command.ListVolumes(t.Context(), nas)
+		wantFault(t, err, hypervisor.PoolHung)
+		_, err = command.EnsurePool(t.Context(), local)
+		must(t, err)
+		createDisk(t, command, local, "")
+	}
+
+	signalShare(t, kvm, syscall.SIGCONT)
+	eventually(t, "the share is used again", func() bool {
+		_, err := server.ListVolumes(t.Context(), nas)
+		return err == nil
+	})
+	if left := lab.Virsh(kvm.Name, "pool-list", "--all", "--name"); len(strings.Fields(left)) != 2 {
+		t.Errorf("want only the two pools: %s", left)
+	}
+}
