@@ -116,7 +116,7 @@ func (c *Controller) rebalanceUnasked(ctx context.Context) error {
 	}
 	_, err = c.replanAndApprove(ctx, planner.Approval{
 		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "rebalance",
-		Request: "rebalance-" + uuid.NewString(),
+		Request: state.RebalanceRequestPrefix + uuid.NewString(),
 	})
 	return err
 }

@@ -77,10 +77,11 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 		return refused
 	}
 	t.pruneChunks(c)
-	t.rememberRequest(c)
+	routine := t.routineOfApproval(c, ops)
+	t.rememberRequest(c, routine)
 	t.addEvent(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From, Tenant: c.TenantName(),
 		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn",
-			t.Head(c.TenantName()), len(ops), len(c.Cancel))})
+			t.Head(c.TenantName()), len(ops), len(c.Cancel)), Routine: routine})
 	return nil
 }
 
@@ -348,6 +349,9 @@ func (t *transition) pruneOperations(tenant string) {
 	}
 	if len(recent) > maxFinished {
 		slices.SortStableFunc(recent, func(a, b *Operation) int { return a.Ended.Compare(b.Ended) })
+		if t.Level >= LevelDrift {
+			recent = uneventfulFirst(recent)
+		}
 		for _, op := range recent[:len(recent)-maxFinished] {
 			if !t.hasDependents(op.ID) {
 				old = append(old, op.ID)

@@ -95,7 +95,7 @@ func (t *transition) rotateBackups(op *Operation, made *DiskSnapshot) {
 		}
 		if i >= keep && t.HeirOf(t.Whole(), s.Address) == nil {
 			// A longer retention would let discarded snapshots pile up in the trash.
-			t.discardSnapshot(s.Address, min(snapshotRetention, backup.Interval))
+			t.discardSnapshotAs(Uneventful, s.Address, min(snapshotRetention, backup.Interval))
 		}
 	}
 }

@@ -111,6 +111,11 @@ func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 
 // discardSnapshot moves the file of a snapshot to the trash for the given retention.
 func (t *transition) discardSnapshot(address spec.Address, retention time.Duration) {
+	t.discardSnapshotAs("", address, retention)
+}
+
+// discardSnapshotAs is discardSnapshot with a class for its event.
+func (t *transition) discardSnapshotAs(routine Routine, address spec.Address, retention time.Duration) {
 	s, ok := t.Snapshots.Get(string(address))
 	if !ok {
 		return
@@ -132,6 +137,7 @@ func (t *transition) discardSnapshot(address spec.Address, retention time.Durati
 	}
 	t.addEvent(Event{
 		Kind: "snapshot", Address: s.Address, Message: fmt.Sprintf("discarded; its file is kept for %s", retention),
+		Routine: routine,
 	})
 }
 

@@ -95,6 +95,8 @@ func (trash *Trash) deletionEvent() Event {
 	if trash.Purged != nil {
 		e.By = trash.Purged.By
 		e.Message += fmt.Sprintf(" before their time, confirmed by typing %q", trash.Purged.Name)
+	} else if trash.Instance.Kind() == "snapshot" { // Each rotated snapshot ends so.
+		e.Routine = Uneventful
 	}
 	return e
 }

@@ -117,6 +117,7 @@ func (t *transition) noteFenceChecks(c *NoteFenceChecks) *Refusal {
 			if problem := c.Checks[i].Problem; problem != d.Problem {
 				t.addEvent(Event{
 					Kind: EventFencing, Address: c.Host, Message: "device: " + d.Name + ": " + cmp.Or(problem, "works again"),
+					Routine: Notable,
 				})
 			}
 			d.FenceCheck = c.Checks[i]

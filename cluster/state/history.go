@@ -13,21 +13,33 @@ const (
 	maxEventText  = 2 << 10 // bytes of the message of a tenant's event, from LevelTeams on
 )
 
-// HistoryPart counts events that only push out each other. A stack has two parts: change events and access events. So
-// no stack can push out another's events, and no viewer can push out its own stack's change events.
+// HistoryPart counts events that only push out each other. A stack has a part for change events, one for access events,
+// and one for each class of Routine. So no stack can push out another's events, and neither a viewer nor a schedule can
+// push out its own stack's change events.
 type HistoryPart struct {
 	Tenant  string `json:"tenant,omitempty"`
 	Kept    int    `json:"kept"`
 	Dropped uint64 `json:"dropped,omitempty"` // the number of the newest event that is gone
 }
 
-// isAccess reports whether an event is of a kind that needs no right to change anything.
-func (e *Event) isAccess() bool { return e.Kind == "token" || e.Kind == "login" || e.Kind == "console" }
+// partName names the event's HistoryPart within its stack. Access events need no right to change anything.
+func (e *Event) partName() string {
+	switch {
+	case e.Routine != "":
+		return string(e.Routine)
+	case e.Kind == "token", e.Kind == "login", e.Kind == "console":
+		return "access"
+	}
+	return "changes"
+}
 
 // addEvent appends an event to the history, and drops the oldest one of its part if that is full.
 func (t *transition) addEvent(e Event) {
 	t.LastEvent++
 	e.Seq, e.At, e.Index = t.LastEvent, t.Time, t.Index
+	if t.Level < LevelDrift {
+		e.Routine = ""
+	}
 	if len(e.Message) > maxEventText && t.tenantFromLevelTeams(e.Owner()) != "" {
 		e.Message = strings.ToValidUTF8(e.Message[:maxEventText], "") + "..."
 	}
@@ -49,7 +61,7 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 		e.Tenant = t.tenantFromLevelTeams(op.Owner())
 	}
 	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= LevelTeams {
-		e.Outcome = now.eventOutcome()
+		e.Outcome, e.Routine = now.eventOutcome(), now.routine()
 		if t.Level >= LevelRealSize && now.hasRestarted() {
 			e.Outcome = OutcomeRestarted
 		}
@@ -63,10 +75,7 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 // countEvent counts an event in its part, and keeps that within its limit.
 func (t *transition) countEvent(e *Event) {
 	part := HistoryPart{Tenant: e.Owner()}
-	key := part.Tenant + "/changes"
-	if e.isAccess() {
-		key = part.Tenant + "/access"
-	}
+	key := part.Tenant + "/" + e.partName()
 	if known, ok := t.HistoryParts.Get(key); ok {
 		part = *known
 	}
@@ -74,7 +83,7 @@ func (t *transition) countEvent(e *Event) {
 		part.Kept++
 	} else {
 		for old := range t.EventsAfter(part.Dropped) {
-			if old.isAccess() == e.isAccess() && old.Owner() == part.Tenant {
+			if old.partName() == e.partName() && old.Owner() == part.Tenant {
 				t.History, part.Dropped = t.History.Without(eventKey(old.Seq)), old.Seq
 				break
 			}

@@ -53,7 +53,7 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 		if inv.Verdict != "" {
 			message = inv.Verdict
 		}
-		t.addEvent(Event{Kind: "host", Address: c.Host, Message: message})
+		t.addEvent(Event{Kind: "host", Address: c.Host, Message: message, Routine: Notable})
 	}
 	inv.Version++
 	h.Inventory, h.Claimed, h.Gone = inv, c.Claimed, false

@@ -58,6 +58,7 @@ func (t *transition) noteImages(c *NoteImages) *Refusal {
 			t.addEvent(Event{
 				Kind: "image", Address: image.Host, Tenant: t.tenantFromLevelTeams(image.Image.Tenant()),
 				Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, detail),
+				Routine: Uneventful,
 			})
 		}
 	}

@@ -52,7 +52,7 @@ const (
 	// novaplan built. It also adds the names and sources of variables, an operation that takes the address which an
 	// earlier one frees, a migration that begins with a shrunk guest, and backups that follow a shelved guest's rename.
 	// For servers that are left alone it adds ConfigBlocks, recorded stops, the hold of restored stacks, and the sealed
-	// password of an instance.
+	// password of an instance. Routine events get their own parts of the history.
 	LevelDrift uint32 = 13
 )
 

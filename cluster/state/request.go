@@ -7,7 +7,7 @@ import (
 
 // Limits on remembered requests.
 const (
-	maxRequests  = 1000           // of each stack, from LevelTeams on
+	maxRequests  = 1000           // of each stack and class of Routine, from LevelTeams on
 	keepRequests = 24 * time.Hour // of replicated time
 )
 
@@ -19,6 +19,8 @@ type Request struct {
 	Index    uint64    `json:"index"`
 	Revision uint64    `json:"revision"` // in force then
 	Tenant   string    `json:"tenant,omitempty"`
+	// Routine is that of the approval's event. Only requests of one class push out each other.
+	Routine Routine `json:"routine,omitempty"`
 }
 
 // Caused reports whether the request has approved an operation. Stacks may use the same id.
@@ -88,15 +90,17 @@ func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
 }
 
 // rememberRequest records that an approval took effect and drops the oldest requests.
-func (t *transition) rememberRequest(c *Approve) {
+func (t *transition) rememberRequest(c *Approve, routine Routine) {
 	if t.Level < LevelServed || c.Request == "" {
 		return
 	}
 	t.setRequest(&Request{
 		ID: c.Request, Digest: c.PlanDigest, At: t.Time, Index: t.Index, Revision: t.Head(c.TenantName()),
-		Tenant: c.TenantName(),
+		Tenant: c.TenantName(), Routine: routine,
 	})
-	competes := func(r *Request) bool { return t.Level < LevelTeams || r.Tenant == c.TenantName() }
+	competes := func(r *Request) bool {
+		return t.Level < LevelTeams || r.Tenant == c.TenantName() && r.Routine == routine
+	}
 	excess := -maxRequests
 	for _, r := range t.Requests.All() {
 		if competes(r) {

@@ -42,7 +42,7 @@ func (t *transition) rotateSeries(made *DiskSnapshot) {
 			o.Deleted, o.Updated, o.Version = true, t.Time, t.Index
 			t.Objects = t.Objects.With(string(o.Address), &o)
 		case t.Desired.Index.Images[old.Address] == nil: // Otherwise a block of the folder keeps it.
-			t.discardSnapshot(old.Address, snapshotRetention)
+			t.discardSnapshotAs(Uneventful, old.Address, snapshotRetention)
 		}
 	}
 	if t.OwnedByAPI(tenant) && t.sweepObjects(tenant) {

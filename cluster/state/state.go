@@ -427,4 +427,5 @@ type Event struct {
 	From    string       `json:"from,omitempty"`    // origin of the request: an address, a socket or a folder
 	Tenant  string       `json:"tenant,omitempty"`  // whom an event without an address concerns; see Owner
 	Outcome EventOutcome `json:"outcome,omitempty"` // from LevelTeams on
+	Routine Routine      `json:"routine,omitempty"` // from LevelDrift on
 }

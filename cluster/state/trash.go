@@ -179,9 +179,11 @@ func (t *transition) purge(c *Purge) *Refusal {
 			e := trash.deletionEvent()
 			if len(c.Spared) > 0 && t.Level >= LevelIdentity {
 				e.Message += ", except for files that were changed or replaced in the trash: " + strings.Join(c.Spared, ", ")
+				e.Routine = ""
 			}
 			if c.Abandoned && t.Level >= LevelRealSize {
 				e.Message = "disks of " + trash.UUID + " forgotten; their files stay on " + string(trash.Host)
+				e.Routine = ""
 			}
 			t.addEvent(e)
 		}

@@ -380,7 +380,7 @@ func (r *repairRound) approvePlan(
 	defer r.env.Approving.Unlock()
 	a := planner.Approval{
 		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "drift",
-		Request: "drift-" + uuid.NewString(),
+		Request: state.RepairRequestPrefix + uuid.NewString(),
 	}
 	recompute := func() (*planner.Plan, *planner.Observed, state.State, error) {
 		if err := r.observeAgain(ctx, hostsOf(plan)); err != nil {
