@@ -71,6 +71,7 @@ func TendOnRequest(given *input.Given, out *draft.Draft) {
 // tend adds one job for all backups that commands of an action name, so that a chain is read only once.
 func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind state.Kind, shown plan.ChangeAction) {
 	job, change := &state.BackupJob{}, &plan.Change{Action: shown}
+	named := map[string]bool{}
 	for i := range given.Options.Asks {
 		ask := &given.Options.Asks[i]
 		if ask.Action != action {
@@ -80,7 +81,8 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 		if !ok || b.Address() != ask.Instance {
 			out.Fail(plan.Message{Code: plan.CodeNoInstance, Address: ask.Instance, Blocks: true,
 				Summary: fmt.Sprintf("there is no %s", ask.Instance), Detail: []string{listHint}})
-		} else if !slices.Contains(job.IDs, b.ID) {
+		} else if !named[b.ID] {
+			named[b.ID] = true
 			job.Subject, job.IDs, change.Reason = b.Address(), append(job.IDs, b.ID), draft.AskReason(ask)
 		}
 	}
