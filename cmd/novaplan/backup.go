@@ -159,8 +159,8 @@ func (b *backupCommand) ask(asks ...wire.Ask) error {
 	return runRecorded(b.c, b.cmd, ".", wire.From{}, &flags, topCommand(b.cmd).Name())
 }
 
-// status returns the status of the stack, without its prefix.
-func (b *backupCommand) status(ctx context.Context) (*wire.Status, error) {
+// status returns the status of the stack, without its prefix. It has at least the backups that a filter selects.
+func (b *backupCommand) status(ctx context.Context, needed wire.BackupFilter) (*wire.Status, error) {
 	session, err := connect.OpenExisting(ctx, b.flags.Locate(b.c, ".", topCommand(b.cmd).Name()))
 	if err != nil {
 		return nil, err
@@ -170,24 +170,29 @@ func (b *backupCommand) status(ctx context.Context) (*wire.Status, error) {
 	if session.Local != nil {
 		b.level = session.Local.Record.State().Level
 	}
-	s, err := session.Status(ctx, wire.StatusRequest{})
+	s, err := session.WithBackups(needed).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err
 	}
 	return render.Local(b.c.Tenant, s), nil
 }
 
+// find returns the backups that words stand for, or all if there are no words. It replaces each word by its address.
 func (b *backupCommand) find(words []string) ([]wire.Backup, error) {
-	s, err := b.status(b.cmd.Context())
+	ctx, needed := b.cmd.Context(), wire.BackupFilter{NoSnapshots: true}
+	for _, word := range words {
+		needed.Of = append(needed.Of, cli.RequoteKey(strings.TrimSuffix(word, "[*]")))
+	}
+	s, err := b.status(ctx, needed)
 	if err != nil {
 		return nil, err
 	}
-	guests := b.flags.Names(b.cmd.Context(), b.c, ".", topCommand(b.cmd).Name()).Guests()
+	guests := b.flags.Names(ctx, b.c, ".", topCommand(b.cmd).Name()).Guests()
 	guests.Record, guests.Past = names.OfStatus(s, b.c.Tenant).Source(), guestsOfBackups(s, b.c.Tenant).Source()
 	var literal []string
 	ofNamed := map[spec.Address]bool{}
 	for i, word := range words {
-		words[i] = render.LocalText(b.c.Tenant, cli.RequoteKey(strings.TrimSuffix(word, "[*]")))
+		words[i] = render.LocalText(b.c.Tenant, needed.Of[i])
 		if names.IsAddress(word) || slices.ContainsFunc(s.Backups, func(b wire.Backup) bool { return b.ID == word }) {
 			literal = append(literal, words[i])
 			continue
@@ -199,6 +204,13 @@ func (b *backupCommand) find(words []string) ([]wire.Backup, error) {
 			return nil, err
 		}
 		own := backupsOfGuest(s, m.Address, m)
+		if len(own) == 0 && m.Address != "" { // No backup has the name, as after a rename.
+			needed.Of = append(needed.Of, string(m.Address))
+			if s, err = b.status(ctx, needed); err != nil {
+				return nil, err
+			}
+			own = backupsOfGuest(s, m.Address, m)
+		}
 		if len(own) == 0 {
 			return nil, noSuchBackup(word)
 		}

@@ -84,7 +84,6 @@ func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
 	}
 	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW", "GUEST", "WHY FULL")
 	guest := render.GuestColumn(all, func(b *wire.Backup) (string, string) { return b.Instance, b.Guest.Name })
-	flaws := ""
 	for _, b := range all {
 		var stored int64
 		var disks []string
@@ -97,7 +96,6 @@ func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
 		}
 		if b.Flaw != "" {
 			kind, checked = kind+", DAMAGED", "" // The column of the check may be left out.
-			flaws += fmt.Sprintf("\n%s can't be restored: %s\n", b.ID, render.Printable(b.Flaw))
 		}
 		of := b.Instance
 		if b.Origin != nil {
@@ -116,6 +114,6 @@ func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
 	if err := t.Write(w, notes); err != nil {
 		return err
 	}
-	_, err := io.WriteString(w, flaws)
+	_, err := io.WriteString(w, render.BackupFlaws(all))
 	return err
 }

@@ -85,10 +85,14 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 	}
 	var h *wire.History
 	var err error
+	read := eventsAbout(s, filter)
+	if follow { // New events may belong to any approval.
+		read = s.HistoryBefore
+	}
 	if flags.after >= 0 {
-		h, err = history.ReadAfter(ctx, s.HistoryBefore, uint64(flags.after))
+		h, err = history.ReadAfter(ctx, read, uint64(flags.after))
 	} else {
-		h, err = history.ReadNewest(ctx, s.HistoryBefore, filter, flags.limit)
+		h, err = history.ReadNewest(ctx, read, filter, flags.limit)
 	}
 	if err != nil {
 		return err

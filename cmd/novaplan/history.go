@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -19,7 +20,7 @@ import (
 
 const historyLong = `History lists the revisions of the spec, the newest last, with who applied each and from which
 commit. Name a guest or a host to see what was done to it instead: why, how long it took, and who
-approved it.
+approved it. Routine events, such as nightly backups, leave room for the others within -limit.
 
 In a fleet with several stacks it shows the stack of your folder or credential. With -all it lists every
 event of every stack, unless -stack names one. To follow events as they happen, use novaplan events -f.`
@@ -89,16 +90,27 @@ func openEvents(ctx context.Context, c *cli.Context, at connect.Location, a spec
 	return s, err
 }
 
-// fetchEvents returns the newest events about an address, or about everything if that is empty.
+// eventsAbout returns a pager for the events about an address, which may be empty.
+func eventsAbout(s *connect.Session, filter spec.Address) history.Pager {
+	return func(ctx context.Context, before uint64, limit int) (*wire.History, error) {
+		return s.SearchHistory(ctx, client.HistoryQuery{Address: string(filter), Before: before, Limit: limit})
+	}
+}
+
+// fetchEvents returns the newest events about an address, or about everything if that is empty. Routine events leave
+// room for the others, unless the limit is more than one page.
 func fetchEvents(
 	ctx context.Context, c *cli.Context, s *connect.Session, filter spec.Address, limit int,
-) (*wire.History, error) {
-	h, err := history.ReadNewest(ctx, s.HistoryBefore, filter, limit)
+) (h *wire.History, err error) {
+	if limit <= history.PageSize {
+		h, err = s.SearchHistory(ctx, client.HistoryQuery{Address: string(filter), Limit: limit, FewRoutine: true})
+	} else {
+		h, err = history.ReadNewest(ctx, eventsAbout(s, filter), filter, limit)
+	}
 	if err != nil {
 		return nil, err
 	}
 	history.Attribute(h.Events)
-	h.Events = history.Filter(h, filter)
 	h.Events = h.Events[max(0, len(h.Events)-limit):]
 	if len(h.Events) == 0 {
 		c.Notef("Nothing is known to have happened to %s.", filter)
@@ -170,6 +182,9 @@ func showEvents(c *cli.Context, h *wire.History) error {
 			eventText(&e)+originText(&e))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
+	if h.Omitted > 0 {
+		c.Notef("Left out: %s, such as backups. A higher -limit shows more.", render.Count(h.Omitted, "routine event"))
+	}
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -96,7 +97,7 @@ func (r *restoreCommand) findSubject(word string) (string, error) {
 	}
 	var s *wire.Status // is read unless the word is an address
 	guests.Past = func() (_ *names.Directory, err error) {
-		if s, err = r.status(r.cmd.Context()); err != nil {
+		if s, err = r.status(r.cmd.Context(), wire.BackupFilter{Of: []string{word}, NoSnapshots: true}); err != nil {
 			return nil, err
 		}
 		return guestsOfBackups(s, r.c.Tenant), nil
@@ -164,7 +165,7 @@ func (r *restoreCommand) run() (err error) {
 			return err
 		}
 	}
-	r.at.Status, err = r.status(r.cmd.Context())
+	r.at.Status, err = r.status(r.cmd.Context(), wire.BackupFilter{Of: []string{string(r.at.Address), r.request.Name}})
 	if err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (r *restoreCommand) run() (err error) {
 // isUnderWay reports whether the instance has an unfinished restore. A scan would finish it unnoticed, and after a
 // second one, revert would bring back the backup instead of the guest's data.
 func (r *restoreCommand) isUnderWay() bool {
-	s, err := r.status(r.cmd.Context()) // The scan reports a record that can't be read.
+	s, err := r.status(r.cmd.Context(), connect.NoBackups()) // The scan reports a record that can't be read.
 	return err == nil && slices.ContainsFunc(s.Pending, func(op wire.Pending) bool {
 		if op.Action == string(state.RestoreVolume) {
 			return op.Volume == string(r.at.Address)
@@ -311,7 +312,7 @@ func (r *restoreCommand) explainFailure(file string, backup wire.Backup) {
 	const patience = 10 * time.Second // It runs after Ctrl-C too.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.cmd.Context()), patience)
 	defer cancel()
-	s, err := r.status(ctx)
+	s, err := r.status(ctx, connect.NoBackups())
 	switch {
 	case err == nil && r.isRecorded(s):
 	case file == "":

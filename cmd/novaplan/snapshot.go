@@ -120,7 +120,7 @@ func listSnapshots(c *cli.Context, cmd *cobra.Command, asJSON bool) error {
 		return err
 	}
 	defer session.Close()
-	s, err := session.Status(cmd.Context(), wire.StatusRequest{})
+	s, err := session.WithBackups(wire.BackupFilter{None: true}).Status(cmd.Context(), wire.StatusRequest{})
 	if err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ func (x *sshCommand) find(ctx context.Context, fresh bool) (*login.Guest, error)
 	if session.Peer.Mode == "sim" {
 		return nil, errors.New("the hosts are simulated, so no guest really boots, and there is nothing to log in to")
 	}
-	detail, err := session.Instance(ctx, session.Qualify(x.address))
+	detail, err := session.WithBackups(connect.NoBackups()).Instance(ctx, session.Qualify(x.address))
 	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound {
 		e.Detail = append(e.Detail, "If it is new in the files, `novaplan apply` creates it.")
 	}

@@ -71,7 +71,7 @@ func (x *statusCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	s, err := fetchStatus(ctx, c, dir, &x.flags, x.withUsage || x.format == "wide")
+	s, err := x.fetch(ctx, dir)
 	at := x.flags.Locate(c, dir, "status")
 	var refused cli.ExitCode
 	if errors.As(err, &refused) {
@@ -82,7 +82,7 @@ func (x *statusCommand) run(cmd *cobra.Command, args []string) error {
 			if err := at.SelectStack(ctx, member); err != nil {
 				return err
 			}
-			s, err = member.Status(ctx, wire.StatusRequest{})
+			s, err = member.WithBackups(x.neededBackups()).Status(ctx, wire.StatusRequest{})
 			return err
 		})
 	}
@@ -119,23 +119,29 @@ func needsAttention(s *wire.Status) bool {
 	return slices.ContainsFunc(s.Attention, func(a wire.Attention) bool { return a.Severity != wire.SeverityInfo })
 }
 
-// fetchStatus returns the status of the fleet, compared with the spec in dir.
-func fetchStatus(
-	ctx context.Context, c *cli.Context, dir string, flags *planning.Source, withUsage bool,
-) (*wire.Status, error) {
-	p, err := planning.OpenWithRequest(ctx, c, dir, flags, "status")
+// neededBackups returns the backups and snapshots that the format prints: JSON and YAML have all, and tables none.
+func (x *statusCommand) neededBackups() wire.BackupFilter {
+	if x.format == "json" || x.format == "yaml" {
+		return wire.BackupFilter{}
+	}
+	return connect.NoBackups()
+}
+
+// fetch returns the status of the fleet, compared with the spec in dir.
+func (x *statusCommand) fetch(ctx context.Context, dir string) (*wire.Status, error) {
+	p, err := planning.OpenWithRequest(ctx, x.c, dir, &x.flags, "status")
 	if err != nil {
 		return nil, err
 	}
 	defer p.Session.Close()
 	defer p.Session.ShowWait("look at the hosts")()
-	s, err := p.Session.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
-	if err != nil || !withUsage {
+	s, err := p.Session.WithBackups(x.neededBackups()).Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
+	if err != nil || !x.withUsage && x.format != "wide" {
 		return s, err
 	}
 	measured, err := p.Session.Usage(ctx)
 	if err != nil { // An older server has none.
-		c.Warnf("the usage of guests is left out: %v", err)
+		x.c.Warnf("the usage of guests is left out: %v", err)
 		return s, ctx.Err()
 	}
 	for i := range s.Hosts {
@@ -156,7 +162,7 @@ func (x *statusCommand) showApplied(ctx context.Context, at connect.Location, re
 		return refused // There is no record to fall back on.
 	}
 	defer session.Close()
-	s, err := session.Status(ctx, wire.StatusRequest{})
+	s, err := session.WithBackups(x.neededBackups()).Status(ctx, wire.StatusRequest{})
 	if err != nil || s.Revision == 0 {
 		return refused
 	}

@@ -23,6 +23,7 @@ type Client struct {
 	remote    bool
 	stale     bool   // GETs aren't forwarded to the leader
 	stack     string // see ForStack
+	backups   string // see WithBackups
 
 	waiting func(reason error) // see Remote.Waiting
 }
@@ -154,6 +155,9 @@ func (c *Client) send(
 	}
 	if c.stack != "" {
 		req.Header.Set(wire.StackHeader, c.stack)
+	}
+	if c.backups != "" {
+		req.Header.Set(wire.BackupsHeader, c.backups)
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)

@@ -66,6 +66,17 @@ func (c *Client) Backups(ctx context.Context, address string) (*wire.Backups, er
 	return get[wire.Backups](ctx, c, "/v1/backups", url.Values{"address": {address}})
 }
 
+// WithBackups returns a client whose Status and Instance need only the backups that a filter selects. They may get
+// more, as from a server of an earlier release. It shares its connections with c.
+func (c *Client) WithBackups(f wire.BackupFilter) *Client {
+	if len(f.String()) > wire.MaxBackupsHeader {
+		f.Of = nil
+	}
+	s := *c
+	s.backups = f.String()
+	return &s
+}
+
 // Host returns one host as last observed.
 func (c *Client) Host(ctx context.Context, address string) (*wire.Host, error) {
 	return get[wire.Host](ctx, c, "/v1/host", url.Values{"address": {address}})

@@ -49,14 +49,21 @@ type HistoryQuery struct {
 	Words   string
 	Before  uint64 // only events with a lower number
 	Limit   int    // number of newest events; 0 means 100
+	// FewRoutine makes routine events leave room for the others within Limit. It has no effect together with Words.
+	FewRoutine bool
 }
 
 // SearchHistory returns the newest events that match q, oldest first.
 func (c *Client) SearchHistory(ctx context.Context, q HistoryQuery) (*wire.History, error) {
-	return get[wire.History](ctx, c, "/v1/history", url.Values{
+	query := url.Values{
 		"address": {q.Address}, "q": {q.Words}, "before": {strconv.FormatUint(q.Before, 10)},
 		"limit": {strconv.Itoa(q.Limit)},
-	})
+	}
+	out, header := new(wire.History), http.Header{}
+	if q.FewRoutine {
+		header.Set(wire.RoutineHeader, wire.FewRoutine)
+	}
+	return out, c.callWithHeader(ctx, http.MethodGet, "/v1/history?"+query.Encode(), nil, header, out)
 }
 
 func get[T any](ctx context.Context, c *Client, path string, query url.Values) (*T, error) {

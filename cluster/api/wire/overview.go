@@ -85,6 +85,8 @@ type InstanceDetail struct {
 	Backups   []Backup       `json:"backups,omitempty" doc:"the oldest first"`
 	Owner     string         `json:"owner,omitempty" enum:"api" doc:"of its stack, unless that is a folder"`
 
+	BackupsOmitted int `json:"backups_omitted,omitempty" doc:"number of backups that Novaplan-Backups has left out"`
+
 	SecurityGroups []string `json:"security_groups,omitempty" doc:"as in the spec in force"`
 	Closed         bool     `json:"closed,omitempty" doc:"its filter passes only what security_rules allow"`
 	SecurityRules  []string `json:"security_rules,omitempty" doc:"those that were last given to its host"`

@@ -14,7 +14,15 @@ type HistoryEvent struct {
 	Request string    `json:"request,omitempty"`
 	From    string    `json:"from,omitempty" doc:"where By was"`
 	Stack   string    `json:"stack,omitempty" doc:"the tenant whose history it belongs to; none: the fleet's"`
+	Routine string    `json:"routine,omitempty" doc:"if it recurs by itself: uneventful, or notable as a failed backup"`
 }
+
+// RoutineHeader, with the value FewRoutine, asks that routine events leave room for the others within the limit of a
+// request for the history. Earlier releases ignore it.
+const (
+	RoutineHeader = "Novaplan-Routine"
+	FewRoutine    = "few"
+)
 
 // History is a part of the history, oldest first.
 type History struct {
@@ -22,6 +30,8 @@ type History struct {
 	Oldest uint64         `json:"oldest" doc:"number from which on all events are kept; 0: there is none"`
 	Newest uint64         `json:"newest"`
 	More   bool           `json:"more,omitempty" doc:"the limit left out older events; get them with before"`
+	// Omitted is the number of routine events, newer than the first of Events, that RoutineHeader has left out.
+	Omitted int `json:"omitted,omitempty"`
 	// Renames are the moved blocks that came into force, oldest first. Earlier events keep the old address.
 	Renames []Rename `json:"renames,omitempty"`
 }
@@ -89,6 +99,7 @@ type OperationDetail struct {
 	Approved time.Time `json:"approved,omitzero"`
 	Started  time.Time `json:"started,omitzero"`
 	Ended    time.Time `json:"ended,omitzero"`
+	Upkeep   bool      `json:"upkeep,omitempty" doc:"it makes or verifies backups, or takes a scheduled snapshot"`
 }
 
 // Applied is the response to an approval. The work continues after it is sent.

@@ -10,11 +10,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// BackupParams are the headers of the routes whose responses contain backups. The type is exported for the same reason
+// as ReadParams.
+type BackupParams struct {
+	Backups string `header:"Novaplan-Backups" doc:"the backups that are needed, such as none or of=db; by default all"`
+}
+
+func (p *BackupParams) filter() (*wire.BackupFilter, error) {
+	f, err := wire.ParseBackupFilter(p.Backups)
+	return &f, err
+}
+
 func listBackupSets(ctx context.Context, st state.State, req *ListParams) (wire.BackupSets, error) {
 	if err := reserveRows(ctx, st.Instances.Len()+st.Volumes.Len()); err != nil {
 		return wire.BackupSets{}, err
 	}
-	page, err := selectRows(status.BackupSets(st, time.Now()), req.query(ctx), backupSetFacts)
+	page, err := selectRows(status.BackupSets(st, time.Now(), scopeOf(ctx).Owns), req.query(ctx), backupSetFacts)
 	redact := scopeOf(ctx).Redactor(st)
 	for i := range page.Rows {
 		page.Rows[i].Where = redact(page.Rows[i].Where)

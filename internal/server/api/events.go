@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -191,6 +191,7 @@ type historyInput struct {
 	Limit   int    `query:"limit" minimum:"0" maximum:"10000" doc:"number of newest events; 0: 100"`
 	Address string `query:"address" maxLength:"1024" doc:"only events about this instance, host or block"`
 	Words   string `query:"q" maxLength:"256" doc:"only events that contain all these words"`
+	Routine string `header:"Novaplan-Routine" doc:"few: routine events leave room for the others within the limit"`
 }
 
 func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyInput) (wire.History, error) {
@@ -206,44 +207,85 @@ func (h *Handler) listHistory(ctx context.Context, st state.State, req *historyI
 	if address != "" && !sc.Owns(address) {
 		sc = sc.Widest()
 	}
-	searching := address != "" || req.Words != ""
+	thinning := req.Routine == wire.FewRoutine && req.Words == ""
+	searching := address != "" || req.Words != "" || thinning
 	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
-	_, rows := st.HistoryOf(sc.Includes)
 	if !searching && !sc.Selected {
-		// One extra event shows that there are more.
-		start, rows = history.StartOfNewest(st, last, limit+1), min(rows, limit+1)
+		start = history.StartOfNewest(st, last, limit+1) // One extra event shows that there are more.
 	}
-	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(rows)*budget.CostOfRow); err != nil {
+	found := describeHistory(sc, st)
+	chosen := findEvents(sc, st, max(start, req.After), last, history.NewSubject(address, found.Renames))
+	switch {
+	case thinning:
+		chosen, found.Omitted, found.More = history.Thin(chosen, limit)
+	case req.Words == "":
+		found.More, chosen = len(chosen) > limit, chosen[max(0, len(chosen)-limit):]
+	}
+	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(len(chosen))*budget.CostOfRow); err != nil {
 		return wire.History{}, err
 	}
-	found := readHistory(sc, st, start, last)
-	if searching {
-		history.Attribute(found.Events)
-		found.Events = history.Filter(&found, address)
+	query, approvals := parseSearch(req.Words), history.Approvals{}
+	for e, isChosen := range convertWithApprovals(sc, st, start, chosen) {
+		if searching {
+			approvals.Attribute(&e)
+		}
+		if isChosen && query.MatchesEvent(&e) {
+			found.Events = append(found.Events, e)
+		}
 	}
-	query := parseSearch(req.Words)
-	found.Events = slices.DeleteFunc(found.Events, func(e wire.HistoryEvent) bool {
-		return e.Seq <= req.After || !query.MatchesEvent(&e)
-	})
-	found.More, found.Events = len(found.Events) > limit, found.Events[max(0, len(found.Events)-limit):]
+	if extra := len(found.Events) - limit; extra > 0 {
+		found.More, found.Events = true, found.Events[extra:]
+	}
 	return found, nil
 }
 
-// readHistory returns the events that follow the one numbered after, up to and including last.
-func readHistory(sc scope.Scope, st state.State, after, last uint64) wire.History {
+// describeHistory returns the extent and the renames of a scope's history, without its events.
+func describeHistory(sc scope.Scope, st state.State) wire.History {
 	found := wire.History{Events: []wire.HistoryEvent{}, Newest: st.LastEvent}
 	found.Oldest, _ = st.HistoryOf(sc.Includes)
-	events := sc.History()
-	for e := range st.EventsAfter(after) {
-		if e.Seq > last {
-			break
-		}
-		if shown, ok := events.Convert(&st, e); ok {
-			found.Events = append(found.Events, shown)
-		}
-	}
 	for _, r := range sc.Narrow(st).Renames() {
 		found.Renames = append(found.Renames, wire.Rename{At: r.At, From: string(r.From), To: string(r.To)})
 	}
 	return found
+}
+
+// findEvents returns a scope's events about a subject that follow the one numbered after, up to and including last.
+func findEvents(sc scope.Scope, st state.State, after, last uint64, about history.Subject) (all []*state.Event) {
+	for e := range st.EventsAfter(after) {
+		if e.Seq > last {
+			break
+		}
+		if about.Matches(string(e.Address), e.At) && sc.Includes(e.Owner()) {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// convertWithApprovals yields the chosen events in wire form, with true. Between them, with false, it yields the
+// scope's other events after start that may name their approvers.
+func convertWithApprovals(
+	sc scope.Scope, st state.State, start uint64, chosen []*state.Event,
+) iter.Seq2[wire.HistoryEvent, bool] {
+	requests := map[string]bool{}
+	for _, e := range chosen {
+		requests[e.Request] = e.Request != ""
+	}
+	return func(yield func(wire.HistoryEvent, bool) bool) {
+		events, rest := sc.History(), chosen
+		for e := range st.EventsAfter(start) {
+			if len(rest) == 0 {
+				return
+			}
+			isChosen := e == rest[0]
+			if isChosen {
+				rest = rest[1:]
+			} else if e.By == "" || !requests[e.Request] {
+				continue
+			}
+			if shown, ok := events.Convert(&st, e); ok && !yield(shown, isChosen) {
+				return
+			}
+		}
+	}
 }

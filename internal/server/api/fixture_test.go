@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -29,7 +30,9 @@ import (
 type fixture struct {
 	t      testing.TB
 	rec    *cluster.Memory
+	world  *sim.World
 	ctl    *reconcile.Controller
+	stop   func() // ends the controller
 	key    *seal.Key
 	log    *logBuffer
 	ports  api.Ports
@@ -58,14 +61,19 @@ func (j *logBuffer) String() string {
 
 func newFixture(t testing.TB) *fixture {
 	t.Helper()
-	h := &fixture{
-		t: t, rec: cluster.NewMemory(state.Sim), key: seal.NewKey(), log: &logBuffer{}, tokens: map[state.Role]string{},
-	}
+	return newFixtureOn(t, cluster.NewMemory(state.Sim), sim.New(sim.Options{}))
+}
+
+// newFixtureOn starts a controller for a record and hosts that may have a past.
+func newFixtureOn(t testing.TB, rec *cluster.Memory, world *sim.World) *fixture {
+	t.Helper()
+	h := &fixture{t: t, rec: rec, world: world, key: seal.NewKey(), log: &logBuffer{}, tokens: map[state.Role]string{}}
 	log := slog.New(slog.NewTextHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	images := &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}
-	world := sim.New(sim.Options{})
-	h.ctl = reconcile.New(h.rec, world,
-		reconcile.Options{Log: log, Switches: world, Images: reconcile.Images{Open: h.key.Open, Images: images}})
+	h.ctl = reconcile.New(h.rec, world, reconcile.Options{
+		Log: log, Switches: world, Images: reconcile.Images{Open: h.key.Open, Images: images},
+		Backups: backup.Folders{Root: t.TempDir(), Simulated: true},
+	})
 	for _, role := range []state.Role{state.Viewer, state.Operator, state.Admin} {
 		id, text, hash := auth.NewToken()
 		h.propose(state.Command{
@@ -82,11 +90,12 @@ func newFixture(t testing.TB) *fixture {
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
 	go func() { ran <- h.ctl.Run(ctx) }()
-	t.Cleanup(func() {
+	h.stop = sync.OnceFunc(func() {
 		stop()
 		<-ran
 		_ = h.ctl.Close()
 	})
+	t.Cleanup(h.stop)
 	return h
 }
 

@@ -60,7 +60,7 @@ func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (
 	if err := h.Inspector.Takeover(ctx, desired, gone, callOf(ctx).actor(req.Body.By)); err != nil {
 		return nil, err
 	}
-	s, err := h.observeStatus(ctx, desired)
+	s, err := h.observeStatus(ctx, desired, &wire.BackupFilter{})
 	if err != nil {
 		return nil, err
 	}

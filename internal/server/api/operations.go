@@ -54,8 +54,7 @@ func (h *Handler) listOperations(ctx context.Context, st state.State, req *opera
 	}
 	found := wire.Operations{Operations: []wire.OperationDetail{}, Total: len(matches)}
 	if req.Limit > 0 && req.Limit < len(matches) {
-		slices.SortFunc(matches, compareUrgency)
-		matches = matches[:req.Limit]
+		matches = selectUrgent(matches, req.Limit)
 	}
 	slices.SortFunc(matches, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
 	redact := sc.Redactor(st)
@@ -67,6 +66,26 @@ func (h *Handler) listOperations(ctx context.Context, st state.State, req *opera
 
 // urgency ranks the phases for a list that can't hold all operations. Other phases rank lowest.
 var urgency = map[state.Phase]int{state.Running: 3, state.Revoking: 3, state.Failed: 2, state.Pending: 1}
+
+// selectUrgent returns the most urgent operations, of which there are more than limit. A night of backups must not hide
+// what people did: upkeep that isn't running keeps its rank for a quarter of the places, and the rest of it gets only
+// those that are left.
+func selectUrgent(all []*state.Operation, limit int) []*state.Operation {
+	slices.SortFunc(all, compareUrgency)
+	var first, last []*state.Operation
+	share := (limit + 3) / 4
+	for _, o := range all {
+		switch {
+		case !o.IsUpkeep(), o.Phase == state.Running, o.Phase == state.Revoking:
+			first = append(first, o)
+		case share > 0:
+			first, share = append(first, o), share-1
+		default:
+			last = append(last, o)
+		}
+	}
+	return append(first, last...)[:limit]
+}
 
 func compareUrgency(a, b *state.Operation) int {
 	if order := cmp.Or(urgency[b.Phase]-urgency[a.Phase], b.Ended.Compare(a.Ended)); order != 0 {

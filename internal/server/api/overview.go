@@ -71,7 +71,7 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 	seen, reported := h.lastObserved()
 	st := h.Planner.State() // The record is read later, so that it has every operation that was observed.
-	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported)
+	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported, nil)
 	hideObservationLag(s, st, time.Now())
 	s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, seen)))
 	o := overview.FromStatus(s, sc.Narrow(st))
@@ -115,10 +115,22 @@ func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
 	}
 }
 
-func (h *Handler) getInstance(ctx context.Context, st state.State, req *addressInput) (*wire.InstanceDetail, error) {
+type instanceInput struct {
+	ReadParams
+	BackupParams
+	Address string `query:"address" required:"true" maxLength:"1024" doc:"such as instance.web[0]"`
+}
+
+func (h *Handler) getInstance(ctx context.Context, st state.State, req *instanceInput) (*wire.InstanceDetail, error) {
+	backups, err := req.filter()
+	if err != nil {
+		return nil, err
+	}
+	opts := status.Options{Continuous: h.Shared || h.driftStatus() != nil, Backups: backups, Owns: scopeOf(ctx).Owns}
 	seen, reported := h.lastObserved()
-	detail, err := findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {
-		found := status.Detail(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+	named := &addressInput{Address: req.Address}
+	detail, err := findOne(ctx, named, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {
+		found := status.Detail(st, seen, address, opts)
 		return found, found != nil
 	})
 	if err != nil {

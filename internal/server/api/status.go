@@ -20,17 +20,31 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+type statusInput struct {
+	BackupParams
+	Body wire.StatusRequest
+}
+
+type getStatusInput struct {
+	ReadParams
+	BackupParams
+}
+
 func (h *Handler) registerStatusRoutes() {
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "status", Method: http.MethodPost, Path: "/v1/status", Tags: []string{"look"},
 		Summary:      "The fleet's status compared with a spec; hosts are observed",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
-	}, func(ctx context.Context, req *in[wire.StatusRequest]) (*out[*wire.Status], error) {
+	}, func(ctx context.Context, req *statusInput) (*out[*wire.Status], error) {
+		backups, err := req.filter()
+		if err != nil {
+			return nil, err
+		}
 		desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
 		if err != nil {
 			return nil, err
 		}
-		s, err := h.observeStatus(ctx, desired)
+		s, err := h.observeStatus(ctx, desired, backups)
 		return &out[*wire.Status]{Body: s}, err
 	})
 	register(h, viewers().orStale().forStacks(), huma.Operation{
@@ -39,14 +53,15 @@ func (h *Handler) registerStatusRoutes() {
 	}, h.getStatus)
 }
 
-// FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances. It uses the
-// last observation if that began after since, and then asks only the guests whose addresses the record lacks.
+// FleetStatus is GET /v1/status for an in-process caller, without the cost of encoding all instances, and without
+// backups and snapshots. It uses the last observation if that began after since, and then asks only the guests whose
+// addresses the record lacks.
 func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Status, error) {
 	if seen, st := h.LastObservation(), h.Planner.State(); seen != nil && seen.At.After(since) {
 		reported := h.queryGuestAddresses(ctx, hasAssignedAddresses)()
-		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, reported), nil
+		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, reported, nil), nil
 	}
-	s, _, err := h.observeFleet(ctx, nil)
+	s, _, err := h.observeFleet(ctx, nil, nil)
 	if err != nil {
 		return nil, problem.AsError(err)
 	}
@@ -58,8 +73,10 @@ func hasAssignedAddresses(in *state.Instance) bool {
 }
 
 // observeFleet observes the hosts and builds the status, without what needs attention. It also returns what the status
-// was built from. A stale request is served from the record alone.
-func (h *Handler) observeFleet(ctx context.Context, desired *spec.Spec) (*wire.Status, observation, error) {
+// was built from. A stale request is served from the record alone. For backups, see status.Options.
+func (h *Handler) observeFleet(
+	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter,
+) (*wire.Status, observation, error) {
 	seen := &planner.Observed{}
 	var reported map[string][]planner.GuestAddress
 	if !callOf(ctx).stale {
@@ -72,7 +89,8 @@ func (h *Handler) observeFleet(ctx context.Context, desired *spec.Spec) (*wire.S
 		reported = guests()
 	}
 	st := h.Planner.State().HostsAs(desired)
-	return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported), observation{st, seen}, nil
+	s := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported, backups)
+	return s, observation{st, seen}, nil
 }
 
 // observation is the record and its hosts at one time.
@@ -82,8 +100,10 @@ type observation struct {
 }
 
 // observeStatus is observeFleet with what needs attention, which takes a plan.
-func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
-	s, from, err := h.observeFleet(ctx, desired)
+func (h *Handler) observeStatus(
+	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter,
+) (*wire.Status, error) {
+	s, from, err := h.observeFleet(ctx, desired, backups)
 	if err != nil {
 		return nil, err
 	}
@@ -102,10 +122,12 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.
 func (h *Handler) buildStatus(
 	sc scope.Scope, st state.State, desired *spec.Spec, seen *planner.Observed,
-	reported map[string][]planner.GuestAddress,
+	reported map[string][]planner.GuestAddress, backups *wire.BackupFilter,
 ) *wire.Status {
 	drift := h.driftStatus()
-	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil, Narrow: sc.Narrow})
+	s := status.Build(st, desired, seen, status.Options{
+		Continuous: h.Shared || drift != nil, Narrow: sc.Narrow, Backups: backups, Owns: sc.Owns,
+	})
 	status.AddGuestAddresses(s, reported)
 	if reported != nil && st.Mode == state.Real { // Simulated guests don't boot.
 		status.ExplainAddresses(s, desired)
@@ -126,23 +148,28 @@ func (h *Handler) buildStatus(
 }
 
 // getStatus is about the whole fleet, so any change of the record ends its wait.
-func (h *Handler) getStatus(ctx context.Context, req *ReadParams) (*out[*wire.Status], error) {
-	if _, err := h.awaitRecord(ctx, req); err != nil {
+func (h *Handler) getStatus(ctx context.Context, req *getStatusInput) (*out[*wire.Status], error) {
+	backups, err := req.filter()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := h.awaitRecord(ctx, &req.ReadParams); err != nil {
 		return nil, err
 	}
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	s, err := h.observeStatus(ctx, nil)
+	s, err := h.observeStatus(ctx, nil, backups)
 	return &out[*wire.Status]{Body: s}, err
 }
 
-// observeWithinBudget is observeFleet for the spec in force, in a request that has reserved no memory for it yet.
+// observeWithinBudget is observeFleet for the spec in force and without backups, in a request that has reserved no
+// memory for it yet.
 func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	s, _, err := h.observeFleet(ctx, nil)
+	s, _, err := h.observeFleet(ctx, nil, nil)
 	return s, err
 }
 

@@ -46,7 +46,7 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
 			"this needs level %d): update them first", level, state.LevelContent)
 	}
-	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	s, err := a.p.Session.WithBackups(wire.BackupFilter{None: true}).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 
 // purgeAll discards all snapshots, empties the trash and releases the hosts.
 func (a *applier) purgeAll(ctx context.Context) error {
-	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	s, err := a.p.Session.WithBackups(wire.BackupFilter{None: true}).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,15 @@ type Session struct {
 	waits    *cli.Waits                              // nil if the controller is in this process, and reports by itself
 }
 
+// Status returns the fleet's status without its backups and snapshots, which in time become most of it. A command that
+// needs those asks for them through WithBackups.
+func (s *Session) Status(ctx context.Context, req wire.StatusRequest) (*wire.Status, error) {
+	return s.WithBackups(NoBackups()).Status(ctx, req)
+}
+
+// NoBackups returns the filter for a command that needs neither backups nor snapshots.
+func NoBackups() wire.BackupFilter { return wire.BackupFilter{None: true, NoSnapshots: true} }
+
 // Close ends the session; a controller in this process ends with it.
 func (s *Session) Close() error {
 	s.Client.Close()

@@ -85,7 +85,7 @@ func (n NameSources) Guests(kinds ...string) *names.Resolver {
 func NamesInRecord(ctx context.Context, s *connect.Session, words []string) (d *names.Directory, _ error) {
 	isDomain := func(word string) bool { return strings.HasPrefix(string(spec.Address(word).Local()), "np-") }
 	if fleet := s.ForStack(s.Tenant); slices.ContainsFunc(words, isDomain) {
-		all, err := fleet.Status(ctx, wire.StatusRequest{})
+		all, err := fleet.WithBackups(connect.NoBackups()).Status(ctx, wire.StatusRequest{})
 		if err != nil {
 			return nil, err
 		}

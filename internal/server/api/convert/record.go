@@ -28,6 +28,7 @@ func FromOperationDetail(o *state.Operation) wire.OperationDetail {
 	return wire.OperationDetail{
 		Operation: FromOperation(o), Reason: wire.Reason(o.Reason), Request: o.Request, Revision: o.Revision,
 		Steps: o.Steps, Attempt: o.Attempt, Approved: o.Approved, Started: o.Started, Ended: o.Ended,
+		Upkeep: o.IsUpkeep(),
 	}
 }
 
@@ -37,7 +38,7 @@ func FromEvent(e *state.Event) wire.HistoryEvent {
 	return wire.HistoryEvent{
 		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address),
 		Message: lead + spec.WithoutLogins(e.Message), // older versions recorded logins in URLs
-		By:      e.By, Request: e.Request, From: e.From, Stack: e.Owner(),
+		By:      e.By, Request: e.Request, From: e.From, Stack: e.Owner(), Routine: string(e.Routine),
 	}
 }
 

@@ -70,9 +70,12 @@ type pastAddress struct {
 	until   time.Time
 }
 
-// addressHistory returns an address followed by the addresses that the object had earlier.
-func addressHistory(filter spec.Address, renames []wire.Rename) []pastAddress {
-	names := []pastAddress{{address: filter}}
+// Subject is an address, followed by the addresses that its object had earlier.
+type Subject []pastAddress
+
+// NewSubject follows an address back through renames. An empty address stands for everything.
+func NewSubject(filter spec.Address, renames []wire.Rename) Subject {
+	names := Subject{{address: filter}}
 	for _, r := range slices.Backward(renames) {
 		rename := state.Rename{From: spec.Address(r.From), To: spec.Address(r.To)}
 		for _, now := range names {
@@ -84,12 +87,15 @@ func addressHistory(filter spec.Address, renames []wire.Rename) []pastAddress {
 	return names
 }
 
+// Matches reports whether an event with an address and a time is about the subject.
+func (s Subject) Matches(address string, at time.Time) bool {
+	return slices.ContainsFunc(s, func(n pastAddress) bool {
+		return MatchesAddress(address, n.address) && (n.until.IsZero() || !at.After(n.until))
+	})
+}
+
 // Filter returns the events about an address, including those from before its renames.
 func Filter(h *wire.History, filter spec.Address) []wire.HistoryEvent {
-	names := addressHistory(filter, h.Renames)
-	return slices.DeleteFunc(h.Events, func(e wire.HistoryEvent) bool {
-		return !slices.ContainsFunc(names, func(n pastAddress) bool {
-			return MatchesAddress(e.Address, n.address) && (n.until.IsZero() || !e.At.After(n.until))
-		})
-	})
+	subject := NewSubject(filter, h.Renames)
+	return slices.DeleteFunc(h.Events, func(e wire.HistoryEvent) bool { return !subject.Matches(e.Address, e.At) })
 }

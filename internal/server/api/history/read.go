@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// pageSize is the most that a server sends at once. Whole pages are read, because an approval may be much older than
+// PageSize is the most that a server sends at once. Whole pages are read, because an approval may be much older than
 // its events.
-const pageSize = 10_000
+const PageSize = 10_000
 
 // Pager returns the newest events with a lower number than before, or the newest of all for 0.
 type Pager func(ctx context.Context, before uint64, limit int) (*wire.History, error)
@@ -31,13 +31,13 @@ func ReadAfter(ctx context.Context, read Pager, seq uint64) (*wire.History, erro
 
 // readUntil joins ever older pages, up to the one that isLast accepts.
 func readUntil(ctx context.Context, read Pager, isLast func(page wire.History) bool) (*wire.History, error) {
-	page, err := read(ctx, 0, pageSize)
+	page, err := read(ctx, 0, PageSize)
 	if err != nil {
 		return nil, err
 	}
 	all, parts := *page, [][]wire.HistoryEvent{page.Events}
 	for page.More && len(page.Events) > 0 && !isLast(*page) {
-		if page, err = read(ctx, page.Events[0].Seq, pageSize); err != nil {
+		if page, err = read(ctx, page.Events[0].Seq, PageSize); err != nil {
 			return nil, err
 		}
 		parts = append(parts, page.Events)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestOlderPagesAreReadAsNeeded(t *testing.T) {
-	const newest = 3 * pageSize
+	const newest = 3 * PageSize
 	read := func(_ context.Context, before uint64, limit int) (*wire.History, error) {
 		before = cmp.Or(before, newest+1)
 		h := &wire.History{Newest: newest, More: before > uint64(limit)+1}
@@ -24,7 +24,7 @@ func TestOlderPagesAreReadAsNeeded(t *testing.T) {
 	wantPages := func(pages int) func(*wire.History, error) {
 		return func(h *wire.History, err error) {
 			t.Helper()
-			if err != nil || len(h.Events) != pages*pageSize || h.More != (pages < 3) {
+			if err != nil || len(h.Events) != pages*PageSize || h.More != (pages < 3) {
 				t.Fatalf("want %d pages: %v", pages, err)
 			}
 			for i, e := range h.Events {
@@ -37,8 +37,8 @@ func TestOlderPagesAreReadAsNeeded(t *testing.T) {
 	wantPages(1)(ReadNewest(t.Context(), read, "", 100))
 	wantPages(2)(ReadNewest(t.Context(), read, "instance.rare", 2))
 	wantPages(3)(ReadNewest(t.Context(), read, "instance.rare", 100))
-	wantPages(1)(ReadAfter(t.Context(), read, 2*pageSize))
-	wantPages(2)(ReadAfter(t.Context(), read, 2*pageSize-1))
+	wantPages(1)(ReadAfter(t.Context(), read, 2*PageSize))
+	wantPages(2)(ReadAfter(t.Context(), read, 2*PageSize-1))
 }
 
 func TestAPageReachesAcrossGaps(t *testing.T) {

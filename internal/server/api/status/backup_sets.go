@@ -11,7 +11,8 @@ import (
 )
 
 // BackupSets sums up the backups and scheduled snapshots of each instance and volume that has any, or is to get some.
-func BackupSets(st state.State, now time.Time) []wire.BackupSet {
+// It counts only the backups of the addresses that owns accepts.
+func BackupSets(st state.State, now time.Time, owns func(spec.Address) bool) []wire.BackupSet {
 	sets := map[spec.Address]*wire.BackupSet{}
 	setOf := func(a spec.Address) *wire.BackupSet {
 		if sets[a] == nil {
@@ -20,13 +21,16 @@ func BackupSets(st state.State, now time.Time) []wire.BackupSet {
 		return sets[a]
 	}
 	ownerOf := backupOwners(st)
-	for _, b := range st.Backups.All() {
+	backups := findBackups(st, func(b *state.Backup) bool { return owns(b.Instance) })
+	sortByAge(backups)
+	flaws := findFlaws(st, backups)
+	for _, b := range backups {
 		set := setOf(ownerOf(b))
 		set.Backups, set.Name = set.Backups+1, cmp.Or(set.Name, b.Guest.Name)
 		for _, d := range b.Disks {
 			set.StoredBytes += d.StoredBytes
 		}
-		if _, flaw := st.Chain(b); flaw != "" {
+		if flaws[b] != "" {
 			set.Flawed++
 		} else if b.At.After(set.Newest) {
 			set.Newest, set.Backup, set.Where = b.At, b.ID, b.Store.String()
@@ -61,7 +65,7 @@ func BackupSets(st state.State, now time.Time) []wire.BackupSet {
 // BackupsIn lists the backups of one of BackupSets, the oldest first.
 func BackupsIn(st state.State, set spec.Address) []wire.Backup {
 	ownerOf := backupOwners(st)
-	return listBackups(st, func(b *state.Backup) bool { return ownerOf(b) == set })
+	return describeBackups(st, findBackups(st, func(b *state.Backup) bool { return ownerOf(b) == set }))
 }
 
 // backupOwners returns the function that gives the present address of a backup's instance, which may have been renamed

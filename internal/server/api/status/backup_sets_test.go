@@ -34,7 +34,7 @@ func TestBackupSetsFollowRenamesAndOfferNoFlawedBackup(t *testing.T) {
 			Backup: "d", Where: where,
 		},
 	}
-	if diff := cmp.Diff(want, BackupSets(st, at(5))); diff != "" {
+	if diff := cmp.Diff(want, BackupSets(st, at(5), Options{}.owns)); diff != "" {
 		t.Errorf("sets (-want +got):\n%s", diff)
 	}
 	if got := BackupsIn(st, "instance.new"); len(got) != 3 || got[0].ID != "a" {

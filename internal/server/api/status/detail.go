@@ -52,7 +52,7 @@ func Detail(st state.State, seen *planner.Observed, address spec.Address, opts O
 	if st.OwnedByAPI(address.Tenant()) {
 		out.Owner = wire.OwnerAPI
 	}
-	out.Backups = describeBackups(st, address)
+	addInstanceBackups(out, st, address, opts)
 	for _, s := range st.Snapshots.All() {
 		volume, _ := st.Volumes.Get(string(s.Volume))
 		if s.Instance == address || volume != nil && volume.Instance == address && !s.Temporary {

@@ -2,7 +2,6 @@ package status
 
 import (
 	"strings"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,7 +16,14 @@ type Options struct {
 	Continuous bool
 	// Narrow selects the revisions, operations and pending plans that Build shows. If it is nil, Build shows all.
 	Narrow func(state.State) state.State
+	// Backups selects the backups and snapshots to list. If it is nil, nothing is said of backups, not even when the
+	// next ones are due or why they would fail.
+	Backups *wire.BackupFilter
+	// Owns selects the addresses whose backups are listed. If it is nil, all are.
+	Owns func(spec.Address) bool
 }
+
+func (o Options) owns(a spec.Address) bool { return o.Owns == nil || o.Owns(a) }
 
 // Build joins the record, a spec and an observation into a status.
 func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Options) *wire.Status {
@@ -49,17 +55,8 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	for _, p := range st.Plans.All() {
 		s.Waiting = append(s.Waiting, convert.FromPendingPlan(p))
 	}
-	for _, one := range st.Snapshots.All() {
-		s.Snapshots = append(s.Snapshots, view.describeSnapshot(one))
-	}
-	s.Backups, s.NextBackups = describeBackups(st, ""), describeNextBackups(view.st, time.Now())
-	if seen != nil {
-		for _, p := range planner.RestoreProblems(st, desired, seen) {
-			s.RestoreProblems = append(s.RestoreProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
-		}
-		for _, p := range planner.BackupProblems(st, desired, seen) {
-			s.BackupProblems = append(s.BackupProblems, wire.BackupProblem{Instance: string(p.Instance), Why: p.Why})
-		}
+	if opts.Backups != nil {
+		view.addBackups(s, st)
 	}
 	for _, v := range st.Volumes.All() {
 		s.Volumes = append(s.Volumes, view.describeVolume(v))

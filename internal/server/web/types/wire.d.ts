@@ -48,7 +48,8 @@ declare namespace wire {
     guest_addresses?: { ip: string; mac: string }[];
     disks: Disk[]; boot_volume?: string;
     snapshots: { address: string; at: string; how: string; disks?: string; backup?: boolean }[];
-    backups?: Backup[]; owner?: 'api'; recorded_stop?: { by?: string; reason?: string; at: string };
+    backups?: Backup[]; backups_omitted?: number;
+    owner?: 'api'; recorded_stop?: { by?: string; reason?: string; at: string };
   }
   interface Backup {
     id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
@@ -113,7 +114,7 @@ declare namespace wire {
   interface Operation {
     id: string; action: string; kind?: string; instance?: string; volume?: string; image?: string;
     from?: string; to?: string; phase: string; error?: string; forced?: boolean;
-    reason: Reason; request?: string; approved: string; started?: string; ended?: string;
+    reason: Reason; request?: string; approved: string; started?: string; ended?: string; upkeep?: boolean;
   }
   interface Operations { operations: Operation[]; total: number }
   interface Progress {
@@ -124,7 +125,7 @@ declare namespace wire {
     seq: number; at: string; kind: string; message: string;
     address?: string; by?: string; from?: string; request?: string;
   }
-  interface History { events: HistoryEvent[]; newest: number; more?: boolean }
+  interface History { events: HistoryEvent[]; newest: number; more?: boolean; omitted?: number }
 
   interface Attribute { name: string; old: string; new: string }
   interface Change {

@@ -27,11 +27,13 @@ export function asProblem(error) {
 /**
  * @param {string} method
  * @param {string} path below /v1/
- * @param {{query?: import('./location.js').Parameters, body?: object, signal?: AbortSignal}} [options]
+ * @param {{
+ *   query?: import('./location.js').Parameters, body?: object, signal?: AbortSignal, hints?: Record<string, string>,
+ * }} [options] hints are headers that make a response smaller
  * @returns {Promise<any>}
  */
-export async function call(method, path, { query, body, signal = AbortSignal.timeout(120_000) } = {}) {
-  const headers = { 'X-Novaplan-Page': '1', ...(body && { 'Content-Type': 'application/json' }) };
+export async function call(method, path, { query, body, hints, signal = AbortSignal.timeout(120_000) } = {}) {
+  const headers = { ...hints, 'X-Novaplan-Page': '1', ...(body && { 'Content-Type': 'application/json' }) };
   let response, answer;
   try {
     const request = { method, headers, signal, body: JSON.stringify(body) };

@@ -2,12 +2,12 @@
 
 import { advisor } from './advice.js';
 import { h, memo } from './dom.js';
-import { command, count, dotted, fineBytes, prefixOf, short } from './format.js';
+import { command, count, dotted, fineBytes, number, prefixOf, short } from './format.js';
 import { fetchedList, timeOrder } from './list.js';
 import { href } from './location.js';
 import { inFolder } from './place.js';
 import { store } from './store.js';
-import { ago, cutStart, Folds, hrefOf, linkTo, nameOf, until, withHostNames } from './widgets.js';
+import { ago, button, cutStart, hrefOf, linkTo, nameOf, until, withHostNames } from './widgets.js';
 
 /** @param {wire.Backup} backup */
 const storedBytes = ({ disks }) => disks.reduce((sum, disk) => sum + disk.stored_bytes, 0);
@@ -15,20 +15,35 @@ const storedBytes = ({ disks }) => disks.reduce((sum, disk) => sum + disk.stored
 /** @param {wire.Backup} backup */
 const kindOf = ({ parent }) => (parent ? 'incremental' : 'full');
 
-/** Returns the function that draws them. @param {(backup: wire.Backup) => import('./dom.js').Child} restoreButton */
+/** How many backups a guest's page fetches until all are asked for. */
+const firstBackups = 5;
+
+/**
+ * Returns the function that draws a guest's backups, and one for the hints with which to fetch the guest.
+ * @param {(backup: wire.Backup) => import('./dom.js').Child} restoreButton
+ */
 export function backupList(restoreButton) {
-  const folds = new Folds(5);
-  return (/** @type {wire.InstanceDetail} */ { backups = [], snapshots, uuid, host }) => h('section',
-    h('h2', 'Backups'),
-    backups.length === 0 && h('p.none',
-      snapshots.some((s) => s.backup) ? 'Its schedule takes only snapshots so far.' : 'It has no backup.'),
-    backups.length > 0 && h('ul.backups', folds.list('backups', backups.toReversed(), (b) => h('li', { key: b.id },
-      h('div',
-        h('p', h('b', ago(b.at)), ' · ', dotted(kindOf(b), fineBytes(storedBytes(b)), b.how)),
-        h('small', dotted(b.id, withHostNames(b.where), b.why_full && `full copy: ${b.why_full}`)),
-        b.uuid !== uuid && h('p.warn', 'It is of another guest that had this address.'),
-        b.flaw && h('p.bad', `It can’t be restored: ${b.flaw}`)),
-      host && !b.flaw && restoreButton(b)))));
+  let wantsAll = false;
+  /** @param {wire.Backup} b @param {wire.InstanceDetail} guest */
+  const line = (b, { uuid, host }) => h('li', { key: b.id },
+    h('div',
+      h('p', h('b', ago(b.at)), ' · ', dotted(kindOf(b), fineBytes(storedBytes(b)), b.how)),
+      h('small', dotted(b.id, withHostNames(b.where), b.why_full && `full copy: ${b.why_full}`)),
+      b.uuid !== uuid && h('p.warn', 'It is of another guest that had this address.'),
+      b.flaw && h('p.bad', `It can’t be restored: ${b.flaw}`)),
+    host && !b.flaw && restoreButton(b));
+  /** @param {wire.InstanceDetail} guest */
+  const draw = (guest) => {
+    const { backups = [], backups_omitted: omitted = 0, snapshots } = guest;
+    return h('section',
+      h('h2', 'Backups'),
+      backups.length === 0 && h('p.none',
+        snapshots.some((s) => s.backup) ? 'Its schedule takes only snapshots so far.' : 'It has no backup.'),
+      backups.length > 0 && h('ul.backups', backups.toReversed().map((b) => line(b, guest)),
+        omitted > 0 &&
+          h('li.more', button(`Show ${number(omitted)} more`, () => (wantsAll = true), { class: 'quiet' }))));
+  };
+  return { draw, hints: () => (wantsAll ? undefined : { 'Novaplan-Backups': `newest=${firstBackups}` }) };
 }
 
 /** @param {string} subject @param {string} address @param {string} id @returns {import('./advice.js').Advice} */

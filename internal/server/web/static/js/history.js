@@ -1,9 +1,9 @@
 // Who did what, the newest first.
 
 import { h, memo } from './dom.js';
-import { groupBy, number } from './format.js';
+import { count, groupBy, number } from './format.js';
 import { href, remember } from './location.js';
-import { get, Query } from './request.js';
+import { fewRoutine, get, Query } from './request.js';
 import { isTenant, store } from './store.js';
 import { answer, bind, button, linkTo, nameOf, searchField, withHostNames } from './widgets.js';
 
@@ -40,8 +40,10 @@ const withAddresses = (q) => q.replace(/\S+/g, (word) => {
 export function historyView({ q = '', address }) {
   let limit = 200;
   let newest = store.summary.last_event;
+  let showsRoutine = false;
   /** @type {Query<wire.History>} */
-  const query = new Query(() => get('history', { q: withAddresses(q), address, limit, before: newest + 1 }));
+  const query = new Query(() => get('history', { q: withAddresses(q), address, limit, before: newest + 1 },
+    showsRoutine ? undefined : fewRoutine));
   const cachedDays = memo(days);
   const search = (/** @type {string} */ text) => {
     q = text;
@@ -58,7 +60,9 @@ export function historyView({ q = '', address }) {
       // The numbers of events count those of other stacks too.
       held > 0 && !q && !address &&
         button(isTenant() ? 'New events' : `${number(held)} new`, () => scrollTo(0, 0), { class: 'go news' }),
-      answer(query.follow(q, limit, newest), ({ events, more }) => [
+      answer(query.follow(q, limit, newest, showsRoutine), ({ events, more, omitted = 0 }) => [
+        omitted > 0 && h('p.none', `Left out: ${count(omitted, 'routine event')}, such as backups. `,
+          button('Show every event', () => (showsRoutine = true))),
         cachedDays(events),
         !events.length && h('p.none', q || address ? 'Nothing matches.' : 'Nothing has happened yet.'),
         more && h('p.none', button('Show older events', () => (limit = Math.min(limit * 2, maxEvents)))),

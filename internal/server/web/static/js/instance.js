@@ -12,7 +12,7 @@ import { hasConsole, stateLabel } from './instances.js';
 import { href } from './location.js';
 import { oneOffEvents } from './oneoff.js';
 import { operationLine } from './operations.js';
-import { get, Query } from './request.js';
+import { fewRoutine, get, Query } from './request.js';
 import { exactly } from './search.js';
 import { isOperator, secondsSince, store } from './store.js';
 import { usageGraphs } from './usage.js';
@@ -103,11 +103,11 @@ function activity(address) {
 export function instanceView(name, parameters) {
   const address = instanceAddress(name);
   /** @type {Query<wire.InstanceDetail>} */
-  const detail = new Query(() => get('instance', { address }));
+  const detail = new Query(() => get('instance', { address }, backups.hints()));
   /** @type {Query<wire.Explanation>} */
   const explained = new Query(() => post('explain', { address, cached: true }));
   /** @type {Query<wire.History>} */
-  const history = new Query(() => get('history', { address, limit: 6 }));
+  const history = new Query(() => get('history', { address, limit: 6 }, fewRoutine));
   const events = oneOffEvents(address);
   const backups = backupList(events.restoreButton);
   const graphs = usageGraphs();
@@ -123,7 +123,7 @@ export function instanceView(name, parameters) {
     if (!instance) return gonePage('instance', name);
     const { revision, last_event: lastEvent, keeping } = store.summary;
     showConsole ||= hasConsole(instance);
-    detail.follow(instance, lastEvent);
+    detail.follow(instance, lastEvent, backups.hints());
     return [
       h('div.title', h('h1', nameOf(address)), h('span.meta', address),
         h('span.tag', stateLabel(instance)), h('span.push'), instance.host && events.buttons(detail.value)),
@@ -138,7 +138,7 @@ export function instanceView(name, parameters) {
         h('div.sections',
           isOperator() && (showConsole ? slot : h('p.no-console', `It has no console while it is ${instance.state}.`)),
           instance.host && graphs('Usage', address, instance.vcpus, instance.memory_mib),
-          detail.value && [storage(detail.value, events.snapshotButtons), backups(detail.value)],
+          detail.value && [storage(detail.value, events.snapshotButtons), backups.draw(detail.value)],
           h('section', h('h2', `Why it is on ${instance.host_name ?? 'no host'}`),
             answer(explained.follow(instance.host, instance.state, revision),
               (value) => explanation(value, instance.host)))),

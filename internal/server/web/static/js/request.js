@@ -5,9 +5,13 @@ import { redraw, redrawNow, store } from './store.js';
 
 /**
  * Reads from the leader, or from any member while there is none.
- * @param {string} path @param {import('./location.js').Parameters} [query]
+ * @param {string} path @param {import('./location.js').Parameters} [query] @param {Record<string, string>} [hints]
  */
-export const get = (path, query) => call('GET', path, { query: { ...query, stale: store.connection === 'stale' } });
+export const get = (path, query, hints) =>
+  call('GET', path, { query: { ...query, stale: store.connection === 'stale' }, hints });
+
+/** The hint that makes routine events, such as backups, leave room for the others in a history. */
+export const fewRoutine = { 'Novaplan-Routine': 'few' };
 
 const retryMs = 5000;
 

@@ -88,16 +88,18 @@ export const requestsUnderWay = (operations = recentOperations()) =>
 
 /** Returns the requests that aren't under way, the newest first. @param {wire.Operations} found */
 export function otherRequests({ operations, total }) {
-  // The server leaves out those that ended first, so a request that was approved after them is whole.
-  const ends = operations.flatMap((o) => (o.ended && o.phase !== 'failed' ? Date.parse(o.ended) : []));
-  const wholeAfter = total > operations.length ? Math.min(...ends) : -Infinity;
+  // The server leaves out those that ended first, so a request that was approved after them is whole. It ranks upkeep,
+  // such as backups, apart from other work.
+  const wholeAfter = (/** @type {boolean | undefined} */ upkeep) => (total === operations.length ? -Infinity : Math.min(
+    ...operations.flatMap((o) => (o.ended && o.phase !== 'failed' && o.upkeep === upkeep ? Date.parse(o.ended) : []))));
+  const [upkeepWholeAfter, othersWholeAfter] = [wholeAfter(true), wholeAfter(undefined)];
   const groups = groupBy(operations, (o) => o.request ?? '');
   for (const { request } of store.summary.work) groups.delete(request);
   return [...groups].reverse().map(([request, own]) => {
     const [pending, running, done, failed] = ['pending', 'running', 'done', 'failed']
       .map((phase) => own.filter((o) => o.phase === phase).length);
     const { reason, approved } = own[own.length - 1];
-    const partial = Date.parse(approved) <= wholeAfter;
+    const partial = Date.parse(approved) <= (own.some((o) => o.upkeep) ? upkeepWholeAfter : othersWholeAfter);
     return describe({ request, reason, approved, total: own.length, pending, running, done, failed, partial }, own);
   });
 }
