@@ -14,7 +14,7 @@ export GOFLAGS     := $(filter-out -trimpath $(CHEAP),$(shell go env GOFLAGS)) -
 demo vet lint test test-ci test-all: GOFLAGS := $(GOFLAGS) $(CHEAP)
 vet lint: export GOGC := 400
 
-.PHONY: build deb demo demo-down check vet lint check-web install bench bench-parts bench-hosts fuzz sim mutants clean help
+.PHONY: build deb demo demo-down check vet lint check-web install bench bench-parts bench-backups bench-hosts fuzz sim mutants clean help
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 14
@@ -117,6 +117,9 @@ bench: build install-bench ## whole commands at three sizes, and other scheduler
 
 bench-parts: ## Go benchmarks of the language, the planner and the record
 	go test -run '^$$' -bench . -benchmem ./spec/... ./planner/... ./cluster/state/...
+
+bench-backups: ## status and one night of backups for 2,000 simulated guests, with one night and with a year behind them
+	go test -run '^$$' -bench AgedFleet -benchmem -timeout 0 ./internal/server/api
 
 ROUNDS ?= 20
 bench-hosts: install-lab ## operations, live migrations and copies on real libvirt hosts against virsh, ROUNDS times; needs root
