@@ -40,7 +40,7 @@ func TestFirstBackupDoesNotWaitAnInterval(t *testing.T) {
 func TestFullCopiesAreSpreadOverTheNights(t *testing.T) {
 	const guests = 200
 	w := withBackupRules(t, guests, spec.Backup{
-		Interval: 24 * time.Hour, At: "23:00", StartWithin: 6 * time.Hour, Keep: 7, Folder: "b",
+		Interval: 24 * time.Hour, At: "23:00", StartWithin: 6 * time.Hour, Keep: 7, FullEvery: 7, Folder: "b",
 	})
 	newest, size, total := map[spec.Address]*state.Backup{}, map[spec.Address]int64{}, int64(0)
 	for i, in := range w.st.Whole().Instances {
@@ -60,7 +60,7 @@ func TestFullCopiesAreSpreadOverTheNights(t *testing.T) {
 				in, _ := w.st.Instances.Get(string(a))
 				b := &state.Backup{ID: fmt.Sprint(a, night), Instance: a, UUID: in.UUID, At: w.now()}
 				if night > 0 && !op.Backup.Full {
-					if chain, _ := w.st.Chain(newest[a]); len(chain) < spec.DefaultFullEvery {
+					if chain, _ := w.st.Chain(newest[a]); len(chain) < 7 {
 						b.Parent = newest[a].ID
 					}
 				} else if night > 7 {

@@ -10,7 +10,8 @@ import (
 	"unicode"
 )
 
-// DefaultFullEvery is the length of a chain of backups, unless the block sets another.
+// DefaultFullEvery is the length of a chain of backups if the block sets none, below feature level 13. From that level
+// on, it is the least length of such a chain, whose end follows from its age and its changes.
 const DefaultFullEvery = 7
 
 // Backup is the schedule of an instance's backups. With a Pool, a Folder or a Bucket they hold all its disks.
@@ -23,7 +24,7 @@ type Backup struct {
 	Bucket   Address       `json:"bucket,omitempty"`
 	CopyTo   Address       `json:"copy_to,omitempty"`      // a bucket that gets a copy of each backup
 	Key      Address       `json:"encrypt_with,omitempty"` // a BackupKey; "" leaves that to each bucket
-	// FullEvery is the most backups in a chain, its full one included; 0 means DefaultFullEvery.
+	// FullEvery is the most backups in a chain, its full one included. For 0, see DefaultFullEvery.
 	FullEvery int `json:"full_every,omitempty"`
 	// The last backup of this many days, weeks and months is kept too. Periods without a backup don't count.
 	KeepDaily   int `json:"keep_daily,omitempty"`
@@ -108,7 +109,7 @@ func (b *Backup) Noun() string {
 	return "scheduled snapshot"
 }
 
-// ChainLength returns FullEvery or its default.
+// ChainLength returns FullEvery, or else DefaultFullEvery.
 func (b *Backup) ChainLength() int { return cmp.Or(b.FullEvery, DefaultFullEvery) }
 
 // Clone returns a copy that may be edited, or nil for nil.

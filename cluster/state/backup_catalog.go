@@ -3,9 +3,9 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -155,47 +155,6 @@ func (b *Backup) Address() spec.Address {
 	return spec.NewAddress("backup", b.ID).In(b.Instance.Tenant())
 }
 
-// BackupsOf returns the backups of the instance with a UUID, the newest first. It omits those of other fleets, where an
-// adopted guest may have the same UUID.
-func (st State) BackupsOf(uuid string) (all []*Backup) {
-	for _, b := range st.Backups.All() {
-		if b.UUID == uuid && b.Origin == nil {
-			all = append(all, b)
-		}
-	}
-	slices.SortFunc(all, func(a, b *Backup) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(b.ID, a.ID)) })
-	return all
-}
-
-// Chain returns a backup and its ancestors, ending with a full backup. If it can't be restored, flaw says why, and the
-// chain is as long as it is known.
-func (st State) Chain(b *Backup) (chain []*Backup, flaw string) {
-	for {
-		if chain = append(chain, b); b.Damage != "" && flaw == "" {
-			flaw = fmt.Sprintf("%s is damaged: %s", b.ID, b.Damage)
-		}
-		if b.Parent == "" {
-			return chain, flaw
-		}
-		parent, ok := st.Backups.Get(b.Parent)
-		if !ok || parent.UUID != b.UUID || parent.Instance.Tenant() != b.Instance.Tenant() ||
-			slices.Contains(chain, parent) {
-			return chain, cmp.Or(flaw, fmt.Sprintf("%s stands on %s, which is missing", b.ID, b.Parent))
-		}
-		b = parent
-	}
-}
-
-// Dependent returns a backup outside ids whose parent is in ids, or nil.
-func (st State) Dependent(ids []string) *Backup {
-	for _, b := range st.Backups.All() {
-		if b.Parent != "" && slices.Contains(ids, b.Parent) && !slices.Contains(ids, b.ID) {
-			return b
-		}
-	}
-	return nil
-}
-
 // noteBackups records the news of a step.
 func (t *transition) noteBackups(news *BackupNews) {
 	if news == nil {
@@ -211,19 +170,27 @@ func (t *transition) noteBackups(news *BackupNews) {
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}
-	if len(news.Put) > 0 {
+	if len(news.Put) > 0 && (t.Level < LevelDrift || slices.ContainsFunc(news.Put, t.mayHaveOldAddress)) {
 		t.followInstances()
 	}
-	for id, old := range t.Backups.All() {
-		if damage, ok := news.Checked[id]; ok {
+	for _, id := range slices.Sorted(maps.Keys(news.Checked)) {
+		if old, ok := t.Backups.Get(id); ok {
 			b := *old
-			b.Checked, b.Damage = t.Time, damage
+			b.Checked, b.Damage = t.Time, news.Checked[id]
 			t.Backups = t.Backups.With(id, &b)
 		}
 	}
 	for _, id := range news.Drop {
 		t.Backups = t.Backups.Without(id)
 	}
+}
+
+// mayHaveOldAddress reports whether followInstances could change a new backup, or an earlier one of its instance.
+func (t *transition) mayHaveOldAddress(b Backup) bool {
+	have, ok := t.BackupSubject(b.Instance)
+	earlier := t.index.backups.backupsWith(b.UUID)
+	return !ok || have.UUID != b.UUID ||
+		slices.ContainsFunc(earlier, func(other *Backup) bool { return other.Instance != b.Instance })
 }
 
 // followInstances gives backups the addresses that their instances or volumes have now.
@@ -243,11 +210,20 @@ func (t *transition) followInstances() {
 	for _, v := range t.Volumes.All() {
 		now[v.UUID] = v.Address
 	}
-	for id, old := range t.Backups.All() {
-		if a := now[old.UUID]; a != "" && a != old.Instance && a.Tenant() == old.Instance.Tenant() {
-			b := *old
-			b.Instance = a
-			t.Backups = t.Backups.With(id, &b)
+	hasMoved := func(b *Backup) bool {
+		a := now[b.UUID]
+		return a != "" && a != b.Instance && a.Tenant() == b.Instance.Tenant()
+	}
+	for _, set := range t.indexedBackups().sets.All() {
+		if !slices.ContainsFunc(set.groups, func(g backupGroup) bool { return hasMoved(g.newest) }) {
+			continue
+		}
+		for _, old := range set.all {
+			if hasMoved(old) {
+				b := *old
+				b.Instance = now[b.UUID]
+				t.Backups = t.Backups.With(b.ID, &b)
+			}
 		}
 	}
 }

@@ -11,16 +11,15 @@ import (
 // instance in the same folder or pool are considered. A backup stays while it is an ancestor of a kept backup, or an
 // operation names it.
 func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
-	all := st.BackupsOf(made.UUID)
+	known := st.indexedBackups().backupsWith(made.UUID)
+	all, links := ownBackups(known), linksOf(known)
 	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return !b.CompetesWith(made) })
-	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool {
-		_, flaw := st.Chain(b)
-		return flaw != ""
-	})
+	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool { return !links[b.ID].sound })
+	isCheap := func(b *Backup) bool { return !st.HasOpenChains(rules) || links[b.ID].depth <= shortChain }
 	// A damaged backup displaces no good one. Nor does it go early: its store may only have been unmounted.
-	wanted := slices.Concat([]*Backup{made}, keptBy(rules, good), keptBy(rules, subject))
+	wanted := slices.Concat([]*Backup{made}, keptBy(rules, good, isCheap), keptBy(rules, subject, isCheap))
 	for _, b := range all {
-		if !slices.Contains(subject, b) {
+		if !b.CompetesWith(made) {
 			wanted = append(wanted, b)
 		}
 	}
@@ -35,9 +34,11 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	}
 	kept := map[string]bool{}
 	for _, b := range wanted {
-		chain, _ := st.Chain(b)
-		for _, link := range chain {
-			kept[link.ID] = true
+		for !kept[b.ID] {
+			kept[b.ID] = true
+			if parent, _ := st.Backups.Get(b.Parent); b.mayStandOn(parent) {
+				b = parent
+			}
 		}
 	}
 	return slices.DeleteFunc(subject, func(b *Backup) bool { return kept[b.ID] })
@@ -52,24 +53,32 @@ func (b *Backup) CompetesWith(made *Backup) bool {
 		(together || b.Store.Managed && slices.ContainsFunc(made.Copies, b.Store.Same))
 }
 
-// keptBy applies each rule by itself to backups, which are the newest first.
-func keptBy(rules *spec.Backup, backups []*Backup) []*Backup {
+// keptBy applies each rule by itself to backups, which are the newest first. A month that is over keeps its newest
+// backup that isCheap, if it has one. The end of a long chain would keep all nights of the month with it.
+func keptBy(rules *spec.Backup, backups []*Backup, isCheap func(*Backup) bool) []*Backup {
 	kept := slices.Clone(backups[:min(len(backups), max(1, rules.Keep))])
 	schedule := rules.Schedule()
-	for _, rule := range []struct {
-		count  int
-		period func(time.Time) (year, n int)
-	}{
-		{rules.KeepDaily, func(at time.Time) (int, int) { return at.Year(), at.YearDay() }},
-		{rules.KeepWeekly, time.Time.ISOWeek},
-		{rules.KeepMonthly, func(at time.Time) (int, int) { return at.Year(), int(at.Month()) }},
-	} {
-		seen := map[[2]int]bool{}
+	periods := func(count int, periodOf func(time.Time) (year, n int)) (all [][]*Backup) {
+		places := map[[2]int]int{} // in all
 		for _, b := range backups {
-			if year, n := rule.period(schedule.Day(b.At)); !seen[[2]int{year, n}] && len(seen) < rule.count {
-				seen[[2]int{year, n}], kept = true, append(kept, b)
+			year, n := periodOf(schedule.Day(b.At))
+			if at, seen := places[[2]int{year, n}]; seen {
+				all[at] = append(all[at], b)
+			} else if len(all) < count {
+				places[[2]int{year, n}], all = len(all), append(all, []*Backup{b})
 			}
 		}
+		return all
+	}
+	days := periods(rules.KeepDaily, func(at time.Time) (int, int) { return at.Year(), at.YearDay() })
+	for _, period := range slices.Concat(days, periods(rules.KeepWeekly, time.Time.ISOWeek)) {
+		kept = append(kept, period[0])
+	}
+	for n, month := range periods(rules.KeepMonthly, func(at time.Time) (int, int) { return at.Year(), int(at.Month()) }) {
+		if at := slices.IndexFunc(month, isCheap); n > 0 && at > 0 {
+			month = month[at:]
+		}
+		kept = append(kept, month[0])
 	}
 	return kept
 }

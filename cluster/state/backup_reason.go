@@ -29,9 +29,19 @@ const (
 	FullNoBitmap  FullReason = "no_bitmap"   // of a qcow2 file
 )
 
+// The reasons for which State.ChainEnd ends a chain from LevelDrift on.
+const (
+	FullChanged FullReason = "changed"
+	FullAge     FullReason = "chain_age"
+	FullQuota   FullReason = "quota"
+)
+
 var fullReasons = map[FullReason]string{
 	FullFirst:     "it is the first backup",
 	FullChain:     "the chain has reached its length",
+	FullChanged:   "the changes in the chain add up to a full copy",
+	FullAge:       "the chain has reached its age",
+	FullQuota:     "the stack's quota of snapshots allows no longer chain",
 	FullScheduled: "it is this guest's turn to begin a new chain",
 	FullBroken:    "an earlier backup of the chain is damaged or missing",
 	FullPlace:     "the backup before is in another place",

@@ -22,6 +22,7 @@ type lookupTables struct {
 	setbacks   Map[struct{}] // instance with a Setback
 	stops      Map[struct{}] // instance with a RecordedStop
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
+	backups    backupIndex   // has its own version, and is not covered by isIndexed
 	open       int           // operations that have not ended
 	failed     int           // operations that have failed
 	of         tableVersions // the tables that these describe; see isIndexed
@@ -35,7 +36,7 @@ func (st State) Reindex() State {
 	n := st.Instances.Len()
 	batch := &indexBatch{used: UsageOf(st), residents: make([]string, 0, n), addresses: make([]string, 0, n)}
 	t := transition{State: st, batch: batch}
-	t.index = lookupTables{}
+	t.index = lookupTables{backups: st.indexedBackups()}
 	for _, in := range st.Instances.All() {
 		t.indexInstance(in, 1)
 	}

@@ -29,6 +29,7 @@ func (st State) indexedLike(before *State) State {
 	if before.isIndexed() {
 		st.index.of = st.versions()
 	}
+	st.index.backups = st.indexedBackups()
 	return st
 }
 

@@ -151,11 +151,7 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 			snapshots[s.Address] = max(1, len(s.Parts))
 		}
 	}
-	for _, b := range st.Backups.All() {
-		if strings.HasPrefix(string(b.Instance), prefix) && !st.prunes(b) {
-			u.add(b.Instance, spec.QuotaSnapshots, 1)
-		}
-	}
+	st.countUnprunedBackups(u, prefix)
 	for i := range open {
 		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() && !op.Snapshot.Temporary {
 			snapshots[op.Snapshot.Address] = 1
@@ -187,6 +183,21 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 			toCome -= backups[s.Instance.UUID]
 		}
 		u.add(in.Address, spec.QuotaSnapshots, int64(toCome))
+	}
+}
+
+// countUnprunedBackups counts the backups that no backup block answers for. The end of a long chain is free, because
+// ChainEnd has bounded it already. Otherwise a tenant could not delete a guest whose chains are long.
+func (st State) countUnprunedBackups(u QuotaUsage, prefix string) {
+	for g := range st.backupGroups() {
+		if !strings.HasPrefix(string(g.newest.Instance), prefix) || st.prunes(g.newest) {
+			continue
+		}
+		n := g.count
+		if st.Level >= LevelDrift {
+			n = g.short
+		}
+		u.add(g.newest.Instance, spec.QuotaSnapshots, int64(n))
 	}
 }
 

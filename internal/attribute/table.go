@@ -133,8 +133,11 @@ func describeBackup(in *block) any {
 	}
 	text += fmt.Sprintf(", %d kept", b.Keep)
 	if b.Elsewhere() {
-		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s, one of %d full",
-			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool+b.Bucket, b.Folder, b.ChainLength())
+		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s",
+			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool+b.Bucket, b.Folder)
+	}
+	if b.FullEvery != 0 {
+		text += fmt.Sprintf(", one of %d full", b.FullEvery)
 	}
 	if b.CopyTo != "" {
 		text += ", copied to " + string(b.CopyTo)

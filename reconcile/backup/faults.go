@@ -17,7 +17,7 @@ import (
 func (f Folders) Faults(st state.State, instances []*spec.Instance) map[spec.Address]string {
 	type key struct{ folder, tenant, uuid string }
 	newest := map[key]*state.Backup{} // of an instance, and without a UUID of its stack
-	for _, b := range st.Backups.All() {
+	for b := range st.DistinctBackups() {
 		for _, uuid := range []string{b.UUID, ""} {
 			if k := (key{b.Store.Folder, b.Instance.Tenant(), uuid}); newest[k] == nil || b.At.After(newest[k].At) {
 				newest[k] = b

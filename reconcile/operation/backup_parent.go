@@ -2,12 +2,13 @@ package operation
 
 import (
 	"context"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // findParent returns the backup that an incremental one may add to, or nil. That is the instance's newest, if its whole
-// chain is in this store, undamaged and shorter than the limit. Otherwise next gets the reason.
+// chain is in this store, undamaged and not at its end. Otherwise next gets the reason.
 func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Backup, error) {
 	st := r.env.Record.State()
 	all, want := st.BackupsOf(r.journal().Subject().UUID), r.desired.Index.BackupSubject(next.Instance)
@@ -18,8 +19,11 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	if flaw != "" {
 		return r.noParent(next, state.FullBroken)
 	}
-	if want == nil || want.Backup == nil || len(chain) >= want.Backup.ChainLength() {
+	if want == nil || want.Backup == nil {
 		return r.noParent(next, state.FullChain)
+	}
+	if why := st.ChainEnd(chain, want.Backup, time.Now()); why != "" {
+		return r.noParent(next, why)
 	}
 	if r.op.Backup.Full {
 		return r.noParent(next, state.FullScheduled)

@@ -21,7 +21,7 @@ type Edit struct {
 var implied = map[string]string{
 	"fleet": "default", "stack": spec.DefaultStack, "mode": "active", "state": "running", "type": "dir",
 	"trash_retention": "24h", "shutdown_timeout": "1m", "image_retention": "24h", "macvtap_mode": "bridge",
-	"on_host_loss": "wait", "max_server_per_host": "1", "backup.full_every": "7",
+	"on_host_loss": "wait", "max_server_per_host": "1",
 	"config_drive.type": "nocloud", "config_drive.format": "vfat", "update.min_healthy_time": "10s",
 	"native_tls": "auto", "on_timeout": "abort", "auto_converge": "true", "parallel_per_host": "2",
 	"parallel_total": "8", "patience": "1m", "quiet_time": "2m", "on_failure": "warn", "fence.level": "1",

@@ -69,7 +69,7 @@ var backupFields = []field[backupBlock]{
 	refOrFalse("encrypt_with", "backup_key", func(b *backupBlock) *spec.Address { return &b.Key }).
 		withDoc("key that encrypts the backups and their copies; false leaves that to the bucket"),
 	intField("full_every", 1, 100, func(b *backupBlock) *int { return &b.FullEvery }).
-		withDefaultDoc(strconv.Itoa(spec.DefaultFullEvery)).
+		withDefaultDoc("by age and changes").
 		withDoc("one of this many backups is full, the others are incremental"),
 	intField("keep", 1, 1000, func(b *backupBlock) *int { return &b.Keep }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
@@ -79,7 +79,7 @@ var backupFields = []field[backupBlock]{
 	intField("keep_weekly", 0, 1000, func(b *backupBlock) *int { return &b.KeepWeekly }).
 		withDefaultDoc("0").withDoc("the same for weeks"),
 	intField("keep_monthly", 0, 1000, func(b *backupBlock) *int { return &b.KeepMonthly }).
-		withDefaultDoc("0").withDoc("the same for months"),
+		withDefaultDoc("0").withDoc("the same for months; without `full_every`, a past month may keep an earlier backup"),
 	intField("verify_budget", 1, 1000, func(b *backupBlock) *int { return &b.VerifyBudget }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultVerifyBudget)).
 		withDoc("how much of its older backups is read again in 30 days, in percent of a full backup"),

@@ -23,10 +23,11 @@ func (m meter) backupCargo(op *state.Operation) (c cargo) {
 	rules := desired.BackupRules(op.Subject())
 	c.isRelayed = passesController(op.Backup.Store)
 	c.limit = int64(desired.Spec.Backup.BandwidthOf(op.Subject(), rules)) * mib
-	last := m.newestBackup(uuid)
-	if last == nil || rules == nil || !m.hasDisksOf(op, last) {
+	all := m.st.BackupsOf(uuid)
+	if len(all) == 0 || rules == nil || !m.hasDisksOf(op, all[0]) {
 		return c
 	}
+	last := all[0]
 	chain, flaw := m.st.Chain(last)
 	store := op.Backup.Store
 	store.Host = cmp.Or(c.host, op.From)
@@ -36,7 +37,7 @@ func (m meter) backupCargo(op *state.Operation) (c cargo) {
 	}
 	switch {
 	case flaw != "":
-	case len(chain) > 1 && len(chain) < rules.ChainLength() && !op.Backup.Full && last.Store.Same(store):
+	case len(chain) > 1 && m.st.ChainEnd(chain, rules, m.st.Time) == "" && !op.Backup.Full && last.Store.Same(store):
 		c.disks, c.holes = min(c.disks, changed), 0
 	case c.disks >= virtual && c.isRelayed: // The disks weren't measured.
 		c.disks = whole
@@ -53,17 +54,6 @@ func (m meter) hasDisksOf(op *state.Operation, b *state.Backup) bool {
 	return ok && slices.EqualFunc(in.BackedUpDisks(), b.Disks, func(now state.NamedDisk, was state.BackupDisk) bool {
 		return now.Path == was.Path && now.Bytes <= was.Bytes
 	})
-}
-
-func (m meter) newestBackup(uuid string) *state.Backup {
-	if len(m.newest) == 0 {
-		for _, b := range m.st.Backups.All() {
-			if last := m.newest[b.UUID]; b.Origin == nil && (last == nil || b.At.After(last.At)) {
-				m.newest[b.UUID] = b
-			}
-		}
-	}
-	return m.newest[uuid]
 }
 
 // chainBytes adds up the files of a disk, down to its full copy.
@@ -87,11 +77,12 @@ func (m meter) restoreCargo(job *state.BackupJob) (c cargo) {
 		return c
 	}
 	chain, _ := m.st.Chain(b)
+	isStreamed := func(link *state.Backup) bool { return !link.IsPlain() }
 	chosen := state.ParseDiskChoices(job.Disk)
 	for _, d := range b.Disks {
 		if chosen == nil || slices.ContainsFunc(chosen, func(one state.DiskChoice) bool { return one.From == d.Name }) {
 			c.addDisk(chainBytes(chain, d))
-			c.isRelayed = !d.IsPlain() || passesController(b.StoreNear(job.Store))
+			c.isRelayed = slices.ContainsFunc(chain, isStreamed) || passesController(b.StoreNear(job.Store))
 		}
 	}
 	return c

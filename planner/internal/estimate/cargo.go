@@ -25,9 +25,8 @@ func (c *cargo) addDisk(bytes int64) { c.disks, c.largest = c.disks+bytes, max(c
 
 // meter measures cargo by what disks and memory were seen to hold.
 type meter struct {
-	st     state.State
-	seen   *observed.Fleet
-	newest map[string]*state.Backup // by UUID; filled by newestBackup
+	st   state.State
+	seen *observed.Fleet
 }
 
 func (m meter) cargoOf(op *state.Operation) (c cargo) {

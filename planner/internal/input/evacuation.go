@@ -1,7 +1,6 @@
 package input
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -41,15 +40,7 @@ func (g *Given) SnapshotsOf(instance spec.Address) []*state.DiskSnapshot {
 
 // BackupsOf returns the backups of this life of an instance, the newest first.
 func (g *Given) BackupsOf(in *state.Instance) []*state.Backup {
-	if g.cache.backups == nil {
-		g.cache.backups = map[string][]*state.Backup{}
-		for _, b := range g.State.Backups.All() {
-			g.cache.backups[b.UUID] = append(g.cache.backups[b.UUID], b)
-		}
-	}
-	own := slices.DeleteFunc(slices.Clone(g.cache.backups[in.UUID]), func(b *state.Backup) bool {
-		return b.Instance.Tenant() != in.Address.Tenant() || b.Origin != nil
+	return slices.DeleteFunc(g.State.BackupsOf(in.UUID), func(b *state.Backup) bool {
+		return b.Instance.Tenant() != in.Address.Tenant()
 	})
-	slices.SortFunc(own, func(a, b *state.Backup) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.ID, a.ID)) })
-	return own
 }

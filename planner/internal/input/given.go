@@ -46,7 +46,6 @@ type cache struct {
 	lastLives     map[spec.Address]*state.Trash
 	formerSpecs   map[uint64]*spec.Index                 // by revision
 	replacedRoots map[string][]*state.Trash              // by instance UUID
-	backups       map[string][]*state.Backup             // likewise
 	snapshots     map[spec.Address][]*state.DiskSnapshot // by instance
 	failures      map[attempt]Failure
 	baseAddresses map[spec.Address]spec.Address // of keypairs and images, by their address in the proposal

@@ -202,9 +202,9 @@ func lastBackups(st state.State) map[string]time.Time {
 			last[s.BackupOf] = s.At
 		}
 	}
-	for _, b := range st.Backups.All() {
-		if _, flaw := st.Chain(b); flaw == "" && b.Origin == nil && b.At.After(last[b.UUID]) {
-			last[b.UUID] = b.At
+	for uuid, at := range st.LastBackups() {
+		if at.After(last[uuid]) {
+			last[uuid] = at
 		}
 	}
 	return last

@@ -73,6 +73,15 @@ func describeEncryption(s state.BackupStore) string {
 // warnUnreadable warns of the backups and copies whose bucket or key the spec lacks. The host stack has those blocks,
 // so it hears of all stacks' backups.
 func warnUnreadable(given *input.Given, out *draft.Draft) {
+	isReadable := true
+	for b := range given.State.DistinctBackups() {
+		for _, store := range b.Places() {
+			isReadable = isReadable && store.LackIn(given.Spec) == ""
+		}
+	}
+	if isReadable {
+		return
+	}
 	needing := map[string][]string{}
 	for _, b := range given.State.Backups.All() {
 		for _, store := range b.Places() {

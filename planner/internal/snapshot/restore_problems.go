@@ -16,15 +16,9 @@ import (
 
 // restoreCheck looks for what a restore would lack.
 type restoreCheck struct {
-	st    state.State
-	spec  *spec.Spec
-	seen  *observed.Fleet
-	fulls map[string]wholeDisk // the newest of each disk, by its instance's UUID and its name
-}
-
-type wholeDisk struct {
-	of    *state.Backup
-	bytes int64
+	st   state.State
+	spec *spec.Spec
+	seen *observed.Fleet
 }
 
 // poolNeed is the room that restored disks take in a pool.
@@ -104,20 +98,14 @@ func (c *restoreCheck) measureNeeds(have *state.Instance) (needs []poolNeed) {
 }
 
 func (c *restoreCheck) lastFullBytes(have *state.Instance, disk string) int64 {
-	if c.fulls == nil {
-		c.fulls = map[string]wholeDisk{}
-		for _, b := range c.st.Backups.All() {
-			for _, d := range b.Disks {
-				if d.Incremental || b.Origin != nil {
-					continue
-				}
-				if last, ok := c.fulls[b.UUID+d.Name]; !ok || b.At.After(last.of.At) {
-					c.fulls[b.UUID+d.Name] = wholeDisk{b, d.FileBytes}
-				}
+	for _, b := range c.st.BackupsOf(have.UUID) {
+		for _, d := range b.Disks {
+			if d.Name == disk && !d.Incremental {
+				return d.FileBytes
 			}
 		}
 	}
-	return c.fulls[have.UUID+disk].bytes
+	return 0
 }
 
 // findShortage returns a pool that a host was seen to have less room in than needed, and the MiB that it has.

@@ -11,6 +11,7 @@ import (
 
 // Guests that began on one night would have all their full backups on the same nights for ever. So a chain ends early
 // if its night has more than its share of bytes and tonight has less. No chain grows longer than its block allows.
+// That concerns only chains of a fixed length. state.State.ChainEnd staggers the others.
 
 // cycle is equal for the guests whose nights are compared.
 type cycle struct {
@@ -51,12 +52,7 @@ func spreadFullCopies(given *input.Given, tt *timetable, due []*backup) {
 
 // foreseeFullCopies returns the next full copy of each guest that has chains of daily or rarer backups.
 func foreseeFullCopies(given *input.Given, tt *timetable) map[spec.Address]fullCopy {
-	st, made, early := given.State, map[string][]*state.Backup{}, map[spec.Address]bool{}
-	for _, b := range st.Backups.All() {
-		if b.Origin == nil {
-			made[b.UUID] = append(made[b.UUID], b)
-		}
-	}
+	st, early := given.State, map[spec.Address]bool{}
 	for op := range st.Open() {
 		if op.Backup != nil && op.Backup.Full {
 			early[op.Subject()] = true
@@ -64,9 +60,12 @@ func foreseeFullCopies(given *input.Given, tt *timetable) map[spec.Address]fullC
 	}
 	copies, cycles := map[spec.Address]fullCopy{}, map[cycle][]int64{}
 	for t := range tt.turns(st, given.Spec) {
-		all, key := made[t.uuid], cycle{t.Rules.Interval, t.Rules.ChainLength()}
-		slices.SortStableFunc(all, func(a, b *state.Backup) int { return b.At.Compare(a.At) })
-		if len(all) == 0 || key.interval < day || key.length < 2 || !t.Rules.Elsewhere() || isAlwaysFull(all) {
+		key := cycle{t.Rules.Interval, t.Rules.ChainLength()}
+		if key.interval < day || key.length < 2 || !t.Rules.Elsewhere() || st.HasOpenChains(t.Rules) {
+			continue
+		}
+		all := st.BackupsOf(t.uuid)
+		if len(all) == 0 || isAlwaysFull(all) {
 			continue
 		}
 		if cycles[key] == nil {
