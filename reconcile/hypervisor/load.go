@@ -20,6 +20,8 @@ type LoadRequest struct {
 	To     Content
 	// Room, unless 0, has the data measured first. More bytes than that are refused with ErrNoSpace.
 	Room int64
+	// Used says that the volume isn't blank, because a copy into it has failed.
+	Used bool
 }
 
 // StoredCopy passes a qcow2 file to use, and fails afterwards if that was damaged. It can be called several times.

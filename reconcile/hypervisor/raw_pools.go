@@ -50,7 +50,7 @@ type VolumeCopy struct {
 	// From is merged with the backing files that its header names. The zero Content stands for zeros.
 	From Content
 	// Below, if set, are the paths of the backing files of an incremental backup, the nearest first. They and From are
-	// qcow2 files, and the caller has seen that their headers name no other file.
+	// qcow2 files, and the caller has seen that their headers name no other file. There may be any number of them.
 	Below []string
 	// To may be larger than From. Its rest is zeroed.
 	To Content

@@ -48,7 +48,9 @@ func DetourOf(st state.State, op *state.Operation) (why transfer.Detour) {
 	case op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere:
 		for _, id := range op.Backup.IDs {
 			if b, ok := st.Backups.Get(id); ok && len(b.Disks) > 0 {
-				_, why = filesOnHost([]backupFile{{b, 0}}, op.Backup.Store, disk.Ref{})
+				chain, _ := st.Chain(b)
+				files, _ := filesOf(chain, b.Disks[0]) // Without them, the restore copies nothing.
+				_, why = filesOnHost(files, op.Backup.Store, disk.Ref{})
 			}
 		}
 	}

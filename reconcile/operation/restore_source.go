@@ -101,12 +101,17 @@ func (r *Runner) backupSource(
 	}
 	from := transfer.Source{Name: of.Name, ReadOnly: true}
 	from.Files, from.Detour = filesOnHost(files, r.op.Backup.Store, into)
-	stores := make([]backup.Store, len(files))
+	// A store is opened only once, because each client of a bucket keeps its own connections.
+	stores, opened := make([]backup.Store, len(files)), map[state.BackupStore]backup.Store{}
 	for i, f := range files {
-		stores[i], err = r.openStore(ctx, f.StoreNear(r.op.Backup.Store), false)
+		where := f.StoreNear(r.op.Backup.Store)
+		if opened[where] == nil {
+			opened[where], err = r.openStore(ctx, where, false)
+		}
 		if err != nil {
 			return from, f.blame(err)
 		}
+		stores[i] = opened[where]
 		d := f.Disks[f.n]
 		from.Stored = append(from.Stored, transfer.StoredFile{
 			Bytes: d.Bytes, FileBytes: d.FileBytes, Compressed: d.IsPlain(),

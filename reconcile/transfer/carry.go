@@ -130,7 +130,7 @@ func (t *transfer) upload(ctx context.Context, f StoredFile, to disk.Ref) error 
 
 // load writes the data of a backup's files straight into the target.
 func (t *transfer) load(ctx context.Context) error {
-	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: t.To.Path(), Format: t.Format}}
+	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: t.To.Path(), Format: t.Format}, Used: t.used}
 	var total, most int64
 	progress := t.Progress("restoring " + t.From.Name)
 	for _, f := range t.From.Stored {
@@ -155,7 +155,9 @@ func (t *transfer) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if room := free - free/100; min(most, t.diskBytes()) > room { // The rest is for the tables of qcow2.
+	room := free - free/100 // The rest is for the tables of qcow2.
+	// A used target has passed checkRoom, and holds some of the room by now.
+	if min(most, t.diskBytes()) > room && !t.used {
 		load.Room = max(room, 1)
 	}
 	h, err := t.beginWriting(ctx, t.To)

@@ -16,6 +16,8 @@ type Facts struct {
 	Small bool
 	// NeedsSHA256 says that the controller has to read all of the source anyway, to check its digest.
 	NeedsSHA256 bool
+	// Long says that the source has more than mostMerged files.
+	Long bool
 	// MaySend says that the record allows SendVolume, and MayLoad that the target's host has LoadCopies.
 	MaySend, MayLoad bool
 }
@@ -81,13 +83,21 @@ const (
 	OldDigest  Detour = "no host can compute the kind of checksum that is recorded for it"
 	OldRecord  Detour = "the record's feature level is too low for the hosts to copy it"
 	NoFileRoom Detour = "its files would need room on the system disk of the target's host"
+	LongChain  Detour = "its chain is so long that a host would take longer to merge it"
 )
+
+// mostMerged is the longest chain that is left to a host. That reads the whole target again for each batch of files,
+// while the controller reads each file once.
+const mostMerged = 100
 
 // Choose returns the route of a copy. The data stays on the hosts wherever they can do the work, and takes room for
 // temporary files only if no host reaches both ends and the data has to be converted.
 func Choose(f Facts) Route {
 	if f.AtController && (!f.OnHost || f.Reach == Apart && !f.To.IsFile) {
 		return chooseFromController(f)
+	}
+	if f.AtController && f.Long && f.MayLoad {
+		return Route{Carrier: Load, Detour: LongChain}
 	}
 	areFiles := f.From.IsFile && f.To.IsFile
 	fitsAsItIs := f.From.Format == f.To.Format && (f.Shape == Standalone || f.Shape == Overlay && areFiles)

@@ -9,7 +9,7 @@ import (
 func allFacts() iter.Seq[Facts] {
 	ends := []End{{true, "qcow2"}, {true, "raw"}, {false, "raw"}}
 	return func(yield func(Facts) bool) {
-		for n := range len(ends) * len(ends) * 3 * 5 * 64 {
+		for n := range len(ends) * len(ends) * 3 * 5 * 128 {
 			next := func(choices int) (i int) {
 				i, n = n%choices, n/choices
 				return i
@@ -17,7 +17,7 @@ func allFacts() iter.Seq[Facts] {
 			f := Facts{
 				From: ends[next(3)], To: ends[next(3)], Reach: Reach(next(3)), Shape: Shape(next(5)),
 				OnHost: next(2) == 1, Exact: next(2) == 1, Small: next(2) == 1, MaySend: next(2) == 1, MayLoad: next(2) == 1,
-				NeedsSHA256: next(2) == 1,
+				NeedsSHA256: next(2) == 1, Long: next(2) == 1,
 			}
 			f.AtController = f.Shape == FullBackup || f.Shape == Increments
 			if (f.OnHost || f.AtController) && (f.Shape == Standalone || f.From == ends[0]) && !yield(f) {
@@ -93,7 +93,7 @@ func TestEveryRouteIsSparing(t *testing.T) {
 				t.Errorf("%+v takes %+v, although %s", f, r, rule)
 			}
 		}
-		if f.OnHost && f.MaySend && !f.Small && (f.Reach != Apart || areFiles && !f.NeedsSHA256) {
+		if f.OnHost && f.MaySend && !f.Small && !f.Long && (f.Reach != Apart || areFiles && !f.NeedsSHA256) {
 			check(!passesController, "the hosts can copy it")
 		}
 		if f.OnHost && !f.Small {

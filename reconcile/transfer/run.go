@@ -15,6 +15,7 @@ type transfer struct {
 	*Env
 	Request
 	route Route
+	used  bool // a host has failed to fill the target, and may have written to it
 }
 
 // Run makes a copy, and verifies it. If a pool lacks room, the error wraps hypervisor.ErrNoSpace. After an error that
@@ -36,7 +37,12 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 	if err != nil {
 		return err
 	}
-	if err := t.fill(ctx); err != nil || size >= t.Bytes {
+	if err = t.fill(ctx); t.mayLoadAfter(err) {
+		t.Warn(Detour("its host has failed to merge the files: " + err.Error()).Warning(t.From.Name))
+		t.used = true
+		err = t.load(ctx)
+	}
+	if err != nil || size >= t.Bytes {
 		return err
 	}
 	h, err := t.Pool(ctx, t.To.Host, t.To.Pool)
@@ -56,6 +62,13 @@ func (t *transfer) prepare(ctx context.Context) error {
 		t.Warn(why.Warning(t.From.Name))
 	}
 	return cmp.Or(t.verifySource(ctx), roomErr) // A damaged source can't be measured either.
+}
+
+// mayLoadAfter reports whether a host has given up a merge of increments that the controller could do instead.
+func (t *transfer) mayLoadAfter(err error) bool {
+	gaveUp := errors.Is(err, hypervisor.ErrRefused) || errors.Is(err, hypervisor.ErrAborted) ||
+		errors.Is(err, hypervisor.ErrUnsupported)
+	return gaveUp && !hypervisor.IsUnanswered(err) && len(t.From.Stored) > 1 && !t.readsStored() && t.hasRealSize()
 }
 
 func (t *transfer) readsStored() bool { return t.route.Carrier == Load || t.route.Carrier == Upload }

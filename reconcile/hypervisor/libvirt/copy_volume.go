@@ -39,20 +39,35 @@ func (h *host) CopyVolume(
 	}
 	from := domainxml.CopierSource{Path: c.From.Path, Format: c.From.Format, Backing: c.Below, ReadOnly: true}
 	to := domainxml.CopierSource{Path: c.To.Path, Format: c.To.Format}
-	if c.Compress {
-		err = c.compress(ctx, from)
-	} else {
-		err = h.withStaging(ctx, copierID(id), func(s staging) error {
-			return s.fill(ctx, from, to, bytes, func(now hypervisor.JobProgress) {
-				progress(hypervisor.SendProgress{Done: now.BytesDone, Total: now.BytesTotal})
-			})
-		})
-	}
-	if err == nil && c.Bytes > 0 {
-		to.ReadOnly = true
-		err = c.compare(ctx, []domainxml.CopierSource{from, to})
+	switch {
+	case c.Compress:
+		if err = c.compress(ctx, from); err == nil {
+			err = c.check(ctx, from, to)
+		}
+	case len(c.Below) >= filesPerBatch:
+		err = c.mergeInBatches(ctx, to, bytes)
+	default:
+		err = c.mirror(ctx, from, to, bytes)
 	}
 	return h.failChange(action, err)
+}
+
+// mirror writes all of the target, and checks it.
+func (c volumeCopy) mirror(ctx context.Context, from, to domainxml.CopierSource, bytes int64) error {
+	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error { return s.fill(ctx, from, to, bytes, c.reportJob) })
+	if err != nil {
+		return err
+	}
+	return c.check(ctx, from, to)
+}
+
+// check compares the target with its source, if the caller has asked for that.
+func (c volumeCopy) check(ctx context.Context, from, to domainxml.CopierSource) error {
+	if c.Bytes == 0 {
+		return nil
+	}
+	to.ReadOnly = true
+	return c.compare(ctx, []domainxml.CopierSource{from, to})
 }
 
 // measureTarget returns the size of a volume that is to be filled.
@@ -97,7 +112,27 @@ func (h *host) copyByMirror(
 		// An AppArmor profile covers the backing files in a header only for a disk whose XML names none.
 		disks = append(disks, domainxml.CopierSource{Path: from.Base.Path, Format: "qcow2", ReadOnly: true})
 	}
-	err = h.onCopier(ctx, id, disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	begin := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		params := []golibvirt.TypedParam{bufferParam(bytes, 0)}
+		return rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, params, mirrorFlags)
+	}
+	return h.runMirror(ctx, id, mirrorJob{disks: disks, to: to.Path, bytes: bytes, begin: begin}, progress)
+}
+
+// mirrorJob is a job that writes the first disk of a copier into a volume.
+type mirrorJob struct {
+	disks []domainxml.CopierSource
+	to    string
+	bytes int64
+	begin func(*golibvirt.Libvirt, golibvirt.Domain) error
+}
+
+// runMirror starts a copier, and ends it when its job is ready.
+func (h *host) runMirror(
+	ctx context.Context, id uuid.UUID, job mirrorJob, progress func(hypervisor.JobProgress),
+) error {
+	from, bytes := job.disks[0], job.bytes
+	err := h.onCopier(ctx, id, job.disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if bytes%(1<<10) != 0 { // libvirt has rounded an overlay up to KiB.
 			err := rpc.DomainBlockResize(dom, domainxml.CopierDisk(0), uint64(bytes), golibvirt.DomainBlockResizeBytes)
 			if err != nil {
@@ -107,19 +142,18 @@ func (h *host) copyByMirror(
 		if err := checkBaseFits(rpc, dom, from); err != nil {
 			return err
 		}
-		params := []golibvirt.TypedParam{bufferParam(bytes, 0)}
-		if err := rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, params, mirrorFlags); err != nil {
+		if err := job.begin(rpc, dom); err != nil {
 			return err
 		}
 		for wait := 5 * time.Millisecond; pause(ctx, wait); wait = min(2*wait, progressInterval/5) {
-			if done, err := pollMirror(rpc, dom, to.Path, progress); done || err != nil {
+			if done, err := pollMirror(rpc, dom, job.to, progress); done || err != nil {
 				return err
 			}
 		}
 		return ctx.Err()
 	})
 	if err != nil {
-		return h.explainMirror(ctx, to.Path, err)
+		return h.explainMirror(ctx, job.to, err)
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ func (l *loading) fill(ctx context.Context, to blockDevice) error {
 	if err == nil {
 		err = w.sendBatch()
 	}
-	if err == nil && !hypervisor.TypeOf(l.To.Path).Traits().Thin {
+	if err == nil && (l.Used || !hypervisor.TypeOf(l.To.Path).Traits().Thin) {
 		err = l.zeroRest(w, disk)
 	}
 	if err = cmp.Or(w.requests.Wait(), err); err != nil {
