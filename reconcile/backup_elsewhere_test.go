@@ -89,6 +89,11 @@ func (l *lab) checkBackupFiles() {
 				want += len(b.Disks) + 1
 			}
 		}
+		for _, d := range b.Disks { // Copies get no lists.
+			if d.Sums != "" && !b.Store.InPool() {
+				want++
+			}
+		}
 	}
 	near, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*"))
 	far, _ := filepath.Glob(filepath.Join(l.bucketDir(), "*"))
@@ -122,9 +127,12 @@ func TestBackupIsFullWhenInDoubt(t *testing.T) {
 		between func(*lab)
 		want    string
 	}{
-		"a rebuild": {func(l *lab) { l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}) }, "FF Fi"},
-		"a restore": {func(l *lab) { l.do(restoreLatest) }, "FF"},
-		"a resize":  {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF iF"},
+		"a rebuild without lists": {func(l *lab) {
+			l.loseSums()
+			l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		}, "FF Fi"},
+		"a restore without lists": {func(l *lab) { l.loseSums(); l.do(restoreLatest) }, "FF"},
+		"a resize":                {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF iF"},
 		"a lost file": {func(l *lab) {
 			files, _ := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*.zst"))
 			l.must(os.Remove(files[0]))

@@ -9,9 +9,11 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// backUpBecause makes a backup, and checks the reason of each disk. "" stands for an incremental copy.
+// backUpBecause makes a backup, and checks the reason of each disk. "" stands for an incremental copy. No
+// disk can be compared, because the lists of checksums are lost before.
 func (l *poolLab) backUpBecause(want ...state.FullReason) {
 	l.t.Helper()
+	l.loseSums()
 	l.settle("a backup", backUp)
 	for n, d := range l.rec.State().BackupsOf(l.only().UUID)[0].Disks {
 		if d.WhyFull != want[n] || d.Incremental != (want[n] == "") {

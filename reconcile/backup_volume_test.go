@@ -42,7 +42,8 @@ func TestVolumeIsBackedUpWithAndWithoutAGuest(t *testing.T) {
 			l.spec.Instances = nil
 			l.settle("a termination")
 			l.do(backUpData)
-			if b := l.rec.State().BackupsOf(v.UUID)[0]; len(b.Disks) != 1 || b.Disks[0].Incremental != (kind == "local") {
+			if b := l.rec.State().BackupsOf(v.UUID)[0]; len(b.Disks) != 1 || !b.Disks[0].Incremental ||
+				b.Disks[0].Compared != (kind == "rbd") {
 				t.Errorf("in a %s pool, the second backup has %+v", kind, b.Disks)
 			}
 			for _, step := range []struct {

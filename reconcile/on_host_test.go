@@ -84,6 +84,9 @@ func (l *lab) backupFilesInPools() (files []string) {
 		files = append(files, dir+"np-backup-"+id+".json"+suffix)
 		for n := range b.Disks {
 			files = append(files, dir+backup.FileOf(b, n)+suffix)
+			if b.Disks[n].Sums != "" {
+				files = append(files, dir+backup.SumsFile(id, n)+suffix)
+			}
 		}
 	}
 	return files

@@ -102,11 +102,18 @@ type BackupDisk struct {
 	FirstPath   string `json:"first_path,omitempty"` // see Disk.FirstPath
 
 	WhyFull FullReason `json:"why_full,omitempty"`
+
+	// Sums is "sha256:..." of the list of its clusters' checksums, or "". It and the next two need LevelDrift.
+	Sums string `json:"sums,omitempty"`
+	// Compared says that the increment was found by reading the whole disk, because no bitmap had the changes.
+	Compared bool `json:"compared,omitempty"`
+	// BasePath is the Path of the full copy that an increment stands on, if the disk has another by now.
+	BasePath string `json:"base_path,omitempty"`
 }
 
-// Continues reports whether two entries are of the same file at the same size. Names of files are never reused.
+// Continues reports whether two entries of a chain are of the same disk at the same size.
 func (d BackupDisk) Continues(earlier BackupDisk) bool {
-	return d.Path == earlier.Path && d.Bytes == earlier.Bytes
+	return d.chainPath() == earlier.chainPath() && d.Bytes == earlier.Bytes
 }
 
 // BackupGuest holds the settings needed to declare the instance of a backup in another fleet.
@@ -167,6 +174,9 @@ func (t *transition) noteBackups(news *BackupNews) {
 		}
 		if t.Level < LevelRealSize {
 			b.dropReasons()
+		}
+		if t.Level < LevelDrift {
+			b.dropSums()
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}

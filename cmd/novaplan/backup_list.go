@@ -94,6 +94,9 @@ func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
 		if b.Parent != "" {
 			kind = "incremental"
 		}
+		if slices.ContainsFunc(b.Disks, func(d wire.BackupDisk) bool { return d.Compared }) {
+			kind += ", read again"
+		}
 		if b.Flaw != "" {
 			kind, checked = kind+", DAMAGED", "" // The column of the check may be left out.
 		}

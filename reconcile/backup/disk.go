@@ -154,8 +154,11 @@ func HasAny(files map[string]int64, b *state.Backup) bool {
 func Delete(ctx context.Context, s Store, id string, disks int) error {
 	err := s.Delete(ctx, manifestFile(id))
 	for n := 0; n < disks && err == nil; n++ {
-		if err = s.Delete(ctx, DiskFile(id, n)); err == nil {
-			err = s.Delete(ctx, PlainFile(id, n))
+		// The list goes first, because nothing would look for it once the other files are gone.
+		for _, name := range []string{SumsFile(id, n), DiskFile(id, n), PlainFile(id, n)} {
+			if err == nil {
+				err = s.Delete(ctx, name)
+			}
 		}
 	}
 	return err

@@ -21,6 +21,8 @@ const (
 	format = 1
 	// plainFormat is that of a backup with plain files, which a release that knows only format 1 would call missing.
 	plainFormat = 2
+	// movedFormat is that of a backup with a BasePath, in whose chain a release that ignores that finds no full copy.
+	movedFormat = 3
 	// maxManifest leaves room for the largest UEFI variable store, that of Arm with 64 MiB.
 	maxManifest = 96 << 20
 	// maxEntry limits the JSON of the part that the record keeps.
@@ -73,6 +75,9 @@ func WriteManifest(ctx context.Context, s Store, m Manifest) error {
 	if m.Backup.IsPlain() {
 		e.Format = plainFormat
 	}
+	if m.Backup.HasMovedDisk() {
+		e.Format = movedFormat
+	}
 	text, err := json.MarshalIndent(e, "", "  ")
 	if err != nil {
 		return err
@@ -113,8 +118,8 @@ func parseManifest(text []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, err
 	}
-	if e.Format < format || e.Format > plainFormat {
-		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, plainFormat)
+	if e.Format < format || e.Format > movedFormat {
+		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, movedFormat)
 	}
 	var body bytes.Buffer
 	if json.Compact(&body, e.Manifest) != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {

@@ -43,5 +43,5 @@ type DiskCopy struct {
 // Copied is the result of BackUpDisks.
 type Copied struct {
 	Quiesced    bool
-	Incremental []bool // for each disk, whether its Since was used
+	Incremental []bool // for each disk, whether its Since or its Comparison was used
 }

@@ -26,7 +26,7 @@ func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup,
 func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running && r.tracksRawDisks()}
 	c.BytesPerSecond = r.backupBandwidth() / int64(len(b.Disks))
-	if parent != nil && slices.ContainsFunc(parent.Disks, b.Disks[n].Continues) {
+	if base, ok := b.BaseOf(n, parent); ok && base.Path == c.Path {
 		c.Since = hypervisor.MarkPrefix + parent.ID
 	}
 	return c
@@ -39,11 +39,16 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 		b.MadeOn = r.inst.Host
 	}
 	for n, incremental := range done.Incremental {
-		b.Disks[n].Incremental = incremental
+		d := &b.Disks[n]
+		d.Compared = d.Compared && incremental
 		if incremental {
-			b.Parent = parent.ID
+			b.AddTo(n, parent)
 		} else if parent != nil && r.tracksRawDisks() {
-			b.Disks[n].WhyFull = r.explainFull(b, parent, b.Disks[n])
+			d.WhyFull = r.explainFull(b, parent, *d)
+		}
+		if d.Compared {
+			r.report(planner.Progress{Step: state.StepNote, Message: "read all of " + d.Name +
+				" again, and stored only its changes: " + r.explainFull(b, parent, *d).Describe()})
 		}
 	}
 	if why := b.WhyFull(); why != "" {
@@ -51,20 +56,21 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 	}
 }
 
-// explainFull returns what the record knows of why a disk didn't add to parent.
+// explainFull returns what the record knows of why no bitmap had the changes of a disk since parent.
 func (r *Runner) explainFull(b, parent *state.Backup, d state.BackupDisk) state.FullReason {
 	var now state.Disk
 	if at := slices.IndexFunc(r.inst.Disks, func(one state.Disk) bool { return one.Path == d.Path }); at >= 0 {
 		now = r.inst.Disks[at]
 	}
 	samePath := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Path == d.Path })
+	sameSize := func(was state.BackupDisk) bool { return was.Path == d.Path && was.Bytes == d.Bytes }
 	sameName := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Name == d.Name })
 	// A host that is no longer in the spec may only have been renamed.
 	moved := parent.MadeOn != r.inst.Host && r.desired.Index.Hosts[parent.MadeOn] != nil
 	switch raw := now.Format == disk.FileFormat; {
 	case !samePath && !sameName:
 		return state.FullNewDisk
-	case samePath && !slices.ContainsFunc(parent.Disks, d.Continues):
+	case samePath && !slices.ContainsFunc(parent.Disks, sameSize):
 		return state.FullResized
 	case now.Volume.ReadOnly:
 		return state.FullReadOnly

@@ -33,9 +33,14 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 			}
 			return err
 		}
-		err := r.streamDisks(ctx, b, parent, token, save)
+		sums := r.newBackupSums(store, b, parent)
+		defer sums.close()
+		err := r.streamDisks(ctx, b, parent, token, save, sums)
 		for n := 0; n < len(checks) && err == nil; n++ {
 			err = checks[n](ctx)
+		}
+		if err == nil {
+			err = sums.put(ctx)
 		}
 		return struct{}{}, err
 	})
@@ -57,7 +62,7 @@ func (r *Runner) streamStep(b *state.Backup) string {
 // streamDisks passes the file of each disk to save, and notes in b how they were copied.
 func (r *Runner) streamDisks(
 	ctx context.Context, b, parent *state.Backup, token string,
-	save func(ctx context.Context, n int, length int64, write func(io.Writer) error) error,
+	save func(ctx context.Context, n int, length int64, write func(io.Writer) error) error, sums *backupSums,
 ) error {
 	if err := r.commitStep(ctx, r.streamStep(b)+token); err != nil {
 		return err
@@ -103,6 +108,7 @@ func (r *Runner) streamDisks(
 	return r.whileRoomLasts(ctx, h, slices.Collect(maps.Values(rooms)), holdsGuest, func(ctx context.Context) error {
 		for n := range streams {
 			streams[n].Save = func(bytes int64, write func(io.Writer) error) error { return save(ctx, n, bytes, write) }
+			sums.attach(ctx, n, &streams[n])
 		}
 		b.At = time.Now().UTC()
 		done, err := h.StreamDisks(ctx, r.inst.UUID, streams, hypervisor.MarkPrefix+b.ID)

@@ -35,6 +35,7 @@ type BackupDisk struct {
 	Bytes       int64  `json:"bytes" doc:"as the guest sees it"`
 	StoredBytes int64  `json:"stored_bytes" doc:"of its compressed file"`
 	Incremental bool   `json:"incremental,omitempty"`
+	Compared    bool   `json:"compared,omitempty" doc:"the whole disk was read to find the changes"`
 	FullReason  string `json:"full_reason,omitempty" doc:"why it was copied in full: first, moved, resized and so on"`
 }
 

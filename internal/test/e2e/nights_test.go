@@ -185,9 +185,10 @@ func (w week) backUp(g weekGuest, night int) {
 		w.edit(g.name+".np.hcl", "# backup", "backup {\ninterval = \"24h\"\nkeep = 7\n"+place+"\n}")
 		w.apply()
 		reason = "first"
-	} else if night == 4 && g.onCeph {
+	} else if night == 4 && g.onCeph && g.toPool {
 		reason = "moved"
 	}
+	compared := night == 4 && g.onCeph && !g.toPool
 	if night > 1 || len(w.backupsOf(g)) == 0 {
 		w.run("backup", g.address()).ok()
 	}
@@ -197,7 +198,8 @@ func (w week) backUp(g weekGuest, night int) {
 	}
 	var stored int64
 	for _, d := range all[night-1].Disks {
-		if stored += d.StoredBytes; d.FullReason != reason || d.Incremental != (reason == "") {
+		if stored += d.StoredBytes; d.FullReason != reason || d.Incremental != (reason == "") ||
+			d.Compared != compared {
 			w.t.Errorf("night %d, %s: %+v, want the reason %q", night, g.name, d, reason)
 		}
 	}
@@ -205,8 +207,13 @@ func (w week) backUp(g weekGuest, night int) {
 	if reason != "" {
 		data, most = weekData-1<<20, weekData+weekImage+weekOverhead
 	}
+	mostOnLink := most
+	if compared {
+		mostOnLink += weekData + weekImage
+	}
 	w.t.Logf("night %d, %-7s %6d KiB stored, %6d KiB on the link %s", night, g.name, stored>>10, link>>10, reason)
-	if stored < data || stored > most || link > most || g.toPool && link > weekOverhead || !g.toPool && link < data {
+	if stored < data || stored > most || link > mostOnLink || g.toPool && link > weekOverhead ||
+		!g.toPool && link < data {
 		w.t.Errorf("night %d, %s: that is not the cost of %d KiB", night, g.name, data>>10)
 	}
 }

@@ -114,7 +114,8 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 		return s.withDamage(*known, describeDamage(err)), nil
 	case err != nil:
 		return nil, err
-	case m.Backup.IsPlain() && s.Record.State().Level < state.LevelRealSize:
+	case m.Backup.IsPlain() && s.Record.State().Level < state.LevelRealSize,
+		m.Backup.HasMovedDisk() && s.Record.State().Level < state.LevelDrift:
 		s.Supervisor.Warn(id + " is left out: upgrade all members of the cluster, and scan again")
 		return nil, nil
 	case m.Mode != s.Record.State().Mode:

@@ -54,8 +54,8 @@ func (h *host) StreamDisks(
 		return hypervisor.Copied{}, cmp.Or(s.saveErr, err)
 	}
 	done := hypervisor.Copied{Quiesced: s.quiesced}
-	for _, c := range s.copies {
-		done.Incremental = append(done.Incremental, c.since != "")
+	for _, layout := range s.layouts {
+		done.Incremental = append(done.Incremental, layout.IsIncremental())
 	}
 	return done, nil
 }
@@ -159,15 +159,22 @@ func (s *streaming) send(ctx context.Context, n int, export *nbd.Client) error {
 	if err := layout.FindData(export, d.Room, d.Scanned); err != nil {
 		return err
 	}
-	var writeErr error
-	err := d.Save(layout.Length(), func(w io.Writer) error {
-		writeErr = layout.Write(w, export)
-		return writeErr
-	})
-	if errors.Is(writeErr, nbd.ErrFailed) {
-		return writeErr
+	var err, layoutErr error
+	if d.Compare != nil && !layout.IsIncremental() {
+		if earlier := d.Compare(layout.DataBytes()); earlier != nil {
+			layoutErr = layout.LimitToDifferences(export, *earlier)
+		}
 	}
-	s.saveErr = cmp.Or(err, writeErr)
+	if layoutErr == nil {
+		err = d.Save(layout.Length(), func(w io.Writer) error {
+			layoutErr = layout.Write(w, export, d.Summed)
+			return layoutErr
+		})
+	}
+	if errors.Is(layoutErr, nbd.ErrFailed) {
+		return layoutErr
+	}
+	s.saveErr = cmp.Or(err, layoutErr)
 	return s.saveErr
 }
 

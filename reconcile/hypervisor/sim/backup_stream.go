@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 
@@ -37,7 +38,12 @@ func (c *conn) StreamDisks(
 			func(now hypervisor.JobProgress) { disks[0].Scanned(min(now.BytesDone, disks[0].Bytes)) })
 	}
 	for i := 0; i < len(disks) && err == nil; i++ {
-		err = c.sendCopy(ctx, disks[i])
+		if !done.Incremental[i] {
+			done.Incremental[i], err = c.limitToDifferences(ctx, disks[i])
+		}
+		if err == nil {
+			err = c.sendCopy(ctx, disks[i])
+		}
 	}
 	if err != nil {
 		return hypervisor.Copied{}, err
@@ -45,19 +51,79 @@ func (c *conn) StreamDisks(
 	return call(ctx, c, "StreamDisks", func(*txn) (hypervisor.Copied, error) { return done, nil })
 }
 
-func (c *conn) sendCopy(ctx context.Context, d hypervisor.DiskStream) error {
-	var pool hypervisor.Pool
-	var name string
-	length, err := call(ctx, c.withoutFaults(), "StreamDisks", func(t *txn) (int64, error) {
+// streamedCopy is the file that holds the copy of a disk until it is sent.
+type streamedCopy struct {
+	pool   hypervisor.Pool
+	name   string
+	length int64
+	data   Data
+}
+
+// changeCopy replaces the blocks of a disk's copy by the result of change, and describes the copy.
+func (c *conn) changeCopy(ctx context.Context, d hypervisor.DiskStream, change func(Data) Data) (streamedCopy, error) {
+	return call(ctx, c.withoutFaults(), "StreamDisks", func(t *txn) (streamedCopy, error) {
 		f := t.w.findFile(c.host, d.To)
 		if f.volume == nil {
-			return 0, fmt.Errorf("%w: %s is gone", hypervisor.ErrAborted, d.To)
+			return streamedCopy{}, fmt.Errorf("%w: %s is gone", hypervisor.ErrAborted, d.To)
 		}
-		pool, name = hypervisor.Pool{Path: f.pool.path, Shared: f.pool.host == ""}, f.name
-		return f.fileBytes(), nil
+		if change != nil {
+			t.setData(f, change(f.layer()))
+		}
+		pool := hypervisor.Pool{Path: f.pool.path, Shared: f.pool.host == ""}
+		return streamedCopy{pool, f.name, f.fileBytes(), f.layer()}, nil
 	})
+}
+
+// sumOfBlock returns the checksum of the cluster for which a block stands.
+func sumOfBlock(value uint32) hypervisor.ClusterSum {
+	return hypervisor.SumCluster(binary.BigEndian.AppendUint32(nil, value))
+}
+
+// limitToDifferences turns the full copy of a disk into an incremental one, if the caller has something to compare it
+// with. Unlike a real copy it stays full if a block has become zero, because Data can't hide a block of an older file.
+func (c *conn) limitToDifferences(ctx context.Context, d hypervisor.DiskStream) (limited bool, err error) {
+	if d.Compare == nil || d.Bytes < diskBlocks*hypervisor.ClusterBytes {
+		return false, nil
+	}
+	full, err := c.changeCopy(ctx, d, nil)
+	if err != nil {
+		return false, err
+	}
+	earlier := d.Compare(full.length)
+	if earlier == nil {
+		return false, nil
+	}
+	if err := c.DownloadVolume(ctx, full.pool, full.name, earlier.Read, nil); err != nil {
+		return false, err
+	}
+	var differing uint32
+	for i, value := range full.data {
+		var was hypervisor.ClusterSum
+		if _, err := earlier.Sums.ReadAt(was[:], int64(i*len(was))); err != nil {
+			return false, err
+		}
+		if was != sumOfBlock(value) {
+			if value == 0 {
+				return false, nil
+			}
+			differing |= 1 << i
+		}
+	}
+	_, err = c.changeCopy(ctx, d, func(all Data) Data { return all.Only(differing) })
+	return true, err
+}
+
+func (c *conn) sendCopy(ctx context.Context, d hypervisor.DiskStream) error {
+	file, err := c.changeCopy(ctx, d, nil)
 	if err != nil {
 		return err
 	}
-	return d.Save(length, func(w io.Writer) error { return c.DownloadVolume(ctx, pool, name, w, nil) })
+	return d.Save(file.length, func(w io.Writer) error {
+		for i, value := range file.data {
+			if value != 0 && d.Summed != nil {
+				d.Summed(int64(i), sumOfBlock(value))
+			}
+		}
+		return c.DownloadVolume(ctx, file.pool, file.name, w, nil)
+	})
 }

@@ -46,6 +46,7 @@ func fixture(t *testing.T, w *World) conformance.Fixture {
 		SharedPool: sharedPool, LocalPool: localPool, MissingPool: missing,
 		Pools:  []hypervisor.Pool{cephPool, localGroup, sharedGroup},
 		Bridge: "br0", VirtType: "kvm", Arch: "x86_64",
-		StopPool: func(_ *testing.T, path string) { w.SetPoolInactive("a1", path, true) },
+		MarkContent: Data{8, 1}.Encode,
+		StopPool:    func(_ *testing.T, path string) { w.SetPoolInactive("a1", path, true) },
 	}
 }

@@ -110,7 +110,7 @@ func describeBackups(st state.State, chosen []*state.Backup) (all []wire.Backup)
 		for _, d := range b.Disks {
 			one.Disks = append(one.Disks, wire.BackupDisk{
 				Name: d.Name, Serial: d.Serial, Bytes: d.Bytes, StoredBytes: d.StoredBytes, Incremental: d.Incremental,
-				FullReason: string(d.WhyFull),
+				FullReason: string(d.WhyFull), Compared: d.Compared,
 			})
 		}
 		all = append(all, one)

@@ -62,7 +62,7 @@ func stream(t *testing.T, to, bitmap string, room int64) int64 {
 	}
 	must(t, l.FindData(disk, room, func(int64) {}))
 	var file bytes.Buffer
-	must(t, l.Write(&file, disk))
+	must(t, l.Write(&file, disk, nil))
 	if int64(file.Len()) != l.Length() {
 		t.Errorf("%d bytes were announced, and %d written", l.Length(), file.Len())
 	}
@@ -127,8 +127,14 @@ func TestAnyFailedReadFailsTheFile(t *testing.T) {
 	for _, nth := range []int64{1, 20, 40} {
 		var d breakingDisk
 		d.left.Store(nth)
-		if err := fullLayout(40*chunk).Write(io.Discard, &d); !errors.Is(err, nbd.ErrFailed) {
+		if err := fullLayout(40*chunk).Write(io.Discard, &d, nil); !errors.Is(err, nbd.ErrFailed) {
 			t.Errorf("read %d: %v", nth, err)
+		}
+		var compared breakingDisk
+		compared.left.Store(nth)
+		err := fullLayout(40*chunk).LimitToDifferences(&compared, withZeros(40*chunk))
+		if !errors.Is(err, nbd.ErrFailed) {
+			t.Errorf("read %d of a comparison: %v", nth, err)
 		}
 	}
 }

@@ -8,12 +8,13 @@ import (
 	"io"
 	"math/bits"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
 )
 
 const (
 	clusterBits = 16
-	cluster     = 1 << clusterBits
+	cluster     = hypervisor.ClusterBytes
 	// perTable is the number of clusters that one L2 table maps, and tableSpan their bytes.
 	perTable  = cluster / 8
 	tableSpan = perTable * cluster
@@ -53,6 +54,9 @@ func (l *Layout) LimitToChanges(d Disk, bitmap string) error {
 		}
 	})
 }
+
+// IsIncremental reports whether the copy was limited to changes or to differences.
+func (l *Layout) IsIncremental() bool { return l.changed != nil }
 
 // FindData finds the clusters that may hold something else than zeros. It looks for zeros that QEMU doesn't know of
 // if it may add room bytes to the export's own file. progress gets the offset that it has reached.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
-	"iter"
 
 	"github.com/novaplan/novaplan/internal/qcow2"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // The file is qcow2 of version 3; see docs/interop/qcow2 in QEMU. It has the header, the L1 table, the refcount table
@@ -47,69 +47,34 @@ func (l *Layout) arrange() sections {
 // Length returns the bytes of the file.
 func (l *Layout) Length() int64 { return l.arrange().end * cluster }
 
-// Write writes the file. After an error, reads of the disk may still be under way.
-func (l *Layout) Write(w io.Writer, disk io.ReaderAt) error {
+// Write writes the file. summed, unless it is nil, gets the checksum of each cluster that the file has or zeroes. After
+// an error, reads of the disk may still be under way.
+func (l *Layout) Write(w io.Writer, disk io.ReaderAt, summed func(int64, hypervisor.ClusterSum)) error {
 	s := l.arrange()
 	if err := l.writeHead(w, s); err != nil {
 		return err
 	}
-	type slot struct {
-		data   []byte
-		filled chan error
-	}
-	var queue []slot
-	writeFirst := func() (first slot, err error) {
-		first, queue = queue[0], queue[1:]
-		if err = <-first.filled; err == nil {
-			_, err = w.Write(first.data)
+	reads := readAhead{disk: disk, size: l.size, w: w, summed: summed}
+	encoded, at := make([]byte, cluster), s.tables
+	for table := range int64(len(l.data)) {
+		if l.clustersOf(table) == 0 {
+			continue
 		}
-		return first, err
-	}
-	for length, fill := range l.pieces(disk, s.tables) {
-		var next slot
-		var err error
-		if len(queue) < inFlight {
-			next = slot{make([]byte, chunk), make(chan error, 1)}
-		} else if next, err = writeFirst(); err != nil {
+		l.encodeTable(encoded, table, at)
+		at += l.clustersOf(table)
+		if _, err := w.Write(encoded); err != nil {
 			return err
 		}
-		next.data = next.data[:length]
-		go func() { next.filled <- fill(next.data) }()
-		queue = append(queue, next)
-	}
-	for len(queue) > 0 {
-		if _, err := writeFirst(); err != nil {
+		if err := reads.copyTable(l.data, table); err != nil {
 			return err
+		}
+		for n := table * perTable; summed != nil && n < (table+1)*perTable; n++ {
+			if l.changed.has(n) && !l.data.has(n) {
+				summed(n, hypervisor.ClusterSum{})
+			}
 		}
 	}
 	return nil
-}
-
-// pieces yields the L2 tables and the runs of data, which begin at the cluster at of the file. Each has a length and a
-// function that fills a buffer with it.
-func (l *Layout) pieces(disk io.ReaderAt, at int64) iter.Seq2[int64, func([]byte) error] {
-	return func(yield func(int64, func([]byte) error) bool) {
-		for table := range int64(len(l.data)) {
-			own := at
-			if at += l.clustersOf(table); at == own {
-				continue
-			}
-			if !yield(cluster, func(p []byte) error { l.encodeTable(p, table, own); return nil }) {
-				return
-			}
-			for n := table * perTable; n < (table+1)*perTable; n += max(1, l.data.run(n)) {
-				offset, length := n*cluster, l.data.run(n)*cluster
-				if length > 0 && !yield(length, func(p []byte) error {
-					within := min(length, l.size-offset)
-					clear(p[within:])
-					_, err := disk.ReadAt(p[:within], offset)
-					return err
-				}) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // encodeTable fills p with the L2 table that lies at the cluster at of the file.

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+)
+
+// chainPath identifies a disk in all backups of its chain. No two disks of a backup have the same.
+func (d BackupDisk) chainPath() string { return cmp.Or(d.BasePath, d.Path) }
+
+// BaseOf returns the disk of parent, which may be nil, to which the n-th disk of b can add its changes.
+//
+// That is the disk with the same path. A disk that was moved, restored or rebuilt has a new one, and takes the disk of
+// its volume or name. Only a comparison of their content can tell the changes then.
+func (b *Backup) BaseOf(n int, parent *Backup) (base BackupDisk, ok bool) {
+	if parent == nil {
+		return base, false
+	}
+	d := b.Disks[n]
+	isOfOther := func(path string) bool {
+		return path != d.Path && slices.ContainsFunc(b.Disks, func(other BackupDisk) bool { return other.Path == path })
+	}
+	at := slices.IndexFunc(parent.Disks, func(was BackupDisk) bool { return was.Path == d.Path })
+	if at < 0 && !parent.Pinned { // People must be able to delete the backups of a lost disk.
+		at = slices.IndexFunc(parent.Disks, func(was BackupDisk) bool {
+			return was.Volume == d.Volume && (d.Volume != "" || was.Name == d.Name) && !isOfOther(was.Path)
+		})
+	}
+	if at < 0 || parent.Disks[at].Bytes != d.Bytes || isOfOther(parent.Disks[at].chainPath()) {
+		return base, false
+	}
+	return parent.Disks[at], true
+}
+
+// AddTo notes that the n-th disk of b has only its changes since its BaseOf in parent.
+func (b *Backup) AddTo(n int, parent *Backup) {
+	base, _ := b.BaseOf(n, parent)
+	d := &b.Disks[n]
+	b.Parent, d.Incremental = parent.ID, true
+	if base.chainPath() != d.Path {
+		d.BasePath = base.chainPath()
+	}
+}
+
+// HasMovedDisk reports whether a disk has a BasePath. A record below LevelDrift can't keep such a backup.
+func (b *Backup) HasMovedDisk() bool {
+	return slices.ContainsFunc(b.Disks, func(d BackupDisk) bool { return d.BasePath != "" })
+}
+
+// dropSums removes what a record below LevelDrift can't keep of comparisons. A scan may find that in a manifest.
+func (b *Backup) dropSums() {
+	b.Disks = slices.Clone(b.Disks)
+	for n := range b.Disks {
+		b.Disks[n].Sums, b.Disks[n].Compared = "", false
+	}
+}
