@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math/bits"
 	"path"
 	"slices"
 
@@ -27,7 +28,7 @@ func (t *txn) setData(f file, data Data) {
 	for mark := range f.Dirty {
 		f.Dirty[mark] |= data.Differs(f.layer())
 	}
-	f.Data = nil
+	f.Data, f.noise = nil, t.w.opts.BlockBytes*int64(bits.OnesCount32(data.Differs(Data{})))
 	if data != (Data{}) {
 		f.Data = data[:]
 	}

@@ -92,8 +92,16 @@ func (w *World) TriggeredFaults() map[FaultKind]int {
 	return maps.Clone(w.triggered)
 }
 
-// callFault returns the fault that applies to this call, or the zero Fault.
+// Calls returns how many calls have reached the hosts.
+func (w *World) Calls() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.calls
+}
+
+// callFault counts a call, and returns the fault that applies to it, or the zero Fault.
 func (w *World) callFault(host, method string) Fault {
+	w.calls++
 	return w.triggerFault(func(f Fault) bool { return !f.Kind.affectsMigration() && f.matches(host, method) })
 }
 

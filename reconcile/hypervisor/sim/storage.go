@@ -62,6 +62,8 @@ type volume struct {
 	Born   int64         `json:"born,omitempty"`   // its first Modified
 	Parent string        `json:"parent,omitempty"` // the name of the volume that can't be deleted before this one
 	Reborn bool          `json:"reborn,omitempty"` // its shared group has had a volume of that name before
+
+	noise int64 // the bytes that its blocks add to the file; see Options.BlockBytes
 }
 
 func (v *volume) describe(p *pool, name string) hypervisor.Volume {

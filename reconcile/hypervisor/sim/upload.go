@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"time"
@@ -245,7 +246,9 @@ func (v *volume) reader(name string) (*volumeReader, error) {
 	head := h.Encode()
 	v.layer().Encode(head)
 	size := v.fileBytes()
-	return &volumeReader{io.MultiReader(bytes.NewReader(head), newContentReader(nil, size-headSize)), size}, nil
+	noise := io.LimitReader(rand.NewChaCha8([32]byte{}), v.noise)
+	rest := newContentReader(nil, size-headSize-v.noise)
+	return &volumeReader{io.MultiReader(bytes.NewReader(head), noise, rest), size}, nil
 }
 
 // writtenDisk is the length of a qcow2 file from QEMU after the first write, in bytes.
@@ -259,7 +262,7 @@ func (v *volume) fileBytes() int64 {
 	case v.Format == "raw":
 		return v.Bytes
 	case v.Data != nil:
-		return writtenDisk
+		return writtenDisk + v.noise
 	}
 	return headSize
 }

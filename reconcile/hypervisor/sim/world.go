@@ -46,6 +46,9 @@ type Options struct {
 
 	// GuestWrites is how many bytes the first boot adds to a writable qcow2 disk, space permitting.
 	GuestWrites int64
+	// BlockBytes is how many bytes that can't be compressed each written block adds to a qcow2 file. A world that is
+	// kept in a folder must not set it.
+	BlockBytes int64
 
 	// SharedPoolBytes is the capacity of each shared pool; 0 is 100 TiB.
 	SharedPoolBytes int64
@@ -96,6 +99,7 @@ type World struct {
 	timer      *time.Timer
 	rules      []*faultRule
 	triggered  map[FaultKind]int
+	calls      int
 	random     *rand.Rand
 	deletions  []Deletion
 	violations []Violation
