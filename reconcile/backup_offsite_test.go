@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,8 +12,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,37 +121,6 @@ func TestCopyReplacesLostOriginal(t *testing.T) {
 		}
 		if l.backUpNow(); l.kindsOfBackups() != "FF" {
 			l.t.Errorf("the backups are %q", l.kindsOfBackups())
-		}
-	})
-}
-
-func TestSlowCopyHoldsUpNoEvacuation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		var slow atomic.Bool
-		l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
-			if step == "copy" && slow.Swap(false) {
-				l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Hour})
-			}
-		}
-		l.startController()
-		defer l.kill()
-		offsite(spec.Backup{Pool: "pool.vms", CopyTo: "bucket.far"})(l)
-		slow.Store(true)
-		l.asks = []planner.Ask{backUp}
-		l.approve()
-		time.Sleep(time.Minute)
-		l.world.ClearFaults("")
-		_, dead := l.vm(0)
-		l.killHost(dead)
-		l.approve()
-		time.Sleep(time.Minute)
-		if op := l.lastOperation(state.TakeSnapshot); !strings.Contains(op.Error, "marked as fenced") {
-			t.Fatal(l.dump())
-		}
-		l.apply()
-		if _, host := l.vm(0); host == dead || l.kindsOfBackups() != "FF ii FF" || l.verifyNewest() != "" {
-			t.Errorf("the backups are %q\n%s", l.kindsOfBackups(), l.dump())
 		}
 	})
 }

@@ -137,7 +137,7 @@ func TestApplyMakesBackups(t *testing.T) {
 	})
 }
 
-// An apply neither shows nor waits for a running backup. Only operations on the same instance are ordered after it.
+// An apply neither shows nor waits for a running backup. It gives way to a drain of its instance.
 func TestApplyDuringBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -168,8 +168,11 @@ func TestApplyDuringBackups(t *testing.T) {
 			t.Errorf("warnings %+v", p.Warnings)
 		}
 		l.apply()
-		if _, now := l.vm(0); now == host || len(l.backups(state.Done)) != 1 {
-			t.Errorf("it isn't moved, or without its backup\n%s", l.dump())
+		if _, now := l.vm(0); now == host || len(l.backups(state.Revoked)) != 1 {
+			t.Errorf("it isn't moved, or has waited for its backup\n%s", l.dump())
+		}
+		if time.Sleep(31 * time.Minute); len(l.backups(state.Done)) != 1 {
+			t.Errorf("the backup isn't made again\n%s", l.dump())
 		}
 		l.checkPlanEmpty()
 	})

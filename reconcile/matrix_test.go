@@ -199,7 +199,7 @@ func (tr *trial) run(before func(op state.Operation, step string)) {
 		time.Sleep(time.Until(turn))
 		mu.Lock()
 		defer mu.Unlock()
-		before(op, step)
+		before(*op.WithGuest(), step) // A guest is disturbed after its backup has released it, too.
 	}
 	tr.startController()
 	tr.apply()

@@ -213,7 +213,7 @@ func (s *rollStep) whyOccupied(host spec.Address, seen *planner.Observed) string
 	for op := range s.st.Open() {
 		in, _ := s.st.Instances.Get(string(op.Instance))
 		if op.From == host || op.To == host || in != nil && in.Host == host {
-			return fmt.Sprintf("is busy with the %s of %s", op.Action, op.Subject())
+			return fmt.Sprintf("is busy with the %s of %s", op.Action, op.WithGuest().Subject())
 		}
 	}
 	for _, d := range seen.Hosts[host].Domains {

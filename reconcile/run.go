@@ -140,11 +140,11 @@ func (l *loop) runWorker(ctx context.Context) {
 }
 
 // resolveStall handles operations that are held although nothing is running. It first retries them all. Those that are
-// refused again are impossible and are withdrawn, unless they may be waiting for a parked operation. It reports whether
-// any operation is ready.
+// refused again are impossible and are withdrawn, unless they may be waiting for a parked operation or an upload. It
+// reports whether any operation is ready.
 func (l *loop) resolveStall(ctx context.Context) bool {
 	q := l.queue
-	if q.running > 0 || len(q.held) == 0 {
+	if q.countActive() > 0 || len(q.held) == 0 {
 		return false
 	}
 	if !l.stalled {
@@ -156,7 +156,7 @@ func (l *loop) resolveStall(ctx context.Context) bool {
 		return false
 	}
 	for id := range q.held {
-		if !q.isFetchingFor(q.items[id].op) {
+		if op := q.items[id].op; !q.isFetchingFor(op) && (q.running == 0 || !mayWaitForUpload(op)) {
 			l.withdraw(ctx, id, state.Unstartable+": "+q.items[id].refusal)
 		}
 	}
@@ -183,8 +183,8 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 
 // publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
-	idle := l.queue.running == 0 && (l.queue.countReady()+len(l.queue.fetching) == 0 || l.c.isHalted())
-	l.c.loop.set(loopState{idle: idle, scanned: l.scanned})
+	idle := l.queue.countActive() == 0 && (l.queue.countReady()+len(l.queue.fetching) == 0 || l.c.isHalted())
+	l.c.loop.set(loopState{idle: idle, uploading: l.queue.atStage[stored] > 0, scanned: l.scanned})
 }
 
 // handleResult updates the queue with a worker's result.
@@ -201,6 +201,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 			l.reportEnd(op)
 		}
 	case endHeld:
+		l.explainWait(e.item, e.err)
 		e.item.refusal = e.err.Error()
 		l.queue.hold(e.item)
 		// The obstacle may have gone since the refusal, so one refusal proves nothing. Only a refusal in the retry that

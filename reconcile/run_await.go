@@ -16,7 +16,7 @@ func (c *Controller) AwaitOperations(ctx context.Context, ids []string) error {
 		switch {
 		case len(ids) == 0:
 			return nil
-		case now.idle && now.scanned >= asked:
+		case now.idle && now.scanned >= asked && !(now.uploading && c.needsUploads(ids)):
 			return nil
 		case now.ended:
 			return fmt.Errorf("%w: the loop ended with %d operations open", ErrNotLeader, len(ids))

@@ -16,10 +16,12 @@ type queue struct {
 	ready      readyHeap
 	urgent     readyHeap                        // ready evacuations; they have workers of their own
 	evacuating int                              // those of running that are evacuations
-	backups    readyHeap                        // ready scheduled backups; they take hours, so they have workers too
-	backingUp  map[*item]bool                   // those of running that are scheduled backups
+	backups    readyHeap                        // ready backups that share the fleet's turns; they have workers too
+	backingUp  map[*item]bool                   // those of running that have such a turn
 	checks     readyHeap                        // ready readiness checks; they only wait, so they have workers too
 	checking   int                              // those of running that are readiness checks
+	released   readyHeap                        // ready backups that have let their guests go; they limit themselves
+	atStage    [stages]int                      // those of running that are such backups, by their stage
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int
@@ -41,6 +43,7 @@ type item struct {
 	op        *state.Operation
 	waits     int // number of unfinished prerequisites
 	status    status
+	stage     stage
 	resumed   bool           // an earlier epoch began it, or it was parked
 	wanted    *state.Desired // the spec in force when it was last tried
 	fenced    [2]bool        // whether its source and destination were fenced then
@@ -50,7 +53,7 @@ type item struct {
 	fetched map[spec.Address]error
 	images  []*spec.Image // as they were when the prefetch began
 
-	priority           int    // of an instance that leaves a dead host
+	priority           int    // of an instance that leaves a dead host; negative to stand back
 	approval, position uint64 // parsed from the ID once, because the heap compares them many times
 }
 
@@ -82,9 +85,12 @@ func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool
 		case it == nil && !op.Phase.Final():
 			q.add(st, op)
 			changed = true
-		case it != nil && !op.Phase.Final() && op.CancelReason != "" && !it.cancelled:
-			it.cancelled, q.cancelled = true, append(q.cancelled, it)
-		case it == nil || !op.Phase.Final():
+		case it == nil:
+		case !op.Phase.Final():
+			if op.CancelReason != "" && !it.cancelled {
+				it.cancelled, q.cancelled = true, append(q.cancelled, it)
+			}
+			changed = q.advanceStage(it, stageOf(op)) || changed
 		case it.status == running: // Its worker may still return with a refusal.
 			q.recheck = append(q.recheck, op.ID)
 		default:
@@ -116,9 +122,12 @@ func (q *queue) add(st state.State, op *state.Operation) {
 	if op.Kind.FromDead() && st.Desired != nil && st.Desired.Index.Instances[op.Instance] != nil {
 		it.priority = st.Desired.Index.Instances[op.Instance].Priority
 	}
+	if op.SharesFleetsTurns() && !op.MakesBackup() {
+		it.priority = -1 // A tenant that keeps asking for backups must not keep the scheduled ones waiting.
+	}
 	q.items[op.ID] = it
 	for _, before := range op.After {
-		if b, ok := st.Operations.Get(before); ok && b.Phase != state.Done && !it.resumed {
+		if b, ok := st.Operations.Get(before); ok && b.Phase != state.Done && !b.IsStored() && !it.resumed {
 			it.waits++
 			q.dependents[before] = append(q.dependents[before], op.ID)
 		}
@@ -129,11 +138,13 @@ func (q *queue) add(st state.State, op *state.Operation) {
 }
 
 func (q *queue) makeReady(it *item) {
-	it.status = ready
+	it.status, it.stage = ready, max(it.stage, stageOf(it.op))
 	switch {
+	case it.stage != holding:
+		heap.Push(&q.released, it)
 	case it.op.Kind == state.Evacuate:
 		heap.Push(&q.urgent, it)
-	case it.op.MakesBackup():
+	case it.op.SharesFleetsTurns():
 		heap.Push(&q.backups, it)
 	case it.op.Action == state.CheckReady:
 		heap.Push(&q.checks, it)
@@ -143,7 +154,7 @@ func (q *queue) makeReady(it *item) {
 }
 
 func (q *queue) countReady() int {
-	return q.ready.Len() + q.urgent.Len() + q.backups.Len() + q.checks.Len()
+	return q.ready.Len() + q.urgent.Len() + q.backups.Len() + q.checks.Len() + q.released.Len()
 }
 
 // maxChecks limits the readiness checks that run at once for each stack, so that no tenant holds up another's.
@@ -158,6 +169,10 @@ func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
 			return it
 		}
 	}
+	if it := q.pop(&q.released, wanted); it != nil {
+		q.atStage[it.stage]++
+		return it
+	}
 	// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
 	if q.backups.Len() > 0 &&
 		(q.backups[0].resumed || len(q.backingUp) < wanted.Spec.Backup.WithDefaults().ParallelTotal) {
@@ -170,7 +185,7 @@ func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
 		q.checking++
 		return it
 	}
-	if q.running-q.evacuating-q.checking-len(q.backingUp) >= limit {
+	if q.running-q.evacuating-q.checking-len(q.backingUp)-q.atStage[storing]-q.atStage[stored] >= limit {
 		return nil
 	}
 	return q.next(wanted)
@@ -192,7 +207,7 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 			q.lineUp(it, block)
 			continue
 		}
-		if it.op.MakesBackup() && !it.resumed && it.op.From != "" &&
+		if it.op.SharesFleetsTurns() && !it.resumed && it.op.From != "" &&
 			q.countBackups(it.op.From) >= wanted.Spec.Backup.WithDefaults().ParallelPerHost {
 			q.lineUp(it, it.op.From) // For the same reason: those that have missed a night are to come first.
 			continue
@@ -246,20 +261,28 @@ func (q *queue) advanceLine(block spec.Address) {
 // freeSlot stops counting an operation that next returned as running.
 func (q *queue) freeSlot(it *item) {
 	q.running--
-	if it.op.Kind == state.Evacuate {
-		q.evacuating--
-	} else if it.op.MakesBackup() {
-		delete(q.backingUp, it)
-		q.advanceLine(it.op.From)
-	} else if it.op.Action == state.CheckReady {
-		q.checking--
-	}
+	q.leaveClass(it)
 	block := limitOf(it.op)
 	q.interrupts[block]--
 	if q.interrupts[block] == 0 {
 		delete(q.interrupts, block)
 	}
 	q.advanceLine(block)
+}
+
+// leaveClass stops counting a running operation among those that have workers of their own.
+func (q *queue) leaveClass(it *item) {
+	switch {
+	case it.stage != holding:
+		q.atStage[it.stage]--
+	case it.op.Kind == state.Evacuate:
+		q.evacuating--
+	case it.op.SharesFleetsTurns():
+		delete(q.backingUp, it)
+		q.advanceLine(it.op.From)
+	case it.op.Action == state.CheckReady:
+		q.checking--
+	}
 }
 
 // done removes a finished operation and unblocks its dependents. It returns the dependents that ended with it.
@@ -410,6 +433,7 @@ func (q *queue) drop(id string) {
 // contentionKeys lists the hosts, block and instance for which an operation may contend with others.
 func contentionKeys(op *state.Operation) []spec.Address {
 	var keys []spec.Address
+	op = op.WithGuest()
 	for _, key := range []spec.Address{op.From, op.To, op.Block, op.Instance} {
 		if key != "" {
 			keys = append(keys, key)

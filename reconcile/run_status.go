@@ -25,9 +25,10 @@ func (p *loopStatus) wake() {
 
 // loopState is a snapshot of a loopStatus. It is zero before the loop begins.
 type loopState struct {
-	ended   bool   // Run has returned
-	idle    bool   // Run is active, and no operation is running or can be started
-	scanned uint64 // index of the state that the loop scanned last
+	ended     bool   // Run has returned
+	idle      bool   // Run is active, no operation can be started, and none is running but stored backups
+	uploading bool   // stored backups are running
+	scanned   uint64 // index of the state that the loop scanned last
 }
 
 // set publishes the loop's state.

@@ -67,15 +67,20 @@ func (l BackupLimits) WithDefaults() BackupLimits {
 	return l
 }
 
-// BandwidthOf returns the MiB/s that a backup of a block may use, or 0 for no limit. rules may be nil.
+// MinTenantBandwidth is the MiB/s below which a tenant can't slow its backups, because others wait for their turns.
+const MinTenantBandwidth = 50
+
+// BandwidthOf returns the MiB/s that a backup of a block may use, or 0 for no limit. A tenant's own setting counts only
+// between MinTenantBandwidth and the fleet's, which prevails. rules may be nil.
 func (l BackupLimits) BandwidthOf(block Address, rules *Backup) int {
 	switch {
-	case rules == nil:
-		return l.BandwidthMiBps
-	case block.Tenant() == "" || l.BandwidthMiBps == 0:
+	case rules != nil && block.Tenant() == "":
 		return rules.BandwidthMiBps
+	case rules == nil || rules.BandwidthMiBps == 0:
+		return l.BandwidthMiBps
 	}
-	return min(cmp.Or(rules.BandwidthMiBps, l.BandwidthMiBps), l.BandwidthMiBps)
+	own := max(rules.BandwidthMiBps, MinTenantBandwidth)
+	return min(own, cmp.Or(l.BandwidthMiBps, own))
 }
 
 // HasBackupPolicy reports whether the spec sets times of day or limits for backups.

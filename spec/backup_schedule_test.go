@@ -46,12 +46,13 @@ func TestBackupIntervals(t *testing.T) {
 	}
 }
 
-func TestTenantsCannotRaiseTheBandwidth(t *testing.T) {
-	limits := BackupLimits{BandwidthMiBps: 50}
-	for own, want := range map[int]int{0: 50, 20: 20, 80: 50} {
-		rules := &Backup{BandwidthMiBps: own}
-		if limits.BandwidthOf("team/instance.a", rules) != want || limits.BandwidthOf("instance.a", rules) != own {
-			t.Errorf("with a bandwidth of %d, want %d for a tenant only", own, want)
+func TestBandwidthOfTenantsIsBounded(t *testing.T) {
+	for _, c := range []struct{ fleet, own, want int }{
+		{100, 0, 100}, {100, 60, 60}, {100, 180, 100}, {100, 1, 50}, {20, 1, 20}, {0, 1, 50}, {0, 180, 180}, {0, 0, 0},
+	} {
+		limits, rules := BackupLimits{BandwidthMiBps: c.fleet}, &Backup{BandwidthMiBps: c.own}
+		if limits.BandwidthOf("team/instance.a", rules) != c.want || limits.BandwidthOf("instance.a", rules) != c.own {
+			t.Errorf("with a bandwidth of %d under %d, want %d for a tenant only", c.own, c.fleet, c.want)
 		}
 	}
 }

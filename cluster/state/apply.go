@@ -247,6 +247,7 @@ func (t *transition) endOperation(op Operation, phase Phase, reason string) {
 		t.renewTrash(&op)
 	}
 	t.discardTemporary(&op)
+	op = op.asEnded()
 	op.Phase, op.Error, op.Ended, op.Build, op.Decision = phase, reason, t.Time, nil, nil
 	t.setOperation(&op)
 	if phase != Done {

@@ -76,6 +76,7 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if refused := t.checkQuotas(before); refused != nil {
 		return refused
 	}
+	t.makeWay(ops)
 	t.pruneChunks(c)
 	routine := t.routineOfApproval(c, ops)
 	t.rememberRequest(c, routine)
@@ -340,7 +341,7 @@ func (t *transition) pruneOperations(tenant string) {
 	var recent []*Operation // of the tenant
 	for id, op := range t.Operations.All() {
 		switch {
-		case !op.Phase.Final():
+		case !op.Phase.Final(), t.hasLeftBitmap(op):
 		case op.Ended.Before(before) && !t.hasDependents(id):
 			old = append(old, id)
 		case tenant != "" && op.Owner() == tenant:
@@ -400,8 +401,8 @@ func (t *transition) exceptManualCancels(old []string) []string {
 	})
 }
 
-func (t *transition) hasDependents(id string) bool {
-	for range t.index.dependents.Prefix(id + keySep) {
+func (st State) hasDependents(id string) bool {
+	for range st.index.dependents.Prefix(id + keySep) {
 		return true
 	}
 	return false

@@ -24,9 +24,9 @@ func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
 	return nil
 }
 
-// BackupHost returns the host against whose limit of backups an operation counts, or "" if it makes none.
+// BackupHost returns the host against whose limit of backups an operation counts, or "" if it reads for none.
 func (st State) BackupHost(op *Operation) spec.Address {
-	if !op.backsUp() {
+	if !op.ReadsForBackup() {
 		return ""
 	}
 	if in, ok := st.Instances.Get(string(op.Instance)); ok {
@@ -35,23 +35,30 @@ func (st State) BackupHost(op *Operation) spec.Address {
 	return op.From
 }
 
-// checkBackupLimit limits the running backups on each host.
+// checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
+// but no more, because their temporary files would fill the host.
 func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	host := t.BackupHost(op)
 	if host == "" {
 		return nil
 	}
-	running, most := 0, t.Whole().Backup.WithDefaults().ParallelPerHost
+	running, storing, most := 0, 0, t.Whole().Backup.WithDefaults().ParallelPerHost
 	for _, other := range t.Running() {
+		if other.IsStoring() && other.From == host {
+			storing++
+		}
 		if t.BackupHost(other) != host {
 			continue
 		}
-		if running++; most == 1 {
+		if running++; most == 1 && (op.Owner() == "" || op.Owner() == other.Owner() || t.Level < LevelDrift) {
 			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", other.Subject(), host)
 		}
 	}
 	if running >= most {
 		return refuse(LimitReached, "%d backups are under way on %s, the most is %d", running, host, most)
+	}
+	if running+storing >= 2*most {
+		return refuse(LimitReached, "%s has yet to store %d backups that it has read", host, storing)
 	}
 	return nil
 }

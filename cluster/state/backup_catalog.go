@@ -143,6 +143,8 @@ type BackupJob struct {
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
 	Into map[string]int `json:"into,omitempty"`
+	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups. It needs LevelDrift.
+	Released *Released `json:"released,omitempty"`
 }
 
 // BackupNews lists the backups that a step has added, verified or deleted.
@@ -239,13 +241,20 @@ func (t *transition) followInstances() {
 }
 
 // checkBackupJob keeps a discard apart from all other work with backups, which may be reading its files or adding to
-// them.
+// them. A released operation works only with the backups of its guest.
 func (t *transition) checkBackupJob(op *Operation) *Refusal {
 	if op.Backup == nil {
 		return nil
 	}
 	for _, other := range t.Running() {
-		if other.Backup != nil && (other.Kind == DiscardBackups || op.Kind == DiscardBackups) {
+		switch {
+		case other.Backup == nil, other.Kind != DiscardBackups && op.Kind != DiscardBackups:
+		case other.IsReleased():
+			if t.sharesBackups(other, op.Backup.IDs) {
+				return refuse(LimitReached, "%s waits for %s, which stores, uploads or prunes backups of %s",
+					op.ID, other.ID, other.BackedUp())
+			}
+		default:
 			return refuse(LimitReached, "%s waits until other work with backups is done", op.ID)
 		}
 	}

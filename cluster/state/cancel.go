@@ -10,7 +10,7 @@ import (
 // WasCancelledByHand reports whether a user cancelled the operation, and it has ended without being done.
 func (o *Operation) WasCancelledByHand() bool {
 	return o.Phase == Cancelled && strings.HasPrefix(o.Error, CancelledByHand) ||
-		o.CancelReason != "" && o.Phase.Final() && o.Phase != Done
+		o.CancelReason != "" && o.Phase.Final() && o.Phase != Done && !o.GaveWay()
 }
 
 // WithDependents returns ids and the pending operations that wait for them, directly or not, in the order of approval.

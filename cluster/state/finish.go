@@ -51,6 +51,7 @@ func (t *transition) step(c *Step) *Refusal {
 		}
 	}
 	t.noteBackups(c.Backups)
+	t.noteBackupStep(c)
 	if c.Step == StepTaken {
 		t.clearShelvedDigests(op.Instance)
 	}
@@ -174,7 +175,7 @@ func (t *transition) describeSuccess(op *Operation) string {
 
 // recordFailure ends an operation that failed and was undone on its host.
 func (t *transition) recordFailure(op *Operation, reason string) {
-	if op.CancelReason != "" && strings.HasPrefix(reason, op.CancelReason) {
+	if op.CancelReason != "" && strings.HasPrefix(reason, op.CancelReason) || op.GaveWay() {
 		t.undoOperation(op, Revoked, reason)
 		return
 	}

@@ -56,7 +56,7 @@ func (t *transition) addEvent(e Event) {
 
 // addOperationEvent adds an event about an operation. One that copies a tenant's image to a host is that tenant's.
 func (t *transition) addOperationEvent(op *Operation, message string) {
-	e := Event{Kind: "operation", Address: op.Subject(), Message: message, Request: op.Request}
+	e := Event{Kind: "operation", Address: op.WithGuest().Subject(), Message: message, Request: op.Request}
 	if op.Action == CacheImage {
 		e.Tenant = t.tenantFromLevelTeams(op.Owner())
 	}

@@ -85,7 +85,7 @@ func (st State) IdleImages() []*CachedImage {
 func (st State) Evictable(image *CachedImage) bool { return st.mayEvict() && !st.Precached(image) }
 
 // mayEvict reports whether cached images may be deleted now.
-func (st State) mayEvict() bool { return !st.purgesSuspended() && st.OpenOperations() == 0 }
+func (st State) mayEvict() bool { return !st.purgesSuspended() && st.OpenUnreleased() == 0 }
 
 // imageRetention returns how long a pool keeps an unused image.
 func (st State) imageRetention(pool Pool) time.Duration {

@@ -24,6 +24,7 @@ type lookupTables struct {
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
 	backups    backupIndex   // has its own version, and is not covered by isIndexed
 	open       int           // operations that have not ended
+	released   int           // those of them that are released backups
 	failed     int           // operations that have failed
 	of         tableVersions // the tables that these describe; see isIndexed
 }
@@ -188,6 +189,9 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		return
 	}
 	t.index.open += sign
+	if op.IsReleased() {
+		t.index.released += sign
+	}
 	for _, u := range inFlightUsage(op) {
 		t.addHostUsage(u.host, u.Usage, sign)
 	}

@@ -246,6 +246,11 @@ func (t *transition) rewriteTables(instance func(*Instance), operation func(*Ope
 			instance(&in)
 			op.Build = &in
 		}
+		if op.Backup != nil && op.Backup.Released != nil {
+			op.Backup = new(*op.Backup)
+			op.Backup.Released = new(*op.Backup.Released)
+			instance(&op.Backup.Released.Guest)
+		}
 		if operation != nil {
 			operation(op)
 		}

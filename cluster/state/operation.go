@@ -198,8 +198,11 @@ func (o *Operation) Moved() bool {
 }
 
 // Subject returns the operation's instance, or else its volume, or else its host. Only one operation at a time may run
-// on a subject.
+// on a subject. A released backup is a subject of its own.
 func (o *Operation) Subject() spec.Address {
+	if o.IsReleased() {
+		return o.Backup.Released.address()
+	}
 	if o.Instance != "" {
 		return o.Instance
 	}

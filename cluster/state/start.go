@@ -111,6 +111,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 		t.checkTarget,
 		t.checkResizeCapacity,
 		t.checkRescue,
+		t.checkStoring,
 		t.checkBackupLimit,
 		t.checkBackupJob,
 		t.checkPrecacheLimit,
@@ -126,7 +127,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 // checkDependencies checks that an operation's dependencies are done and that its subject is not busy.
 func (t *transition) checkDependencies(op *Operation) *Refusal {
 	for _, id := range op.After {
-		if before, ok := t.Operations.Get(id); ok && before.Phase != Done {
+		if before, ok := t.Operations.Get(id); ok && before.Phase != Done && !before.IsStored() {
 			return refuse(NotReady, "%s waits for %s, which is %s", op.ID, id, before.Phase)
 		}
 	}

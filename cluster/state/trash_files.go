@@ -89,6 +89,7 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 	if refused != nil || t.HasInTrash(host, c.Pool, c.Disk.Path) {
 		return refused
 	}
+	op = op.WithGuest()
 	var owner string
 	var retention time.Duration
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {

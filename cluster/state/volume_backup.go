@@ -27,6 +27,7 @@ func (st State) BackupSubject(a spec.Address) (*Instance, bool) {
 
 // BackedUp returns the instance or the volume of which an operation makes a backup.
 func (o *Operation) BackedUp() spec.Address {
+	o = o.WithGuest()
 	if o.Volume != nil {
 		return o.Volume.Address
 	}

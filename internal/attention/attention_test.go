@@ -130,6 +130,11 @@ func TestFind(t *testing.T) {
 			f.host.Domains[0].Power, f.host.LastSeen = planner.PowerOff, f.Now.Add(-time.Second)
 			f.record(state.Operation{Phase: state.Done, Ended: f.Now})
 		}, ""},
+		"crashed during its backup": {func(f *fleet) {
+			f.host.Domains[0].Power = planner.PowerOff
+			f.record(state.Operation{ID: "1", Phase: state.Running, Kind: state.Elsewhere, Backup: &state.BackupJob{}})
+			f.State = f.State.Reindex()
+		}, down},
 		"stopped by a roll":     {func(f *fleet) { f.stopForRoll(state.RollEmpty) }, "info guest_down instance.db"},
 		"left off after a roll": {func(f *fleet) { f.stopForRoll(state.RollBack) }, down},
 		"queued for the site's start": {func(f *fleet) {

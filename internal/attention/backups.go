@@ -42,7 +42,7 @@ func (f *finder) addBackups() {
 		item := f.add(keyOf(BackupOverdue, a, ""),
 			fmt.Sprintf("its %s is overdue since %s", noun, turn.Due.UTC().Format("2006-01-02 15:04 MST")),
 			adviseBackup(a, turn.Rules))
-		if op := st.Busy(a); op != nil && op.MakesBackup() {
+		if op := st.Busy(a); op != nil && op.MakesBackup() || st.IsStoringBackupOf(a) {
 			item.Remedy = "one is being made; if they take this long, raise the interval in its backup block"
 		} else if turn.Rules.StartWithin > 0 {
 			item.Remedy += "; it comes first in its next window, and if that recurs, raise window or parallel_per_host"

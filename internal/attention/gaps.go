@@ -49,7 +49,7 @@ func (f *finder) addGaps() {
 func (f *finder) leaveGapsUndecided() {
 	f.isUnplanned = !f.HasPlan
 	for op := range f.State.Open() {
-		if !op.MakesBackup() {
+		if !op.MakesBackup() && !op.IsReleased() {
 			f.leaveUndecided(op.Subject(), Unreached)
 			f.leaveUndecided(op.From, Unreached)
 		}

@@ -84,6 +84,9 @@ func (f *finder) adviseStart(in *state.Instance) string {
 func (f *finder) findLastWork() map[spec.Address]time.Time {
 	last := map[spec.Address]time.Time{}
 	for _, op := range f.State.Operations.All() {
+		if op.ReadsForBackup() { // It changes nothing about its guest, which may die meanwhile.
+			continue
+		}
 		end := op.Ended
 		if !op.Phase.Final() {
 			in, ok := f.State.Instances.Get(string(op.Instance))

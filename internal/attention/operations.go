@@ -22,7 +22,8 @@ func (f *finder) addStalls() {
 		if op.CancelReason != "" {
 			remedy = "it is cancelled, and ends once the cause is gone"
 		}
-		f.add(keyOf(Stalled, op.Subject(), id), fmt.Sprintf("its %s has stalled: %s", op.Action, f.Stalls[id]), remedy)
+		f.add(keyOf(Stalled, op.WithGuest().Subject(), id),
+			fmt.Sprintf("its %s has stalled: %s", op.Action, f.Stalls[id]), remedy)
 	}
 }
 
@@ -50,7 +51,7 @@ func (f *finder) addUnattended() {
 }
 
 func (f *finder) addInterrupted(op *state.Operation) {
-	item := f.add(keyOf(Stalled, op.Subject(), op.ID),
+	item := f.add(keyOf(Stalled, op.WithGuest().Subject(), op.ID),
 		fmt.Sprintf("operation %s (%s) is unfinished, and no command is carrying it out", op.ID, op.Intent()),
 		"`novaplan apply` goes on with it; "+advise.Command("cancel %s", op.ID)+" undoes it, if that is still possible")
 	if op.CancelReason != "" || op.Phase == state.Revoking {

@@ -79,9 +79,13 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 	}
 	missing := map[string]int{} // guests, by network
 	for _, a := range b.State.Residents(address) {
-		if in, ok := b.State.Instances.Get(string(a)); ok && in.Host == address && f.isStable(in) {
+		switch in, ok := b.State.Instances.Get(string(a)); {
+		case !ok || in.Host != address:
+		case f.isStable(in):
 			f.compareInstance(in, domains[in.UUID])
 			f.countMissingNetworks(in, missing)
+		case f.isDownDuringBackup(in, domains[in.UUID]):
+			f.comparePower(in, domains[in.UUID])
 		}
 	}
 	f.reportMissingNetworks(missing)
@@ -126,6 +130,19 @@ func (f *finder) isStable(in *state.Instance) bool {
 		return false
 	}
 	return f.IsUntouched(in.Address)
+}
+
+// isDownDuringBackup reports whether a guest is down, and nothing but a backup has worked on it since the observation.
+// A backup never stops a guest. d is nil if the domain is missing.
+func (f *finder) isDownDuringBackup(in *state.Instance, d *planner.Domain) bool {
+	then, _ := f.Before.Instances.Get(string(in.Address))
+	for _, op := range []*state.Operation{f.Before.Busy(in.Address), f.State.Busy(in.Address)} {
+		if op != nil && !op.ReadsForBackup() {
+			return false
+		}
+	}
+	return then == in && in.Phase == state.Active && d != nil && !d.Held &&
+		(d.Power == planner.PowerOff || d.Power == planner.PowerCrashed)
 }
 
 // IsUntouched reports whether an instance has not been worked on during or since the observation.

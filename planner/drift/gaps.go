@@ -123,11 +123,11 @@ func SameGaps(a, b []Gap) bool {
 	})
 }
 
-// HasWorkBesideBackups reports whether operations other than scheduled backups are open. Those go on all night. An
-// Undone change is approved automatically only while there are none.
+// HasWorkBesideBackups reports whether operations other than scheduled or released backups are open. Those go on all
+// night. An Undone change is approved automatically only while there are none.
 func HasWorkBesideBackups(st state.State) bool {
 	for op := range st.Open() {
-		if !op.MakesBackup() {
+		if !op.MakesBackup() && !op.IsReleased() {
 			return true
 		}
 	}

@@ -136,7 +136,7 @@ func isAttempt(op *state.Operation) bool {
 	kind := KindOf(op.Reason.Code)
 	switch op.Phase {
 	case state.Failed, state.Revoked:
-		return true
+		return !op.GaveWay()
 	case state.Done:
 		return kind != Unfinished && kind != Backup
 	case state.Cancelled:

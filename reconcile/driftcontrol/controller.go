@@ -162,13 +162,16 @@ func (c *driftController) readRecord(ctx context.Context) error {
 		c.needsRound = true
 		c.ready = c.ready || len(c.hosts) == 0
 	}
-	if c.idleApprovals != st.Approvals && st.OpenOperations() == 0 {
+	if c.idleApprovals != st.Approvals && st.OpenUnreleased() == 0 {
 		c.idleApprovals, c.needsRound = st.Approvals, true // Finished operations may have left work.
 	}
 	isIdle := !drift.HasWorkBesideBackups(st)
 	for _, op := range state.Changed(c.operations, st.Operations) {
 		if op.Phase.Final() && (isIdle || st.BackupHost(op) != "") {
 			c.needsRound = true // What comes next must not wait for the slowest backup.
+		} else if was, ok := c.operations.Get(op.ID); op.IsReleased() &&
+			(!ok || !was.IsReleased() || was.IsStored() != op.IsStored()) {
+			c.needsRound = true // Its turn is free.
 		}
 	}
 	c.operations = st.Operations

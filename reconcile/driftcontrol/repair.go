@@ -180,7 +180,7 @@ func (r *repairRound) findGaps(
 	plan := r.computePlan(ctx, st, opts)
 	whole := plan
 	for op := range st.Open() {
-		if op.MakesBackup() { // It would hide the gaps of its guest.
+		if op.MakesBackup() && !op.IsReleased() { // It would hide the gaps of its guest.
 			opts.Leave = append(slices.Clip(opts.Leave), planner.ReasonBackup)
 			whole = r.computePlan(ctx, st, opts)
 			break
@@ -250,7 +250,7 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 		return nil
 	case len(plan.Operations) == 0:
 		return nil
-	case len(plan.Cancel) > 0 && st.OpenOperations() > 0:
+	case len(plan.Cancel) > 0 && st.OpenUnreleased() > 0:
 		return nil // Approved operations are in progress. Another round follows when they end.
 	case !verdict.Auto:
 		out.waits = append(out.waits, verdict.Why...)

@@ -2,9 +2,11 @@ package operation
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -15,14 +17,14 @@ func backupSteps() []Step {
 		stampRequestStep(),
 		thawStep(),
 		{Name: "backup", Does: "Copy all disks from one instant, only the changed blocks where " +
-			"a bitmap is intact. Compress them into the store, read them back, write the manifest and record the " +
-			"backup.",
+			"a bitmap is intact. Remove older bitmaps, and release the guest. Compress the copies into the store, " +
+			"read them back, write the manifest and record the backup.",
 			Is: isBackedUp, Do: untilFenced(backUp), Undo: deleteBackupAttempts},
-		{Name: "clean", Does: "Delete the temporary files, and the bitmap of the backup before.", Do: cleanAfterBackup},
+		{Name: "clean", Does: "Delete the temporary files.", Do: cleanAfterBackup},
 		{Name: "copy", Does: "With copy_to, send what the bucket lacks of the backup's chain, and one older backup. " +
-			"Read them back and record the copies.", Do: untilFenced(copyBackups)},
+			"Read them back and record the copies.", Do: inTurn(needsUpload, copyBackups)},
 		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
-			"they have to stand in for broken ones.", Do: untilFenced(pruneBackups)},
+			"they have to stand in for broken ones.", Do: inTurn(needsNoUpload, pruneBackups)},
 	}
 }
 
@@ -33,6 +35,10 @@ func (r *Runner) backupID(token string) string {
 
 // madeBackup returns the operation's backup once it is recorded, and otherwise nil.
 func (r *Runner) madeBackup() *state.Backup {
+	if r.op.IsReleased() {
+		b, _ := r.env.Record.State().Backups.Get(r.op.Backup.Released.ID)
+		return b
+	}
 	if tokens := r.journal().Attempts(); len(tokens) > 0 {
 		b, _ := r.env.Record.State().Backups.Get(r.backupID(tokens[len(tokens)-1]))
 		return b
@@ -40,9 +46,15 @@ func (r *Runner) madeBackup() *state.Backup {
 	return nil
 }
 
-func isBackedUp(_ context.Context, r *Runner) (bool, error) { return r.madeBackup() != nil, nil }
+func isBackedUp(_ context.Context, r *Runner) (bool, error) {
+	return r.madeBackup() != nil || r.op.IsStored(), nil
+}
 
 func backUp(ctx context.Context, r *Runner) error {
+	if r.op.IsReleased() {
+		return fmt.Errorf("%w: the backup was interrupted after its disks were read; %s makes another",
+			ErrInvalid, advise.Command("backup %s", r.op.BackedUp()))
+	}
 	ctx = r.withLoneDisk(ctx)
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err
@@ -77,6 +89,9 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
 		return err
 	}
+	if err := r.releaseGuest(ctx, &b); err != nil {
+		return err
+	}
 	b.Checked = time.Now().UTC()
 	m.Backup = b
 	if err := backup.WriteManifest(ctx, store, m); err != nil {
@@ -88,7 +103,7 @@ func backUp(ctx context.Context, r *Runner) error {
 // deleteBackupAttempts removes all traces of attempts that made no backup. A store that fails must not keep the
 // instance busy, so files there may be left.
 func deleteBackupAttempts(ctx context.Context, r *Runner) error {
-	if err := retireFiles(ctx, r); err != nil {
+	if err := r.retireBackupFiles(ctx); err != nil {
 		return err
 	}
 	var failed []string
@@ -108,6 +123,9 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 }
 
 func cleanAfterBackup(ctx context.Context, r *Runner) error {
+	if r.op.IsReleased() {
+		return r.finishStoring(ctx)
+	}
 	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
@@ -122,8 +140,9 @@ func cleanAfterBackup(ctx context.Context, r *Runner) error {
 }
 
 // dropMarks removes the bitmaps that began with these backups. One that stays costs a little memory and nothing else.
+// A released operation leaves them to the next backup.
 func (r *Runner) dropMarks(ctx context.Context, ids []string) {
-	if len(ids) == 0 {
+	if len(ids) == 0 || r.op.IsReleased() {
 		return
 	}
 	var marks []string

@@ -137,7 +137,7 @@ func (r *Runner) whileRoomLasts(
 			return err
 		}
 	}
-	uuid := r.inst.UUID
+	uuid := r.jobOwner()
 	if holdsGuest {
 		d, err := h.GetDomain(ctx, uuid)
 		if err != nil {

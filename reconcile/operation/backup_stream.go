@@ -36,6 +36,9 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 		sums := r.newBackupSums(store, b, parent)
 		defer sums.close()
 		err := r.streamDisks(ctx, b, parent, token, save, sums)
+		if err == nil {
+			err = r.releaseGuest(ctx, b)
+		}
 		for n := 0; n < len(checks) && err == nil; n++ {
 			err = checks[n](ctx)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -91,8 +92,17 @@ func (t tending) IsPruning(id string) bool { return t.r.isCommitted(stepPruningP
 func (t tending) Bandwidth() int64         { return t.r.backupBandwidth() }
 func (t tending) Warn(message string)      { t.r.warn(message) }
 
+// MarkPruning fails if a restore of the backup was approved after the pruning began.
 func (t tending) MarkPruning(ctx context.Context, id string) error {
-	return t.r.commitStep(ctx, stepPruningPrefix+id)
+	if err := t.r.commitStep(ctx, stepPruningPrefix+id); err != nil {
+		return err
+	}
+	for op := range t.State().Open() {
+		if op.Backup != nil && slices.Contains(op.Backup.IDs, id) {
+			return fmt.Errorf("operation %s uses it", op.ID)
+		}
+	}
+	return nil
 }
 
 func (t tending) CommitBackups(ctx context.Context, news *state.BackupNews) error {

@@ -114,6 +114,9 @@ func (r *Runner) saveFirmwareAtEnd(ctx context.Context) {
 	case state.Terminate, state.Shelve, state.Replicate, state.Forget, state.TendBackups, state.CheckReady:
 		return
 	}
+	if r.op.IsReleased() {
+		return
+	}
 	if err := onNewHost((*firmware.Guest).Save)(ctx, r); err != nil && !errors.Is(err, firmware.ErrBooting) {
 		r.log.Warn("the copy of its UEFI variables and TPM state is not up to date", "error", err)
 	}

@@ -106,7 +106,7 @@ func (r *Runner) endJobs(ctx context.Context, files []journal.File) error {
 	if i < 0 {
 		return nil
 	}
-	return r.changeDomain(ctx, files[i].Ref.Host, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.inst.UUID) })
+	return r.changeDomain(ctx, files[i].Ref.Host, func(h hypervisor.Host) error { return h.EndCopy(ctx, r.jobOwner()) })
 }
 
 // deleteWithCompanions is deleteEntry, and first deletes the label and the temporary files that go with the file.

@@ -57,6 +57,10 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
 	}
+	defer r.leaveUploadLine()
+	if r.op.IsReleased() {
+		return r.resumeReleased(ctx, seq)
+	}
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
@@ -73,6 +77,10 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if err := r.runAbortable(ctx, seq, r.checkBeforeSteps); err != nil {
 		return r.handleFailure(ctx, seq, 0, err)
 	}
+	return r.runSteps(ctx, seq)
+}
+
+func (r *Runner) runSteps(ctx context.Context, seq Sequence) Outcome {
 	for i, step := range seq.Steps {
 		r.watchesDisks = r.reliesOnRecordedDisks(seq)
 		err := r.runAbortable(ctx, seq, func(ctx context.Context) error { return r.runStep(ctx, step) })
@@ -157,6 +165,9 @@ func (r *Runner) Revoke(ctx context.Context, cause error) (outcome Outcome) {
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
+	}
+	if r.op.IsReleased() {
+		return r.failReleased(ctx, cause)
 	}
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
@@ -285,6 +296,8 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Lost, Err: cause}
 	case errors.Is(cause, ErrLost):
 		return Outcome{End: Lost, Err: cause}
+	case r.op.IsReleased():
+		return r.failReleased(ctx, cause)
 	case errors.Is(cause, ErrAhead) && r.keepsInstanceOnFailure() && !r.mayHaveChangedHost(reached):
 		cause = fmt.Errorf("%w; the guest is unchanged, and `novaplan takeover` corrects the record", cause)
 		return Outcome{End: Undone, Err: cause, Frozen: true} // An open operation would keep a takeover out.

@@ -29,7 +29,9 @@ func snapshotSteps() []Step {
 func thawStep() Step {
 	return Step{
 		Name: "thaw", Does: "After an interruption, thaw the guest's file systems and end the copy that was under way.",
-		Is: func(_ context.Context, r *Runner) (bool, error) { return len(r.journal().Attempts()) == 0, nil },
+		Is: func(_ context.Context, r *Runner) (bool, error) {
+			return len(r.journal().Attempts()) == 0 || r.op.IsReleased(), nil
+		},
 		Do: func(ctx context.Context, r *Runner) error {
 			h, err := r.claimedHost(ctx, r.inst.Host)
 			if err != nil {

@@ -235,6 +235,7 @@ type Pending struct {
 	Started time.Time `json:"started,omitzero"`
 
 	Transfer *Transfer `json:"transfer,omitempty" doc:"the copy that it is making"`
+	Waits    string    `json:"waits,omitempty" doc:"why an operation on backups has not begun"`
 }
 
 // DiskSnapshot is an image that was made of an instance's root disk.

@@ -152,7 +152,7 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 		Backups:   backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
 		Trace: func(op state.Operation, step string, when operation.TracePoint) {
 			s.noteForgottenDisks(m, op)
-			s.stallIfAmbushed(ctx, m, op, step, when)
+			s.stallIfAmbushed(ctx, m, *op.WithGuest(), step, when)
 			if op.Kind.FromDead() && when == operation.Before && step == "start" {
 				s.stallIfTrapped(ctx, m, op.From.Short(), atEvacuation)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -25,9 +26,11 @@ func Resume(
 	backingUp = map[spec.Address]bool{}
 	var open []*state.Operation
 	for op := range given.State.Open() {
-		if op.MakesBackup() && given.Leaves(plan.ReasonBackup) {
+		switch {
+		case op.IsReleased() && (given.Leaves(plan.ReasonBackup) || len(given.Options.Asks) > 0):
+		case op.MakesBackup() && given.Leaves(plan.ReasonBackup):
 			backingUp[op.Subject()] = true
-		} else if !wouldBeAbandoned(given, op) {
+		case !wouldBeAbandoned(given, op):
 			open = append(open, op)
 		}
 	}
@@ -58,7 +61,7 @@ func resumeOperation(
 	given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft, op, shrink *state.Operation,
 ) *draft.Job {
 	j := &draft.Job{Op: *op, Approved: true, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To), Early: op == shrink}
-	address := op.Subject()
+	address := op.WithGuest().Subject()
 	if op.Action == state.CacheImage {
 		address = op.Image
 	}
@@ -81,8 +84,8 @@ func resumeOperation(
 		out.AddChange(change)
 	}
 	out.Jobs = append(out.Jobs, j)
-	if op.Action == state.CheckReady { // Other changes of its guest are planned as usual.
-		j.From = -1
+	if op.Action == state.CheckReady || op.IsReleased() || backsUpDeadGuest(given, hosts, op) {
+		j.From = -1 // Other changes of its guest are planned as usual.
 		return j
 	}
 	out.Track(address, j)
@@ -94,6 +97,22 @@ func resumeOperation(
 		j.From = -1
 	}
 	return j
+}
+
+// backsUpDeadGuest reports whether an operation is a backup of a guest that has gone down, or whose host is fenced.
+func backsUpDeadGuest(given *input.Given, hosts *fleet.Hosts, op *state.Operation) bool {
+	in, ok := given.State.Instances.Get(string(op.Instance))
+	if !ok || !op.ReadsForBackup() || !given.HasLevel(state.LevelDrift) || hosts.Get(in.Host) == nil {
+		return false
+	}
+	h := hosts.Get(in.Host)
+	if h.Mode() == spec.ModeFenced {
+		return true
+	}
+	return !in.Stopped && h.Reachable && h.Observed != nil &&
+		slices.ContainsFunc(h.Observed.Domains, func(d observed.Domain) bool {
+			return d.UUID == in.UUID && (d.Power == observed.PowerOff || d.Power == observed.PowerCrashed)
+		})
 }
 
 // wouldBeAbandoned reports whether an operation has begun on a guest whose host an evacuation assumes to be lost. The

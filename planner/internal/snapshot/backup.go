@@ -45,6 +45,8 @@ func Backups(
 	}
 	tt := newTimetable(given.State)
 	due := append(dueBackups(given, out, tt, kept), (&volumeCopier{given, holds, hosts, volumes, out}).dueBackups(tt)...)
+	storing := given.State.StoringBackups()
+	due = slices.DeleteFunc(due, func(b *backup) bool { return storing[b.Address] })
 	if sortByUrgency(due); given.Options.Unasked {
 		due = selectStartable(given, due)
 	}
@@ -57,12 +59,19 @@ func Backups(
 	}
 }
 
-// warnDelayed warns about jobs that have to wait for a backup in progress.
+// warnDelayed warns about jobs that have to wait for a backup in progress, or that end it.
 func warnDelayed(given *input.Given, out *draft.Draft, backingUp map[spec.Address]bool) {
-	warned, backups := map[spec.Address]bool{}, map[spec.Address]string{}
+	warned, backups := map[spec.Address]bool{}, map[spec.Address]*state.Operation{}
 	for op := range given.State.Open() {
 		if op.MakesBackup() {
-			backups[op.Subject()] = op.ID
+			backups[op.Subject()] = op
+		}
+	}
+	for _, j := range out.Jobs {
+		if a := j.Op.Subject(); backingUp[a] && !warned[a] && !j.Approved && given.State.GivesWay(backups[a], &j.Op) {
+			warned[a] = true
+			out.Warn(plan.Message{Code: plan.CodeBackingUp, Address: a,
+				Summary: fmt.Sprintf("the scheduled copy of %s gives way, and is made again afterwards", a)})
 		}
 	}
 	for _, j := range out.Jobs {
@@ -71,25 +80,32 @@ func warnDelayed(given *input.Given, out *draft.Draft, backingUp map[spec.Addres
 			out.Warn(plan.Message{
 				Code: plan.CodeBackingUp, Address: a,
 				Summary: fmt.Sprintf("the disks of %s are being copied: what is done to it begins after that", a),
-				Detail:  []string{advise.Command("cancel %s", backups[a]) + " ends the copy, which is made again later."},
+				Detail: []string{
+					advise.Command("cancel %s", backups[a].ID) + " ends the copy, which is made again later.",
+				},
 			})
 		}
 	}
 }
 
-// warnBandwidth warns if a tenant asks for more than the fleet allows.
+// warnBandwidth warns if a tenant asks for more or less than the fleet allows.
 func warnBandwidth(given *input.Given, out *draft.Draft) {
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
 		if in.Backup == nil || in.Address.Tenant() != given.Options.Tenant {
 			continue
 		}
-		if most := given.Spec.Backup.BandwidthOf(in.Address, in.Backup); most < in.Backup.BandwidthMiBps {
-			out.Warn(plan.Message{Code: plan.CodeBackingUp, Address: in.Address, Source: in.Source,
-				Summary: fmt.Sprintf("the fleet limits the backups of %s to %d MiB/s: write bandwidth = %[2]d, or less",
-					in.Address, most)})
-			return
+		own, gets := in.Backup.BandwidthMiBps, given.Spec.Backup.BandwidthOf(in.Address, in.Backup)
+		if own == 0 || own == gets {
+			continue
 		}
+		format := "the fleet limits the backups of %s to %d MiB/s: write bandwidth = %[2]d"
+		if gets > own {
+			format = "the backups of %s get %d MiB/s, because others wait for their turns: write bandwidth = %[2]d"
+		}
+		out.Warn(plan.Message{Code: plan.CodeBackingUp, Address: in.Address, Source: in.Source,
+			Summary: fmt.Sprintf(format, in.Address, gets)})
+		return
 	}
 }
 

@@ -40,7 +40,8 @@ func (t *Turn) IsOverdue(st state.State, now time.Time) bool {
 		due = head.At // An old guest may only now have got its block, and has missed no window yet.
 	}
 	_, closes := t.schedule.Window(due)
-	if op := st.Busy(t.Address); closes.IsZero() || op != nil && op.MakesBackup() {
+	if op := st.Busy(t.Address); closes.IsZero() || op != nil && op.MakesBackup() ||
+		!now.Before(closes) && st.IsStoringBackupOf(t.Address) {
 		return now.Sub(due) > t.Rules.Interval/2
 	}
 	return !now.Before(closes)

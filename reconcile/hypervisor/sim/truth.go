@@ -94,6 +94,7 @@ type DiskTruth struct {
 	Incomplete bool   // an upload into it did not finish, or not yet
 	Writer     string // UUID of the guest that writes it
 	Layer      Data   // its own blocks, without those of its backing files
+	Marks      string // the names of its persistent bitmaps, separated by spaces
 }
 
 // Deletion is a file that was deleted.
@@ -194,7 +195,7 @@ func (p *pool) truth(w *World) []DiskTruth {
 		v := p.volumes[name]
 		public := v.describe(p, name)
 		list = append(list, DiskTruth{
-			Volume: public, Host: p.host, Incomplete: v.Incomplete, Layer: v.layer(),
+			Volume: public, Host: p.host, Incomplete: v.Incomplete, Layer: v.layer(), Marks: v.Marks,
 			Writer: w.guests.locks[diskLock{p.host, public.Path}].uuid,
 		})
 	}

@@ -61,8 +61,11 @@ func (j Journal) IsStreamed(token string) bool {
 	return j.IsCommitted(StepStream+token) || j.IsCommitted(StepStreamSnapshots+token)
 }
 
-// streamFiles returns the entries of an attempt that streams.
+// streamFiles returns the entries of an attempt that streams. They are deleted before the guest is released.
 func (j Journal) streamFiles(token string) (files []File) {
+	if j.Op.IsReleased() {
+		return nil
+	}
 	for n, d := range j.Subject().BackedUpDisks() {
 		scratch, snapshot := j.StreamRefs(token, n)
 		if files = append(files, scratchFile(scratch)); snapshot.Name != "" {

@@ -29,6 +29,10 @@ type Journal struct {
 // Open returns the journal of a copy of an open operation. It fails if the record lacks what the operation works on.
 func Open(st state.State, op state.Operation) (Journal, error) {
 	j := Journal{Op: &op}
+	if op.IsReleased() { // The record may have another guest by now, or none.
+		j.Op.Volume, j.Instance = op.Backup.Released.Volume, new(op.Backup.Released.Guest)
+		return j, nil
+	}
 	j.Op.Volume = withCurrentFile(st, op.Volume)
 	if op.Instance == "" {
 		if op.Action == state.MoveDisks || op.Kind == state.OfDisks || op.Volume != nil && op.Backup != nil {

@@ -35,8 +35,11 @@ func IsTransferDue(begun, shown, now time.Time) bool {
 	return now.Sub(begun) >= pause && now.Sub(shown) >= pause
 }
 
-// pendingState returns the phase of an operation, and the progress of its copy.
+// pendingState returns the phase of an operation, and why it waits or how far its copy is.
 func pendingState(p *wire.Pending) string {
+	if p.Waits != "" {
+		return p.Phase + " (" + Printable(p.Waits) + ")"
+	}
 	if p.Transfer == nil {
 		return p.Phase
 	}

@@ -11,6 +11,7 @@ import (
 
 // FromOperation converts an operation, and removes logins from the URLs in its error.
 func FromOperation(o *state.Operation) wire.Operation {
+	o = o.WithGuest()
 	w := wire.Operation{
 		ID: o.ID, Action: string(o.Action), Instance: string(o.Instance), From: string(o.From), To: string(o.To),
 		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase),

@@ -34,7 +34,7 @@ func (s Scope) SelectForCancel(st state.State, targets []string) (ids []string, 
 			slices.ContainsFunc(slices.Collect(a.Modules()), func(m spec.Address) bool { return addresses[m] }))
 	}
 	for op := range st.Open() {
-		subjects := op.Subjects()
+		subjects := op.WithGuest().Subjects()
 		requested := requests[op.Request] != nil && requests[op.Request].Caused(op) // Stacks may use the same ID.
 		switch named := slices.ContainsFunc(append(subjects[:], op.Subject(), op.Image, op.From, op.To), isNamed); {
 		case !s.Widest().Includes(op.Owner()):

@@ -48,8 +48,10 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	s.Instances = view.describeInstances()
 	for _, o := range st.Operations.All() {
 		if !o.Phase.Final() {
-			s.Pending = append(s.Pending,
-				wire.Pending{Operation: convert.FromOperation(o), Reason: wire.Reason(o.Reason), Started: o.Started})
+			s.Pending = append(s.Pending, wire.Pending{
+				Operation: convert.FromOperation(o), Reason: wire.Reason(o.Reason), Started: o.Started,
+				Waits: st.WhyBackupWaits(o),
+			})
 		}
 	}
 	for _, p := range st.Plans.All() {
