@@ -29,6 +29,7 @@ func (b *Backup) StoredBytes() (bytes int64) {
 func (b *Backup) wasReadAgain() bool { return b.Checked.Sub(b.At) >= verifyAfter }
 
 // ToVerify returns the older backups whose turn it is to be read after made, those that were read longest ago first.
+// It leaves out those in other stores, because one that is out of reach would keep its turn for ever.
 //
 // Each read uses up the budget of as much time as its bytes are worth, and none begins before earlier ones are paid
 // for. So the record needs only the time at which each backup was last read.
@@ -39,8 +40,8 @@ func (st State) ToVerify(made *Backup, rules *spec.Backup, now time.Time) (due [
 		const mostPeriods = 120 // A guest that has shrunk must not overflow a Duration.
 		return time.Duration(min(float64(b.StoredBytes())/max(budget, 1), mostPeriods) * float64(verifyPeriod))
 	}
-	all := slices.DeleteFunc(slices.Clone(st.BackupsOf(made.UUID)), func(b *Backup) bool {
-		return b.Instance.Tenant() != made.Instance.Tenant()
+	all := slices.DeleteFunc(st.BackupsOf(made.UUID), func(b *Backup) bool {
+		return b.Instance.Tenant() != made.Instance.Tenant() || !b.Store.Same(made.Store)
 	})
 	slices.SortStableFunc(all, func(a, b *Backup) int { return cmp.Or(a.Checked.Compare(b.Checked), a.At.Compare(b.At)) })
 	var paidUntil time.Time

@@ -25,6 +25,8 @@ func backupSteps() []Step {
 			"Read them back and record the copies.", Do: inTurn(needsUpload, copyBackups)},
 		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
 			"they have to stand in for broken ones.", Do: inTurn(needsNoUpload, pruneBackups)},
+		{Name: "verify", Does: "After a scheduled backup, read the older backups whose turn has come, within the budget.",
+			Is: hasNothingToVerify, Do: verifyInTurn},
 	}
 }
 
@@ -87,9 +89,6 @@ func backUp(ctx context.Context, r *Runner) error {
 		m.Document = r.inst.Found.Document
 	}
 	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
-		return err
-	}
-	if err := r.releaseGuest(ctx, &b); err != nil {
 		return err
 	}
 	b.Checked = time.Now().UTC()

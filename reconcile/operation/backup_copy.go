@@ -17,6 +17,9 @@ import (
 // saveDisks puts the disks into the store, verifies their files, and completes b.
 func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
 	route, err := r.readDisks(ctx, store, b, parent, token)
+	if err == nil {
+		err = r.releaseGuest(ctx, b)
+	}
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
 	if !r.releasesGuest() || r.op.IsReleased() {
 		return nil
 	}
-	if r.streamsBackup() { // Its temporary files lie beside the guest's disks, or are snapshots of them.
+	if j := r.journal(); j.IsStreamed(j.LastAttempt()) { // Its temporary files may be snapshots of the disks.
 		if err := retireFiles(ctx, r); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 )
 
 func scanBackupSteps() []Step {
@@ -35,6 +36,29 @@ func discardBackupSteps() []Step {
 func pruneBackups(ctx context.Context, r *Runner) error {
 	if made := r.madeBackup(); made != nil {
 		return r.tender().Prune(ctx, made)
+	}
+	return nil
+}
+
+func hasNothingToVerify(_ context.Context, r *Runner) (bool, error) {
+	made := r.madeBackup()
+	return made == nil || r.op.Backup.Asked || !r.op.IsReleased() || len(r.tender().DueForVerifying(made)) == 0, nil
+}
+
+// verifyInTurn waits like an upload, because it may read for hours. The new backup is complete, so the operation
+// succeeds even if this ends early, and a later one goes on.
+func verifyInTurn(ctx context.Context, r *Runner) error {
+	err := r.awaitTurn(ctx, true)
+	if made := r.madeBackup(); err == nil && made != nil {
+		_, err = timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
+			return nil, r.tender().VerifyInTurn(ctx, made)
+		})
+	}
+	if ctx.Err() != nil || errors.Is(err, ErrLost) {
+		return err
+	}
+	if err != nil && !isAnyOf(err, errSuperseded, ErrAborted) {
+		r.warn("older backups weren't verified: " + err.Error())
 	}
 	return nil
 }

@@ -8,16 +8,20 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// VerifyInTurn reads the older backups whose turn has come with made, and records which are damaged. That is no fault of
-// the new backup, so it only warns of what it finds.
-func (t *Tender) VerifyInTurn(ctx context.Context, made *state.Backup) error {
+// DueForVerifying returns the older backups whose turn has come with made.
+func (t *Tender) DueForVerifying(made *state.Backup) []*state.Backup {
 	st := t.Record.State()
-	rules := st.Desired.BackupRules(made.Instance)
-	if !rules.Elsewhere() || st.Level < state.LevelDrift {
-		return nil
+	if rules := st.Desired.BackupRules(made.Instance); rules.Elsewhere() {
+		return st.ToVerify(made, rules, time.Now())
 	}
+	return nil
+}
+
+// VerifyInTurn reads the backups that are DueForVerifying, and records which are damaged. That is no fault of the new
+// backup, so it only warns of what it finds.
+func (t *Tender) VerifyInTurn(ctx context.Context, made *state.Backup) error {
 	v := &verifier{Inspector: t.NewInspector()}
-	for _, old := range st.ToVerify(made, rules, time.Now()) {
+	for _, old := range t.DueForVerifying(made) {
 		if err := v.verifyOld(ctx, old.ID); err != nil {
 			return err
 		}
