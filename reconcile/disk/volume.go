@@ -119,9 +119,10 @@ func EnsureVolume(
 	return got, err
 }
 
-// MayBeOverlay selects all files but the config drives, which are raw and about half of a pool's files.
+// MayBeOverlay selects all files but the config drives, which are raw and about half of a pool's files, and the
+// subfolders of backups.
 func MayBeOverlay(name string) bool {
-	return RoleOf(name) != hypervisor.DiskConfig || path.Ext(name) != ".img"
+	return (RoleOf(name) != hypervisor.DiskConfig || path.Ext(name) != ".img") && !hypervisor.IsSubfolder(name)
 }
 
 // FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none.

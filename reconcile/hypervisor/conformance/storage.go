@@ -22,6 +22,7 @@ func testStorage(t *testing.T, s *suite) {
 	t.Run("CDROM", s.checkCDROM)
 	t.Run("Overlay", s.checkOverlay)
 	t.Run("Shared", s.checkShared)
+	t.Run("Subfolder", s.checkSubfolder)
 	t.Run("Resize", s.checkResize)
 	t.Run("OddSize", s.checkOddSize)
 	t.Run("Selection", s.checkSelection)

@@ -69,7 +69,8 @@ func (h *host) ChecksumFile(
 
 // readStart returns up to n bytes from the beginning of a file, and its length.
 func (h *host) readStart(ctx context.Context, pool hypervisor.Pool, name string, n int64) ([]byte, int64, error) {
-	ref, err := h.lookupVolume(ctx, pool, name)
+	defer h.holdSubfolder(pool)()
+	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -21,6 +21,7 @@ func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name strin
 		return volume.Bytes, err
 	}
 	action := "measure volume " + path.Join(pool.Path, name)
+	defer h.holdSubfolder(pool)()
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
 		return 0, h.failRead(action, err)

@@ -117,6 +117,8 @@ type host struct {
 	groups   sync.Map                         // the set of the paths of volume groups that were opened
 	scanned  map[string]hypervisor.FileInfo   // files as they were throughout a scan, by path
 	scans    sync.Map                         // a *poolScans for each pool's UUID
+
+	subfolders subfolders
 }
 
 var _ hypervisor.Host = (*host)(nil)
@@ -142,6 +144,7 @@ func (h *host) ShowWait(stage hypervisor.Stage) (done func()) {
 
 // Close implements hypervisor.Host.
 func (h *host) Close() error {
+	h.leaveSubfolders()
 	h.stop()
 	for own := range h.ownSessions.Range {
 		own.(*session).close(errClosed) // the program may exit next, and must not cut a stream off

@@ -43,7 +43,11 @@ func (h *host) StatFiles(ctx context.Context, paths []string) (map[string]hyperv
 				continue
 			}
 		}
-		err := h.inFolder(ctx, dir, func(pool golibvirt.StoragePool) error {
+		scan := h.inFolder
+		if hypervisor.IsSubfolder(path.Base(dir)) {
+			scan = h.inSubfolder
+		}
+		err := scan(ctx, dir, func(pool golibvirt.StoragePool) error {
 			infos, err := h.statInPool(ctx, pool, folders[dir])
 			maps.Copy(found, infos)
 			return err

@@ -39,6 +39,9 @@ func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor
 	if isCeph(pool) {
 		return h.ensureCephPool(ctx, pool)
 	}
+	if parent, ok := pool.Parent(); ok {
+		return h.ensureSubfolder(ctx, pool, parent)
+	}
 	action := "pool " + pool.Path
 	ref, err := h.openPool(ctx, pool)
 	if err != nil {
@@ -81,6 +84,9 @@ func (h *host) lookupPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 	dir := path.Clean(pool.Path)
 	if ref, ok := h.knownPool(dir); ok {
 		return ref, nil
+	}
+	if isSubfolder(pool) {
+		return h.openSubfolder(ctx, pool)
 	}
 	if err := h.lockPools(ctx); err != nil {
 		return golibvirt.StoragePool{}, err

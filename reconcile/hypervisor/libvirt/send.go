@@ -55,7 +55,8 @@ func (h *host) SendVolume(
 		}
 	}
 	s := &sending{SendRequest: req, h: h, guest: id, progress: progress}
-	s.from, err = h.lookupVolume(ctx, req.FromPool, req.From)
+	defer h.holdSubfolder(req.FromPool)()
+	s.from, err = h.findFile(ctx, req.FromPool, req.From)
 	if err != nil {
 		return h.failRead(action, err)
 	}

@@ -28,6 +28,7 @@ func (h *host) UploadVolume(
 	if isCeph(pool) {
 		return h.uploadToCeph(ctx, action, pool, name, r, size, progress)
 	}
+	defer h.holdSubfolder(pool)()
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)
@@ -97,6 +98,7 @@ func (h *host) DownloadVolume(
 	if isCeph(pool) {
 		return h.downloadFromCeph(ctx, action, pool, name, w, math.MaxInt64, progress)
 	}
+	defer h.holdSubfolder(pool)()
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)

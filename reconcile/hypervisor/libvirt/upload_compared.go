@@ -48,6 +48,7 @@ func (h *host) UploadCompared(
 	if isCeph(pool) {
 		return h.uploadToCephCompared(ctx, action, pool, name, r, size, progress)
 	}
+	defer h.holdSubfolder(pool)()
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)

@@ -135,6 +135,7 @@ func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string)
 	if isCeph(pool) {
 		return h.getCephVolume(ctx, pool, name)
 	}
+	defer h.holdSubfolder(pool)()
 	text, err := h.readScannedVolume(ctx, pool, name)
 	if err == nil {
 		volume, err = storagexml.DecodeVolume(text)
@@ -183,6 +184,9 @@ func (h *host) readScannedVolume(ctx context.Context, pool hypervisor.Pool, name
 func (h *host) poolToCreateIn(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (golibvirt.StoragePool, error) {
+	if isSubfolder(pool) {
+		return h.subfolderToCreateIn(ctx, pool)
+	}
 	if spec.Unique {
 		if ref, err := h.findActivePool(ctx, path.Clean(pool.Path)); !reply.Is(err) && !isNotFound(err) {
 			return ref, err
@@ -208,6 +212,7 @@ func (h *host) CreateVolume(
 	if err := storagexml.CheckVolume(spec); err != nil {
 		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
+	defer h.holdSubfolder(pool)()
 	ref, err := h.poolToCreateIn(ctx, pool, spec)
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
@@ -236,8 +241,7 @@ func (h *host) CreateVolume(
 		return volume, h.failAs(action, hypervisor.ErrUnknown, "%v", err)
 	}
 	if permissions != nil {
-		doc, readErr := h.readPoolXML(ctx, ref)
-		volume.Exposed = readErr == nil && doc.Exposes(permissions)
+		volume.Exposed = h.exposes(ctx, ref, pool, permissions)
 	}
 	return volume, h.failChange(action, err)
 }
@@ -300,6 +304,7 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if isCeph(pool) {
 		return h.changeCeph(ctx, action, pool, func(v cephView) error { return v.deleteCephVolume(ctx, name) })
 	}
+	defer h.holdSubfolder(pool)()
 	ref, err := h.findFile(ctx, pool, name)
 	if err != nil {
 		return h.failRead(action, err)

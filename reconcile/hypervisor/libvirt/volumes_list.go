@@ -30,6 +30,7 @@ func (h *host) SelectVolumes(
 		return h.selectCephVolumes(ctx, pool, describe)
 	}
 	action := "list volumes of " + pool.Path
+	defer h.holdSubfolder(pool)()
 	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
 		return nil, h.failRead(action, err)

@@ -87,7 +87,7 @@ func (c *conn) PeekVolumes(
 
 // activate starts an inactive pool if it has files or was vouched for.
 func (p *pool) activate() error {
-	if p.Idle && len(p.volumes) == 0 && !p.vouched {
+	if p.Idle && len(p.volumes) == 0 && !p.hasSubfolders() && !p.vouched {
 		return fmt.Errorf("pool %s: %w: it is inactive and its folder empty, so something may have to be mounted there",
 			p.path, hypervisor.ErrState)
 	}

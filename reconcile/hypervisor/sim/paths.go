@@ -45,7 +45,7 @@ func (w *World) findFile(h *host, at string) file {
 	if p := h.pools[dir]; p != nil && p.volumes[name] != nil {
 		return file{p.volumes[name], p, name}
 	}
-	if p := w.shared[dir]; p != nil && p.volumes[name] != nil && !slices.Contains(h.Unmounted, dir) {
+	if p := w.shared[dir]; p != nil && p.volumes[name] != nil && !slices.Contains(h.Unmounted, p.top().path) {
 		return file{p.volumes[name], p, name}
 	}
 	return file{}
@@ -70,7 +70,7 @@ func (w *World) listAs(h *host, want hypervisor.Pool, p *pool) []hypervisor.Volu
 		return slices.DeleteFunc(p.list(), func(v hypervisor.Volume) bool { return isSnapshotPath(v.Path) })
 	}
 	if len(h.Links) == 0 {
-		return p.list()
+		return p.withSubfolders(want, p.list())
 	}
 	names := slices.Collect(maps.Keys(p.volumes))
 	for link := range h.Links {
@@ -85,7 +85,7 @@ func (w *World) listAs(h *host, want hypervisor.Pool, p *pool) []hypervisor.Volu
 			list = append(list, f.describeAs(want, name))
 		}
 	}
-	return list
+	return p.withSubfolders(want, list)
 }
 
 // Link makes a symbolic link on a host, to a file or a folder. Both paths are absolute.
@@ -139,4 +139,12 @@ func (t *txn) gatherFiles(h *host, from, to *pool) {
 		t.logVolume(from, name)
 	}
 	from.used = 0
+	for _, sub := range from.subfolders {
+		if sub.Made {
+			gathered := t.makeSubfolder(to, path.Base(sub.path))
+			t.gatherFiles(h, sub, gathered)
+			gathered.recountUsed()
+			t.setMade(sub, false)
+		}
+	}
 }

@@ -33,6 +33,7 @@ func (w *World) Wipe(name string) {
 				t.logVolume(p, file)
 			}
 			p.recountUsed()
+			t.setMade(p, false)
 		}
 		t.setCondition(h, Up)
 		t.logHost(h)

@@ -25,6 +25,9 @@ type pool struct {
 	change  groupChange
 
 	unlinked map[string]*volume // see World.DeleteFiles; it isn't journalled
+
+	parent     *pool   // of a subfolder
+	subfolders []*pool // also those that have been removed
 }
 
 // poolState is the journalled state of a pool, other than its volumes.
@@ -34,6 +37,7 @@ type poolState struct {
 	// Covers is set in a shared pool that is mounted over the local ones of its path; see World.ShareFolder.
 	Covers bool `json:"covers,omitempty"`
 	Hung   bool `json:"hung,omitempty"` // see World.SetCephHung
+	Made   bool `json:"made,omitempty"` // the subfolder exists
 }
 
 // volume is one file.
@@ -83,6 +87,7 @@ func (h *host) pool(at string) *pool {
 	if p == nil {
 		p = &pool{host: h.name, path: at, volumes: map[string]*volume{}}
 		h.pools[at] = p
+		p.linkSubfolder(h.pool)
 	}
 	return p
 }
@@ -93,6 +98,7 @@ func (w *World) sharedPool(at string) *pool {
 	if p == nil {
 		p = &pool{path: at, volumes: map[string]*volume{}}
 		w.shared[at] = p
+		p.linkSubfolder(w.sharedPool)
 	}
 	return p
 }
@@ -100,6 +106,9 @@ func (w *World) sharedPool(at string) *pool {
 // findPool returns a pool as the host sees it. A shared pool exists unless it was unmounted; a local one exists after
 // EnsurePool.
 func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
+	if parent, ok := want.Parent(); ok {
+		return w.findSubfolder(h, want, parent)
+	}
 	at := h.resolve(want.Path)
 	if p := w.shared[at]; p != nil && p.Covers {
 		want.Shared = true
@@ -155,6 +164,9 @@ func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor
 }
 
 func (h *host) ensurePool(t *txn, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	if parent, ok := want.Parent(); ok {
+		want = parent
+	}
 	if err := h.reachPool(h.resolve(want.Path)); err != nil {
 		return hypervisor.PoolInfo{}, err
 	}
@@ -251,7 +263,7 @@ func (c *conn) createVolume(
 	ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	return call(ctx, c, "CreateVolume", func(t *txn) (hypervisor.Volume, error) {
-		p, err := t.w.findPool(c.host, want)
+		p, err := t.poolToCreateIn(c.host, want)
 		if err != nil {
 			return hypervisor.Volume{}, err
 		}
@@ -337,6 +349,9 @@ func (t *txn) resize(f file, bytes int64) {
 // DeleteVolume removes the file even if a running domain uses it, as libvirt does. Of a link, it removes only the link.
 func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name string) error {
 	_, err := call(ctx, c, "DeleteVolume", func(t *txn) (none, error) {
+		if hypervisor.IsSubfolder(name) {
+			return none{}, t.removeSubfolder(c.host, want, name)
+		}
 		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err

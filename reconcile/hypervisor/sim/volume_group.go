@@ -19,11 +19,12 @@ func roundUp(bytes, unit int64) int64 { return max(1, (bytes+unit-1)/unit) * uni
 
 // availableBytes returns the room for new volumes. A logical volume takes all of its room at once.
 func (w *World) availableBytes(h *host, p *pool) int64 {
+	p = p.top()
 	if p.Full || p.host != "" && h.Full {
 		return 0
 	}
 	if p.kind() != spec.PoolLogical {
-		return max(0, w.capacity(h, p)-p.used)
+		return max(0, w.capacity(h, p)-p.usedWithSubfolders())
 	}
 	free := w.capacity(h, p)
 	for _, v := range p.volumes {
