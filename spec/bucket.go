@@ -19,7 +19,20 @@ type Bucket struct {
 	SecretKey Secret  `json:"secret_key,omitzero"`
 	Key       Address `json:"encrypt_with,omitempty"` // for the backups whose block names no BackupKey
 	Sharing   Sharing `json:"sharing,omitempty"`
+
+	Addressing Addressing `json:"addressing,omitempty"` // "" chooses by the endpoint
+	// TrustChecksums lets the service's own checksums stand in for reading each upload back.
+	TrustChecksums bool `json:"trust_checksums,omitempty"`
 }
+
+// Addressing says where a request names its bucket.
+type Addressing string
+
+// The styles of addressing.
+const (
+	PathAddressing    Addressing = "path"    // https://ENDPOINT/BUCKET/KEY
+	VirtualAddressing Addressing = "virtual" // https://BUCKET.ENDPOINT/KEY
+)
 
 // Head returns the bucket's address and name.
 func (b *Bucket) Head() Head { return Head{b.Address, b.Name} }

@@ -31,6 +31,16 @@ type BackupStore struct {
 	Key string `json:"key,omitempty"`
 	// Managed marks a copy that copy_to has made. It is deleted with its backup.
 	Managed bool `json:"managed,omitempty"`
+	// Dir is the subfolder of the store that has a backup's files, or "" for its top. It needs LevelDrift.
+	Dir string `json:"dir,omitempty"`
+}
+
+// Subpool returns the folder with a backup's files in the form of a pool, as which hosts reach it.
+func (s BackupStore) Subpool() Pool {
+	if s.Dir == "" {
+		return s.Pool
+	}
+	return Pool{Path: path.Join(s.Pool.Dir(), s.Dir), Shared: s.Pool.Shared}
 }
 
 // InPool reports whether the store is reached through a host.
@@ -44,7 +54,7 @@ func FolderStore(folder, tenant string) BackupStore {
 	return BackupStore{Folder: path.Clean(folder)}
 }
 
-// Same reports whether two stores hold the same files.
+// Same reports whether two stores hold the same files, in whichever subfolders.
 func (s BackupStore) Same(o BackupStore) bool {
 	return s.Folder == o.Folder && s.Bucket == o.Bucket &&
 		(!s.InPool() || PoolKey(s.Host, s.Pool) == PoolKey(o.Host, o.Pool))

@@ -75,7 +75,7 @@ func (b *Backup) Places() []BackupStore { return append([]BackupStore{b.Store}, 
 // StoreNear returns the store from which to read the backup: the wanted one if that has a copy.
 func (b *Backup) StoreNear(wanted BackupStore) BackupStore {
 	if at := slices.IndexFunc(b.Copies, wanted.Same); at >= 0 {
-		wanted.Key = b.Copies[at].Key
+		wanted.Key, wanted.Dir = b.Copies[at].Key, b.Copies[at].Dir
 		return wanted
 	}
 	return b.Store

@@ -80,6 +80,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			level = max(level, LevelDrift)
 		}
 	}
+	if slices.ContainsFunc(s.Buckets, func(b spec.Bucket) bool { return b.TrustChecksums || b.Addressing != "" }) {
+		level = max(level, LevelDrift)
+	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
 		if ops[i].Action == Stop && ops[i].Kind == Hard {

@@ -3,6 +3,7 @@ package lang
 import (
 	"crypto/x509"
 	"io/fs"
+	"net"
 	"net/url"
 	"regexp"
 	"strings"
@@ -53,6 +54,12 @@ var bucketTable = (&table[spec.Bucket]{
 					a.invalid("A region is a name such as \"eu-central-1\"; this is %q.", b.Region)
 				}
 			}),
+		enumField("addressing", []spec.Addressing{spec.PathAddressing, spec.VirtualAddressing}, nil,
+			func(b *spec.Bucket) *spec.Addressing { return &b.Addressing }).
+			withDefaultDoc(`"virtual" at AWS, Google and Alibaba, else "path"`).
+			withDoc("whether requests name the bucket in their path, or before the endpoint's host name"),
+		boolField("trust_checksums", func(b *spec.Bucket) *bool { return &b.TrustChecksums }).
+			withDefaultDoc("false").withDoc("lets the service's checksums stand in for downloading each upload again"),
 		textField("ca_cert", func(b *spec.Bucket) *string { return &b.CACert }).
 			withDefaultDoc("the system's").withDoc("the certificates of the authorities to trust, as PEM text").
 			withCheck(func(a *arg, b *spec.Bucket) {
@@ -94,6 +101,11 @@ func checkEndpoint(a *arg, b *spec.Bucket) {
 func (c *checker) checkBucket(b *spec.Bucket) {
 	if b.CACert != "" && strings.HasPrefix(b.Endpoint, "http:") {
 		c.fail("ca_cert", "No certificate to check", "An http endpoint has no certificate. Write https, or remove ca_cert.")
+	}
+	if u, err := url.Parse(b.Endpoint); err == nil && b.Addressing == spec.VirtualAddressing &&
+		net.ParseIP(u.Hostname()) != nil {
+		c.fail("addressing", "No host name for the bucket", "Virtual addressing puts the bucket before the endpoint's "+
+			"host name, and this endpoint is an IP address. Write a name, or remove addressing.")
 	}
 	c.checkCredential("access_key", &b.AccessKey)
 	c.checkCredential("secret_key", &b.SecretKey)

@@ -21,7 +21,7 @@ func CheckCephLogins(caller auth.Caller, st state.State, brought *spec.Spec) err
 	}
 	inForce := st.Whole()
 	for _, b := range brought.Buckets {
-		if was := inForce.BucketAt(b.URL()); was == nil || was.CACert != b.CACert {
+		if was := inForce.BucketAt(b.URL()); was == nil || was.CACert != b.CACert || was.Addressing != b.Addressing {
 			return &wire.Error{Code: wire.CodeForbidden, Message: string(b.Address) + " has an address that isn't in " +
 				"force: only an operator can make the server connect to it"}
 		}

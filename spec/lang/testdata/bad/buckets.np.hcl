@@ -29,3 +29,11 @@ backup {
   folder   = "near"
   bucket   = bucket.good
 }
+
+bucket "numeric" {
+  endpoint   = "https://192.0.2.1"
+  bucket     = "backups"
+  addressing = "virtual"
+  access_key = "id"
+  secret_key = "hush"
+}
