@@ -118,7 +118,8 @@ func TestBackupsInPoolsCountOnlyIfSeen(t *testing.T) {
 	rules := spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}
 	withRules(t, rules, func(l *lab) {
 		good, broken := l.backUpNow(), l.backUpNow()
-		l.must(l.openHost(1).DeleteVolume(l.t.Context(), hypervisor.Pool{Path: "/srv/vms"}, backup.FileOf(broken, 0)))
+		pool := hypervisor.Pool{Path: broken.Store.Subpool().Path}
+		l.must(l.openHost(1).DeleteVolume(l.t.Context(), pool, backup.FileOf(broken, 0)))
 		l.backUpNow()
 		l.wantKept(good, true)
 	})

@@ -174,6 +174,9 @@ var smallFile = regexp.MustCompile(`\.(label|ok|json|json\.age)$|-probe-`)
 // describeListedFile returns the kind of a file's pool and the file's role, such as "dir/root.qcow2".
 func describeListedFile(file string) string {
 	pool := path.Dir(file)
+	if hypervisor.IsSubfolder(path.Base(pool)) {
+		pool = path.Dir(pool)
+	}
 	for name, p := range routePools {
 		if p.Path == pool {
 			pool = name

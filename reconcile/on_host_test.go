@@ -62,7 +62,8 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 func TestChangedFileInAPoolDisplacesNoGoodOne(t *testing.T) {
 	withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}, func(l *lab) {
 		good, broken := l.backUpNow(), l.backUpNow()
-		h, pool, name := l.openHost(1), hypervisor.Pool{Path: "/srv/vms"}, backup.PlainFile(broken.ID, 0)
+		h, name := l.openHost(1), backup.PlainFile(broken.ID, 0)
+		pool := hypervisor.Pool{Path: broken.Store.Subpool().Path}
 		var file bytes.Buffer
 		l.must(h.DownloadVolume(l.t.Context(), pool, name, &file, nil))
 		file.Bytes()[700] ^= 1
@@ -79,7 +80,7 @@ func (l *lab) backupFilesInPools() (files []string) {
 		if !b.Store.InPool() {
 			continue
 		}
-		dir := l.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Pool.Dir() + "/"
+		dir := l.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Subpool().Dir() + "/"
 		suffix := map[bool]string{true: ".age"}[b.Store.Key != ""]
 		files = append(files, dir+"np-backup-"+id+".json"+suffix)
 		for n := range b.Disks {

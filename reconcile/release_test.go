@@ -75,7 +75,7 @@ func TestReleasedHostIsCleared(t *testing.T) {
 	}{
 		"nothing stays":  {func(*lab) {}, "", ""},
 		"a foreign file": {create("theirs.img", ""), ".img", ""},
-		"a backup":       {create("np-backup-1.img", ""), ".img", "`cd /srv/vms && rm np-backup-*`"},
+		"a backup":       {create("np-backup-1.img", ""), ".img", "`cd /srv/vms && rm -r np-backup-*`"},
 		"a foreign overlay": {create("theirs.img", debianFile+".qcow2"), ".img .ok .qcow2",
 			"still use. Only when all of those are deleted, run `cd /srv/vms && rm " + debianFile},
 		"a late deletion":             {fault(sim.Late, 1), ".ok", "rm np-image-*.ok"},

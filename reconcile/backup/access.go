@@ -35,25 +35,15 @@ func (a Access) OpenBucket(url string) (Store, error) {
 		return nil, fmt.Errorf("the credentials of %s: %w", at.Address, err)
 	}
 	bucket, err := s3.Open(at, access, secret)
-	return bucketStore{bucket}, err
+	return bucketStore{bucket, at.TrustChecksums}, err
 }
 
-type bucketStore struct{ *s3.Bucket }
-
-func (s bucketStore) Get(ctx context.Context, name string, w io.Writer) error {
-	exists, err := s.Bucket.Get(ctx, name, w)
-	if !exists {
-		return missing(name)
-	}
-	return err
-}
-
-func (s bucketStore) List(ctx context.Context) (map[string]int64, error) {
-	return s.Bucket.List(ctx, prefix)
-}
+// IgnoredChecksums is the waste of a bucket whose checksums are to be trusted, but can't be.
+const IgnoredChecksums = "the service doesn't refuse a wrong checksum, so uploads are downloaded again in spite of " +
+	"trust_checksums"
 
 // ProbeBucket writes, reads and deletes a small file. With an error backups would fail, and with waste they would only
-// take ever more room.
+// take ever more room, or more traffic than the block asks for.
 func (a Access) ProbeBucket(ctx context.Context, url string) (waste string, err error) {
 	const name = "np-doctor-probe"
 	s, err := a.OpenBucket(url)
@@ -78,6 +68,9 @@ func (a Access) ProbeBucket(ctx context.Context, url string) (waste string, err 
 			return "interrupted uploads can't be cleared away: " + err.Error(), nil
 		} else if n > 0 {
 			return fmt.Sprintf("uploads that have been unfinished for a week take room: %d", n), nil
+		}
+		if bucket.trustsChecksums && !bucket.ChecksUploads(ctx) {
+			return IgnoredChecksums, nil
 		}
 	}
 	return "", nil

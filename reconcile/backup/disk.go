@@ -56,6 +56,9 @@ func PutDisk(
 		return err
 	})
 	return func(ctx context.Context) error {
+		if s.ChecksUploads(ctx) {
+			return nil
+		}
 		return loadPacked(ctx, s, name, *d, crc32.NewIEEE(), written, io.Discard)
 	}, err
 }

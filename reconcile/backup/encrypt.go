@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"filippo.io/age"
 
@@ -121,9 +120,15 @@ func (s encryptedStore) List(ctx context.Context) (map[string]int64, error) {
 	return Decrypted(files), err
 }
 
-func (s encryptedStore) ModTime(ctx context.Context, name string) (time.Time, error) {
-	return s.files.ModTime(ctx, name+encrypted)
+func (s encryptedStore) Stat(ctx context.Context, names []string) (map[string]File, error) {
+	files, err := statAs(ctx, s.files, names, func(name string) string { return name + encrypted })
+	for name, f := range files {
+		files[name] = File{plainLength(f.Bytes), f.Modified}
+	}
+	return files, err
 }
+
+func (s encryptedStore) ChecksUploads(ctx context.Context) bool { return s.files.ChecksUploads(ctx) }
 
 func (s encryptedStore) Delete(ctx context.Context, name string) error {
 	return s.files.Delete(ctx, name+encrypted)
@@ -137,9 +142,14 @@ func Decrypted(files map[string]int64) map[string]int64 {
 	plain := map[string]int64{}
 	for name, length := range files {
 		if name, ok := strings.CutSuffix(name, encrypted); ok {
-			chunks := (length - ageHead + ageChunk + ageTag - 1) / (ageChunk + ageTag)
-			plain[name] = max(0, length-ageHead-chunks*ageTag)
+			plain[name] = plainLength(length)
 		}
 	}
 	return plain
+}
+
+// plainLength returns the length of the content of an encrypted file.
+func plainLength(length int64) int64 {
+	chunks := (length - ageHead + ageChunk + ageTag - 1) / (ageChunk + ageTag)
+	return max(0, length-ageHead-chunks*ageTag)
 }

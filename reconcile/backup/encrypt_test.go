@@ -46,6 +46,9 @@ func TestOnlyChangedFilesCountAsDamage(t *testing.T) {
 		name, data, read := fmt.Sprint(size), bytes.Repeat([]byte("x"), size), bytes.Buffer{}
 		err := store.Put(ctx, name, func(w io.Writer) error { _, err := w.Write(data); return err })
 		listed, _ := store.List(ctx)
+		if files, _ := store.Stat(ctx, []string{name, "none"}); len(files) != 1 || files[name].Bytes != int64(size) {
+			t.Errorf("%d bytes are described as %v", size, files)
+		}
 		if err = errors.Join(err, store.Get(ctx, name, &read)); err != nil || listed[name] != int64(size) ||
 			!bytes.Equal(read.Bytes(), data) {
 			t.Fatalf("%d bytes are listed as %d and read as %d: %v", size, listed[name], read.Len(), err)

@@ -110,12 +110,8 @@ func probe(dir, name string, readable map[access]bool) error {
 // checkReadable returns an error if the folder of a backup has none of its files, or this user can't read them.
 func (f Folders) checkReadable(b *state.Backup, readable map[access]bool) error {
 	dir, _, _ := f.locate(b.Store.Folder) // checkWritable has located it.
-	names := []string{manifestFile(b.ID)}
-	for n := range b.Disks {
-		names = append(names, FileOf(b, n))
-	}
-	for _, name := range names {
-		switch err := probe(dir, name+suffixOf(b.Store), readable); {
+	for _, name := range FilesOf(b) {
+		switch err := probe(dir, filepath.Join(b.Store.Dir, name+suffixOf(b.Store)), readable); {
 		case err == nil:
 			return nil
 		case errors.Is(err, fs.ErrPermission):

@@ -24,16 +24,25 @@ import (
 // ErrDamaged means that a file of a backup is missing or corrupt.
 var ErrDamaged = errors.New("damaged")
 
-// Store is a flat collection of files.
+// File describes a file of a store.
+type File struct {
+	Bytes    int64
+	Modified time.Time
+}
+
+// Store is a collection of files.
 type Store interface {
 	// Put creates a file from the output of write. Its name is never used again. It calls write once.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	// Get copies a file to w. It returns ErrDamaged if there is none.
 	Get(ctx context.Context, name string, w io.Writer) error
-	// List returns the lengths of the files by name.
+	// List returns the lengths of all files by name, and of those in subfolders as DIR/NAME. It costs as much as the
+	// store holds, so only a scan calls it.
 	List(ctx context.Context) (map[string]int64, error)
-	// ModTime returns when a file was last written.
-	ModTime(ctx context.Context, name string) (time.Time, error)
+	// Stat describes those of the named files that exist.
+	Stat(ctx context.Context, names []string) (map[string]File, error)
+	// ChecksUploads reports whether a successful Put proves that the store has the bytes that were written.
+	ChecksUploads(ctx context.Context) bool
 	// Delete removes a file if it exists.
 	Delete(ctx context.Context, name string) error
 }
@@ -104,6 +113,8 @@ func (s folderStore) Put(_ context.Context, name string, write func(io.Writer) e
 	}
 	shareWithGroup(f, 0o640)
 	if err = write(f); err == nil {
+		// Inspect compares the time with the controller's clock, and would read the file again if a NAS's were ahead.
+		_ = os.Chtimes(f.Name(), time.Time{}, time.Now())
 		err = durable.Install(f, path)
 	}
 	if err != nil {
@@ -126,24 +137,44 @@ func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
 	return err
 }
 
-func (s folderStore) List(context.Context) (map[string]int64, error) {
+func (s folderStore) List(ctx context.Context) (map[string]int64, error) {
 	entries, err := os.ReadDir(string(s))
 	sizes := map[string]int64{}
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
+		if e.IsDir() && hypervisor.IsSubfolder(e.Name()) {
+			if err := listSubfolder(ctx, folderStore(filepath.Join(string(s), e.Name())), e.Name(), sizes); err != nil {
+				return nil, err
+			}
+		} else if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
 			sizes[e.Name()] = info.Size()
 		}
 	}
 	return sizes, err
 }
 
-func (s folderStore) ModTime(_ context.Context, name string) (time.Time, error) {
-	info, err := os.Stat(filepath.Join(string(s), name))
-	if err != nil {
-		return time.Time{}, err
+// listSubfolder adds the files of a subfolder to a result of List.
+func listSubfolder(ctx context.Context, sub Store, dir string, sizes map[string]int64) error {
+	files, err := sub.List(ctx)
+	for name, length := range files {
+		sizes[path.Join(dir, name)] = length
 	}
-	return info.ModTime(), nil
+	return err
 }
+
+func (s folderStore) Stat(_ context.Context, names []string) (map[string]File, error) {
+	files := map[string]File{}
+	for _, name := range names {
+		switch info, err := os.Stat(filepath.Join(string(s), name)); {
+		case err == nil && info.Mode().IsRegular():
+			files[name] = File{info.Size(), info.ModTime()}
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+func (folderStore) ChecksUploads(context.Context) bool { return false }
 
 func (s folderStore) Delete(_ context.Context, name string) error {
 	for _, file := range []string{name, name + unfinished} {
@@ -156,7 +187,7 @@ func (s folderStore) Delete(_ context.Context, name string) error {
 
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }
 
-// InPool returns the store of a pool that is active on a host.
+// InPool returns the store of a pool that is active on a host, or of a subfolder of one.
 func InPool(h disk.Host, pool hypervisor.Pool) Store { return poolStore{h, pool} }
 
 type poolStore struct {
@@ -165,7 +196,7 @@ type poolStore struct {
 }
 
 func (s poolStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1}
+	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1, Unique: true}
 	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
 		return err
 	}
@@ -183,19 +214,40 @@ func (s poolStore) Get(ctx context.Context, name string, w io.Writer) error {
 }
 
 func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
-	volumes, err := s.host.ListVolumes(ctx, s.pool)
+	volumes, err := s.host.SelectVolumes(ctx, s.pool, func(name string) bool { return strings.HasPrefix(name, prefix) })
 	sizes := map[string]int64{}
 	for _, v := range volumes {
-		sizes[v.Name] = v.FileBytes
+		if v.Format != hypervisor.SubfolderFormat {
+			sizes[v.Name] = v.FileBytes
+		} else if hypervisor.IsSubfolder(v.Name) {
+			sub := InPool(s.host, hypervisor.Pool{Path: path.Join(s.pool.Path, v.Name), Shared: s.pool.Shared})
+			if err := listSubfolder(ctx, sub, v.Name, sizes); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return sizes, err
 }
 
-func (s poolStore) ModTime(ctx context.Context, name string) (time.Time, error) {
-	file := path.Join(s.pool.Path, name)
-	infos, err := s.host.StatFiles(ctx, []string{file})
-	return time.Unix(0, infos[file].Modified), err
+func (s poolStore) Stat(ctx context.Context, names []string) (map[string]File, error) {
+	paths := make([]string, len(names))
+	for i, name := range names {
+		paths[i] = path.Join(s.pool.Path, name)
+	}
+	infos, err := s.host.StatFiles(ctx, paths)
+	if err == nil && len(infos) == 0 { // After a reboot, the pool may have to be started to mount its storage.
+		if _, err = s.host.EnsurePool(ctx, s.pool); err == nil {
+			infos, err = s.host.StatFiles(ctx, paths)
+		}
+	}
+	files := make(map[string]File, len(infos))
+	for at, info := range infos {
+		files[path.Base(at)] = File{info.Bytes, time.Unix(0, info.Modified)}
+	}
+	return files, err
 }
+
+func (poolStore) ChecksUploads(context.Context) bool { return false }
 
 func (s poolStore) Delete(ctx context.Context, name string) error {
 	return disk.Delete(ctx, s.host, s.pool, name)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/backup"
 )
 
 // checkBuckets tries each bucket from this controller.
@@ -21,6 +22,9 @@ func (c *checker) checkBuckets(ctx context.Context) []planner.Check {
 		case err != nil:
 			check.Status, check.Detail = planner.CheckFailed, err.Error()
 			check.Fix = "every controller needs a route to the endpoint, and a key that may list, write and read"
+		case waste == backup.IgnoredChecksums:
+			check.Status, check.Detail = planner.CheckWarning, waste
+			check.Fix = "remove trust_checksums from its block, or use a service that verifies Content-MD5"
 		case waste != "":
 			check.Status, check.Detail = planner.CheckWarning, waste
 			check.Fix = "give the key that right, or the bucket a lifecycle rule that does the work"

@@ -61,8 +61,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err
 	}
-	store, err := r.openStore(ctx, r.backupStore(), true)
-	if err != nil {
+	if _, err := r.openStore(ctx, r.backupStore(), true); err != nil {
 		return err
 	}
 	if err := r.tender().CheckMounted(ctx, r.backupStore(), r.journal().Subject()); err != nil {
@@ -81,6 +80,10 @@ func backUp(ctx context.Context, r *Runner) error {
 	}
 	token := r.journal().Attempts()[len(r.journal().Attempts())-1]
 	b.ID = r.backupID(token)
+	store, parent, err := r.enterSubfolder(ctx, &b, parent)
+	if err != nil {
+		return err
+	}
 	m := backup.Manifest{Cluster: r.cluster, Fleet: r.fleet, Mode: r.env.Record.State().Mode}
 	if err := r.addFirmware(ctx, &m); err != nil {
 		return err
@@ -113,10 +116,12 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	}
 	r.dropMarks(ctx, failed)
 	for _, id := range failed {
-		err := r.tender().DeleteFiles(ctx, r.backupStore(), id, len(r.journal().Subject().BackedUpDisks()))
+		err := r.tender().DeleteFiles(ctx, r.journal().StoreOf(id), id, len(r.journal().Subject().BackedUpDisks()))
 		if err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
+			continue
 		}
+		r.tender().RemoveSubfolder(ctx, r.journal().StoreOf(id), r.journal().Subject().UUID, id)
 	}
 	return ctx.Err()
 }

@@ -25,19 +25,19 @@ func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write b
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-		return abortableStore{store, r.backupBandwidth}, nil
+		return abortableStore{backup.Within(store, where.Dir), r.backupBandwidth}, nil
 	}
 	if where.Folder != "" {
 		store, err := r.env.Backups.Open(where.Folder, write)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-		return store, nil
+		return backup.Within(store, where.Dir), nil
 	}
 	if where.Pool.Shared && r.inst != nil {
 		where.Host = r.inst.Host
 	}
-	pool := disk.HostPool(where.Pool)
+	pool := disk.HostPool(where.Subpool())
 	h, err := r.storageHostFor(ctx, where.Host, pool)
 	for i := 0; err != nil && pool.Shared && r.inst == nil && i < len(r.desired.Spec.Hosts); i++ {
 		where.Host = r.desired.Spec.Hosts[i].Address

@@ -103,7 +103,7 @@ func (r *Runner) streamDisks(
 		}
 	}
 	if _, known := rooms[r.journal().ScratchPool()]; b.Store.InPool() && !known {
-		rooms[r.journal().ScratchPool()], err = r.measureScratchRoom(ctx, h, r.journal().ScratchPool(), forBackup)
+		rooms[r.journal().ScratchPool()], err = r.measureScratchRoom(ctx, h, disk.HostPool(b.Store.Subpool()), forBackup)
 		if err != nil {
 			return err
 		}

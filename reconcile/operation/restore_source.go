@@ -135,7 +135,7 @@ func (r *Runner) backupSource(
 func filesOnHost(files []backupFile, near state.BackupStore, into disk.Ref) (all []transfer.File, _ transfer.Detour) {
 	for _, f := range files {
 		where, d := f.StoreNear(near), f.Disks[f.n]
-		at := disk.At(where.Host, where.Pool, backup.PlainFile(f.ID, f.n))
+		at := disk.At(where.Host, where.Subpool(), backup.PlainFile(f.ID, f.n))
 		if where.Pool.Shared {
 			at.Host = into.Host
 		}

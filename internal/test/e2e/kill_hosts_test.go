@@ -131,7 +131,13 @@ func (k *trial) stored() (all []hostFile) {
 	for i, dir := range []labtest.Dir{p.hosts[0].Local, p.hosts[1].Local, p.shared} {
 		names, _ := filepath.Glob(filepath.Join(dir.Outside, "*")) // The pattern is well-formed.
 		for _, name := range names {
-			all = append(all, hostFile{p.hosts[i%2].Name, path.Join(dir.Inside, filepath.Base(name))})
+			files, _ := filepath.Glob(filepath.Join(name, "np-backup-*")) // A subfolder of backups stands for its files.
+			if len(files) == 0 {
+				files = []string{name}
+			}
+			for _, file := range files {
+				all = append(all, hostFile{p.hosts[i%2].Name, dir.Inside + strings.TrimPrefix(file, dir.Outside)})
+			}
 		}
 	}
 	return all

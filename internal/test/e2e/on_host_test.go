@@ -79,7 +79,7 @@ func TestCopiesStayOnHosts(t *testing.T) {
 		qemu-img convert $0 first`)
 	f.runOffLink("snapshot", "-name", "first", db)
 	f.runOffLink("backup", db)
-	onDisk(db, `[ $(cat np-backup-*.qcow2 | wc -c) -lt 20000000 ]
+	onDisk(db, `[ $(cat np-backup-*/*.qcow2 | wc -c) -lt 20000000 ]
 		qemu-io -c "write -z -u 2M 1M" -c "write -s noise 200M 4M" $0; qemu-img convert $0 second`)
 	f.runOffLink("backup", db)
 	if got := f.kindsOfBackups(); !strings.HasSuffix(got, "incremental") {
@@ -117,7 +117,7 @@ instance "clone" {
 	left := map[string]string{"kvm1": "kvm2", "kvm2": "kvm1"}[f.instance(db).HostName]
 	f.lab.Exec(left, "sh", "-ec", decayOf, snapshot.Path)
 	refuses("has changed since", "restore", "-snapshot", "first", db)
-	f.lab.Exec(left, "sh", "-ec", decayOf, filepath.Dir(snapshot.Path)+"/np-backup-*.0.qcow2")
+	f.lab.Exec(left, "sh", "-ec", decayOf, filepath.Dir(snapshot.Path)+"/np-backup-*/*.0.qcow2")
 	refuses("another checksum", "restore", db)
 	refuses("another checksum", "backup", "-verify")
 	onDisk(db, `qemu-img compare $0 second`)

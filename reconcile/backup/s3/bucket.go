@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,21 +37,34 @@ type segment struct {
 	modified time.Time
 }
 
+// NoLimit lets Describe list any number of objects.
+const NoLimit = math.MaxInt
+
+// ErrTooMany means that a listing has passed its limit.
+var ErrTooMany = errors.New("too many objects")
+
 // listFiles returns the ordered segments of the files whose names begin with start. It never returns a part of them.
-func (b *Bucket) listFiles(ctx context.Context, start string) (map[string][]segment, error) {
+// With more objects than limit, it returns ErrTooMany.
+func (b *Bucket) listFiles(ctx context.Context, start string, limit int) (map[string][]segment, error) {
 	found := map[string]segment{}
-	options := minio.ListObjectsOptions{Prefix: b.prefix + start, MaxKeys: 1000, FetchOwner: new(false)}
+	options := minio.ListObjectsOptions{Prefix: b.prefix + start, Recursive: true, MaxKeys: 1000, FetchOwner: new(false)}
 	err := b.retry(ctx, "list it", func() error {
 		for o := range b.client.ListObjectsIter(ctx, b.name, options) {
 			if o.Err != nil {
 				return o.Err
 			}
 			found[o.Key] = segment{o.Key, o.Size, o.LastModified}
+			if len(found) > limit {
+				break
+			}
 		}
 		return ctx.Err() // The client ends a cancelled list as if it were complete.
 	})
 	if err != nil {
 		return nil, err
+	}
+	if len(found) > limit {
+		return nil, ErrTooMany
 	}
 	files := map[string][]segment{}
 	for _, key := range slices.Sorted(maps.Keys(found)) {
@@ -64,34 +78,44 @@ func (b *Bucket) listFiles(ctx context.Context, start string) (map[string][]segm
 
 // find returns the segments of a file, or fs.ErrNotExist. Only a list proves that: any proxy may answer with a 404.
 func (b *Bucket) find(ctx context.Context, name string) ([]segment, error) {
-	files, err := b.listFiles(ctx, name)
+	files, err := b.listFiles(ctx, name, NoLimit)
 	if err == nil && files[name] == nil {
 		err = fmt.Errorf("%s in bucket %s: %w", name, b.url, fs.ErrNotExist)
 	}
 	return files[name], err
 }
 
-// List returns the lengths of the files whose names begin with start.
+// List returns the lengths of the files whose names begin with start, also of those in folders that begin with it.
 func (b *Bucket) List(ctx context.Context, start string) (map[string]int64, error) {
-	files, err := b.listFiles(ctx, start)
+	files, err := b.Describe(ctx, start, NoLimit)
 	sizes := make(map[string]int64, len(files))
-	for name, segments := range files {
-		for _, s := range segments {
-			sizes[name] += s.size
-		}
+	for name, f := range files {
+		sizes[name] = f.Bytes
 	}
 	return sizes, err
 }
 
-// ModTime returns when a file was last written.
-func (b *Bucket) ModTime(ctx context.Context, name string) (last time.Time, err error) {
-	segments, err := b.find(ctx, name)
-	for _, s := range segments {
-		if s.modified.After(last) {
-			last = s.modified
+// File is the length of a file, and the time of its last write.
+type File struct {
+	Bytes    int64
+	Modified time.Time
+}
+
+// Describe returns the files whose names begin with start, or ErrTooMany if they have more objects than limit.
+func (b *Bucket) Describe(ctx context.Context, start string, limit int) (map[string]File, error) {
+	listed, err := b.listFiles(ctx, start, limit)
+	files := make(map[string]File, len(listed))
+	for name, segments := range listed {
+		var f File
+		for _, s := range segments {
+			f.Bytes += s.size
+			if s.modified.After(f.Modified) {
+				f.Modified = s.modified
+			}
 		}
+		files[name] = f
 	}
-	return last, err
+	return files, err
 }
 
 // Get copies a file to w, and reports false if it is known not to exist. A broken download goes on where it has ended.

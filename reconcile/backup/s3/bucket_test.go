@@ -41,7 +41,10 @@ func (p pipes) Accept() (net.Conn, error) {
 
 const content = "0123456789"
 
-// withServer runs a test in virtual time. The server lists one file, f, and leaves other requests to handle.
+const oldUpload = "<Upload><Key>KEY</Key><Initiated>1999-01-01T00:00:00Z</Initiated></Upload>"
+
+// withServer runs a test in virtual time. The server lists one file, f, and leaves other requests to handle. Like
+// MinIO, it lists unfinished uploads only without a prefix.
 func withServer(t *testing.T, handle http.HandlerFunc, test func(*testing.T, *Bucket)) {
 	synctest.Test(t, func(t *testing.T) {
 		listener := make(pipes)
@@ -49,6 +52,8 @@ func withServer(t *testing.T, handle http.HandlerFunc, test func(*testing.T, *Bu
 			switch w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat)); {
 			case r.URL.Query().Has("list-type"):
 				fmt.Fprint(w, "<ListBucketResult><Contents><Key>f</Key><Size>10</Size></Contents></ListBucketResult>")
+			case r.URL.Query().Has("uploads") && r.Method == http.MethodGet && r.URL.Query().Get("prefix") == "":
+				fmt.Fprint(w, "<Result>"+strings.ReplaceAll(oldUpload, "KEY", "f")+oldUpload+"</Result>")
 			case r.URL.Query().Has("uploads"):
 				fmt.Fprint(w, "<Result><UploadId>1</UploadId></Result>")
 			default:
@@ -149,4 +154,26 @@ func TestDeniedDeletionFailsWhileTheFileIsThere(t *testing.T) {
 			}
 			must(t, b.Delete(t.Context(), "expired"))
 		})
+}
+
+func TestUnfinishedUploadsAreFoundWithoutAPrefix(t *testing.T) {
+	withServer(t, http.NotFound, func(t *testing.T, b *Bucket) {
+		if n, err := b.CountUnfinished(t.Context(), "f", time.Now()); n != 1 || err != nil {
+			t.Errorf("%d are found: %v", n, err)
+		}
+	})
+}
+
+func TestAddressing(t *testing.T) {
+	for style, want := range map[spec.Addressing]string{
+		"": "s3.example.com/test/f", spec.PathAddressing: "s3.example.com/test/f",
+		spec.VirtualAddressing: "test.s3.example.com/f",
+	} {
+		b, err := Open(&spec.Bucket{Endpoint: "https://s3.example.com", Bucket: "test", Addressing: style}, "a", "b")
+		must(t, err)
+		u, err := b.client.PresignedGetObject(t.Context(), b.name, "f", time.Hour, nil) // It sends no request.
+		if must(t, err); u.Host+u.Path != want {
+			t.Errorf("%q leads to %s", style, u)
+		}
+	}
 }

@@ -29,11 +29,12 @@ const (
 	patience, firstPatience = 15 * time.Minute, 3 * time.Second
 )
 
-// Bucket is a flat collection of files below a prefix.
+// Bucket is a collection of files below a prefix.
 type Bucket struct {
 	client            *minio.Core
 	url, name, prefix string
-	answers           atomic.Bool // the last call has succeeded
+	answers           atomic.Bool          // the last call has succeeded
+	refuses           atomic.Pointer[bool] // see RefusesWrongChecksums
 
 	// Tests replace these.
 	partBytes, segmentParts int
@@ -68,12 +69,23 @@ func Open(at *spec.Bucket, accessKey, secretKey string) (*Bucket, error) {
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Secure: endpoint.Scheme != "http",
 		Region: cmp.Or(at.Region, s3utils.GetRegionFromURL(*endpoint), "us-east-1"), Transport: transport, MaxRetries: 1,
+		BucketLookup: lookupFor(at.Addressing),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bucket %s: %w", b.url, err)
 	}
 	b.client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.")) // Otherwise it prefers another host.
 	return b, nil
+}
+
+func lookupFor(style spec.Addressing) minio.BucketLookupType {
+	switch style {
+	case spec.PathAddressing:
+		return minio.BucketLookupPath
+	case spec.VirtualAddressing:
+		return minio.BucketLookupDNS
+	}
+	return minio.BucketLookupAuto
 }
 
 // watchedConn fails once it has stalled in both directions.
@@ -136,6 +148,8 @@ func remedy(err error) string {
 		return ": create the bucket, or correct its block"
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion":
 		return ": correct region and endpoint in its block"
+	case "PathStyleDomainForbidden", "VirtualHostDomainRequired", "SecondLevelDomainForbidden":
+		return `: write addressing = "virtual" in its block`
 	case "RequestTimeTooSkewed":
 		return ": set the controller's clock"
 	}

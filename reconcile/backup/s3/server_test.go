@@ -109,6 +109,14 @@ func TestRealServer(t *testing.T) {
 			t.Errorf("%d files and %d uploads are left", files, uploads)
 		}
 	})
+	t.Run("wrong checksums", func(t *testing.T) {
+		if refuses, err := b.RefusesWrongChecksums(ctx); !refuses || err != nil {
+			t.Errorf("they aren't refused: %v", err)
+		}
+		if files, uploads := count(); files+uploads > 0 {
+			t.Errorf("%d files and %d uploads are left", files, uploads)
+		}
+	})
 	t.Run("refusals", func(t *testing.T) {
 		untrusted, other := at, at
 		untrusted.CACert, other.Bucket = "", "other"
@@ -136,7 +144,7 @@ func TestRealServer(t *testing.T) {
 		for n := range 1005 {
 			must(t, b.Put(ctx, fmt.Sprint("p", n), writing(nil)))
 		}
-		if files, _ := count(); files != 1005 || link.pages.Load() == 0 {
+		if files, _ := count(); files != 1006 || link.pages.Load() == 0 {
 			t.Errorf("%d files are listed, with %d further pages", files, link.pages.Load())
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -69,7 +70,7 @@ func (u *upload) write(ctx context.Context, p []byte) (done int, err error) {
 	return done, context.Cause(ctx)
 }
 
-// contentMD5 returns the checksum that every server verifies, and that a bucket with object lock demands.
+// contentMD5 returns the checksum that most servers verify, and that a bucket with object lock demands.
 func contentMD5(data []byte) string {
 	sum := md5.Sum(data)
 	return base64.StdEncoding.EncodeToString(sum[:])
@@ -159,8 +160,11 @@ func (b *Bucket) abortUploads(ctx context.Context, key string) error {
 func (b *Bucket) CountUnfinished(ctx context.Context, start string, before time.Time) (n int, err error) {
 	err = b.retry(ctx, "list unfinished uploads", func() error {
 		page, err := b.client.ListMultipartUploads(ctx, b.name, b.prefix+start, "", "", "", 1000)
+		if err == nil && len(page.Uploads) == 0 { // MinIO takes a prefix for a whole key. A policy may deny this call.
+			page, _ = b.client.ListMultipartUploads(ctx, b.name, "", "", "", "", 1000)
+		}
 		for _, u := range page.Uploads {
-			if !u.Initiated.IsZero() && u.Initiated.Before(before) {
+			if strings.HasPrefix(u.Key, b.prefix+start) && !u.Initiated.IsZero() && u.Initiated.Before(before) {
 				n++
 			}
 		}

@@ -4,82 +4,148 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 )
 
-// listing is an open store with the lengths of its files, or the error of opening or listing the store.
+// listing is an open store with the files that one guest's backups have there, or the error of looking for them.
 type listing struct {
 	store backup.Store
-	files map[string]int64
+	stats map[string]backup.File
+	files map[string]int64 // their lengths
 	err   error
+	// soundAt has an entry for each backup that was looked for: a time after its manifest was read, which is that of
+	// the next backup. For the newest it is zero.
+	soundAt map[string]time.Time
 }
 
-// Inspector looks at the files of backups, and lists each store only once.
+// listingKey identifies a listing.
+type listingKey struct {
+	where state.BackupStore
+	uuid  string
+}
+
+// Inspector looks at the files of backups. It asks a store once for those of all backups of a guest, and for no others.
 type Inspector struct {
 	*Tender
-	listings map[state.BackupStore]listing
+	listings map[listingKey]listing
 }
 
-// NewInspector returns an Inspector that has listed no store yet.
-func (t *Tender) NewInspector() Inspector { return Inspector{t, map[state.BackupStore]listing{}} }
+// NewInspector returns an Inspector that has looked at no store yet.
+func (t *Tender) NewInspector() Inspector { return Inspector{t, map[listingKey]listing{}} }
 
-func (i Inspector) list(ctx context.Context, where state.BackupStore) listing {
-	l, known := i.listings[where]
+// keyOf leaves out of a store what doesn't change the files that it shows.
+func keyOf(where state.BackupStore, uuid string) listingKey {
+	if where.Pool.Shared {
+		where.Host = ""
+	}
+	where.Managed = false
+	return listingKey{where, uuid}
+}
+
+// list returns a listing that covers the files of b in one of its stores.
+func (i Inspector) list(ctx context.Context, where state.BackupStore, b *state.Backup) listing {
+	key := keyOf(where, b.UUID)
+	l, known := i.listings[key]
 	if !known {
-		l.store, l.err = i.Stores.Open(ctx, where, false)
-		if l.err == nil {
-			l.files, l.err = l.store.List(ctx)
+		isThere := func(place state.BackupStore) bool { return keyOf(place, b.UUID) == key }
+		var there []*state.Backup
+		for _, other := range i.Record.State().BackupsOf(b.UUID) {
+			if slices.ContainsFunc(other.Places(), isThere) {
+				there = append(there, other)
+			}
 		}
-		i.listings[where] = l
+		l = i.lookFor(ctx, where, there...)
+		i.listings[key] = l
+	}
+	if _, covered := l.soundAt[b.ID]; !covered { // It is another fleet's, or newer than the listing.
+		return i.lookFor(ctx, where, b)
+	}
+	return l
+}
+
+// lookFor asks a store for the files of backups, which are the newest first.
+func (t *Tender) lookFor(ctx context.Context, where state.BackupStore, backups ...*state.Backup) listing {
+	l := listing{soundAt: map[string]time.Time{}}
+	var names []string
+	var next time.Time
+	for _, b := range backups {
+		names, l.soundAt[b.ID] = append(names, backup.FilesOf(b)...), next
+		next = b.At
+	}
+	if len(names) == 0 {
+		return l
+	}
+	l.store, l.err = t.Stores.Open(ctx, where, false)
+	if l.err == nil {
+		l.stats, l.err = l.store.Stat(ctx, names)
+		l.files = backup.Lengths(l.stats)
 	}
 	return l
 }
 
 // FindFlaw returns why a backup can't be relied on, or "". It records damage, unless the store can't be read or has no
-// file of the backup, because such a store may only be unmounted.
+// file of the backup, because such a store may only be unmounted. Of the manifests, it reads only the guest's newest
+// and those that have changed, so a long chain costs no more reads than a short one.
 func (i Inspector) FindFlaw(ctx context.Context, b *state.Backup) (string, error) {
-	l := i.list(ctx, b.Store)
+	l := i.list(ctx, b.Store, b)
+	return i.findFlaw(ctx, l, b, l.soundAt[b.ID])
+}
+
+// findFlaw is FindFlaw, which reads the manifest if it was written after soundAt.
+func (t *Tender) findFlaw(ctx context.Context, l listing, b *state.Backup, soundAt time.Time) (string, error) {
 	flaw, verified := l.err, false
 	if flaw == nil && !backup.HasAny(l.files, b) {
 		flaw = fmt.Errorf("it is not in %s", b.Store)
 	}
 	if flaw == nil {
-		verified, flaw = backup.Inspect(ctx, l.store, l.files, b)
+		verified, flaw = backup.Inspect(ctx, l.store, l.stats, b, soundAt)
 	}
 	if errors.Is(flaw, backup.ErrDamaged) || flaw == nil && verified {
-		if err := i.NoteDamage(ctx, b.ID, flaw); err != nil {
+		if err := t.NoteDamage(ctx, b.ID, flaw); err != nil {
 			return "", err
 		}
 	}
 	if flaw == nil || ctx.Err() != nil {
 		return "", ctx.Err()
 	}
-	i.Supervisor.Warn(fmt.Sprintf("the backup %s doesn't count: %s", b.ID, flaw))
+	t.Supervisor.Warn(fmt.Sprintf("the backup %s doesn't count: %s", b.ID, flaw))
 	return flaw.Error(), nil
 }
 
 // CheckMounted fails if a store lacks the newest backup that the record has there, as an empty mount point does. It
 // looks for a backup of the subject, or else of the subject's stack. A damaged backup proves nothing.
 func (t *Tender) CheckMounted(ctx context.Context, where state.BackupStore, subject *state.Instance) error {
-	var newest *state.Backup
-	for _, b := range t.Record.State().Backups.All() {
-		switch own := b.UUID == subject.UUID; {
-		case !b.Store.Same(where) || b.Instance.Tenant() != subject.Address.Tenant():
-		case newest == nil, own && newest.UUID != subject.UUID,
-			own == (newest.UUID == subject.UUID) && b.At.After(newest.At):
-			newest = b
-		}
-	}
+	newest := newestIn(t.Record.State(), where, subject)
 	if newest == nil || newest.Damage != "" {
 		return nil
 	}
-	if l := t.NewInspector().list(ctx, newest.Store); l.err != nil || backup.HasAny(l.files, newest) {
+	if l := t.lookFor(ctx, newest.Store, newest); l.err != nil || backup.HasAny(l.files, newest) {
 		return l.err
 	}
 	return fmt.Errorf("%w: %w", t.ErrInvalid, backup.Unmounted(newest))
+}
+
+// newestIn returns the subject's newest backup in a store, or else that of its stack, or nil.
+func newestIn(st state.State, where state.BackupStore, subject *state.Instance) (newest *state.Backup) {
+	isThere := func(b *state.Backup) bool {
+		return b.Store.Same(where) && b.Instance.Tenant() == subject.Address.Tenant()
+	}
+	for _, b := range st.BackupsOf(subject.UUID) {
+		if isThere(b) {
+			return b
+		}
+	}
+	for _, b := range st.Backups.All() {
+		if isThere(b) && (newest == nil || b.At.After(newest.At)) {
+			newest = b
+		}
+	}
+	return newest
 }
 
 // NoteDamage records the result of reading a backup: nil, or a backup.ErrDamaged. It returns any other readErr

@@ -45,7 +45,7 @@ func (t *Tender) forgetLostCopies(ctx context.Context, uuid string) error {
 	inspector := t.NewInspector()
 	for _, b := range t.Record.State().BackupsOf(uuid) {
 		if at := slices.IndexFunc(b.Copies, t.CopyTo.Same); at >= 0 {
-			l := inspector.list(ctx, b.Copies[at])
+			l := inspector.list(ctx, b.Copies[at], b)
 			if l.err == nil && !backup.IsListed(l.files, b) {
 				t.Supervisor.Warn(fmt.Sprintf("the copy of %s in %s has lost files", b.ID, b.Copies[at]))
 				l.err = t.replaceCopy(ctx, b.ID, b.Copies[at])
@@ -137,7 +137,7 @@ func (t *Tender) deleteCopies(ctx context.Context, b *state.Backup) error {
 		}
 		if t.hasLeftSpec(where) {
 			t.Supervisor.Warn(fmt.Sprintf("the copy of %s stays in %s, which is not in the spec", b.ID, where))
-		} else if err := t.DeleteFiles(ctx, where, b.ID, len(b.Disks)); err != nil {
+		} else if err := t.deleteRecorded(ctx, where, b); err != nil {
 			return err
 		}
 		if err := t.replaceCopy(ctx, b.ID, where); err != nil {

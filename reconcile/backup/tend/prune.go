@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -19,9 +20,9 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 		return nil
 	}
 	old, inspector := st.Prunable(made, rules), t.NewInspector()
+	all := st.BackupsOf(made.UUID)
 	for inspected := map[string]bool{}; len(old) > 0; {
 		// A backup displaces another only once its files have been seen. A broken one makes the rules keep others.
-		all := st.BackupsOf(made.UUID)
 		at := slices.IndexFunc(all, func(b *state.Backup) bool {
 			return !inspected[b.ID] && b.Damage == "" && b.CompetesWith(made) && !slices.Contains(old, b)
 		})
@@ -29,14 +30,14 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 			break
 		}
 		b := *all[at]
-		flaw, err := inspector.FindFlaw(ctx, all[at])
+		flaw, err := t.findFlaw(ctx, inspector.list(ctx, b.Store, &b), &b, time.Time{}) // It reads every manifest.
 		if err != nil {
 			return err
 		}
 		inspected[b.ID], b.Damage = true, flaw
 		if flaw != "" {
 			st.Backups = st.Backups.With(b.ID, &b) // This changes only the local copy of the record.
-			old = st.Prunable(made, rules)
+			all, old = st.BackupsOf(made.UUID), st.Prunable(made, rules)
 		}
 	}
 	for _, b := range old {
@@ -57,7 +58,7 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 // store may be unmounted, unless an earlier call has begun to delete them.
 func (t *Tender) pruneFiles(ctx context.Context, b *state.Backup) error {
 	if !t.Record.IsPruning(b.ID) {
-		l := t.NewInspector().list(ctx, b.Store)
+		l := t.lookFor(ctx, b.Store, b)
 		if l.err != nil {
 			return l.err
 		}
@@ -72,7 +73,7 @@ func (t *Tender) pruneFiles(ctx context.Context, b *state.Backup) error {
 	if err := t.deleteCopies(ctx, b); err != nil {
 		return err
 	}
-	return t.DeleteFiles(ctx, b.Store, b.ID, len(b.Disks))
+	return t.deleteRecorded(ctx, b.Store, b)
 }
 
 // Discard deletes and forgets the backups with these IDs, the newest first. A backup of another fleet, or in a store
@@ -89,7 +90,7 @@ func (t *Tender) Discard(ctx context.Context, ids []string) error {
 			return err
 		} else if t.hasLeftSpec(b.Store) {
 			t.Supervisor.Warn(fmt.Sprintf("the files of %s stay in %s, which is not in the spec", b.ID, b.Store))
-		} else if err := t.DeleteFiles(ctx, b.Store, b.ID, len(b.Disks)); err != nil {
+		} else if err := t.deleteRecorded(ctx, b.Store, b); err != nil {
 			return err
 		}
 		if err := t.Record.CommitBackups(ctx, &state.BackupNews{Drop: []string{b.ID}}); err != nil {
@@ -112,14 +113,58 @@ func Lookup(st state.State, ids []string) (all []*state.Backup) {
 
 // DeleteFiles removes from one store the files of a backup with that many disks. The backup may be incomplete.
 func (t *Tender) DeleteFiles(ctx context.Context, where state.BackupStore, id string, disks int) error {
-	store, err := t.Stores.Open(ctx, where, false)
+	store, err := t.openToDelete(ctx, where)
 	if err != nil {
 		return err
 	}
-	if err := t.Record.CheckLeader(); err != nil {
+	return backup.Delete(ctx, store, id, disks)
+}
+
+func (t *Tender) openToDelete(ctx context.Context, where state.BackupStore) (backup.Store, error) {
+	store, err := t.Stores.Open(ctx, where, false)
+	if err != nil {
+		return nil, err
+	}
+	return store, t.Record.CheckLeader()
+}
+
+// deleteRecorded removes a recorded backup from one of its stores, and its subfolder if it was the last there.
+func (t *Tender) deleteRecorded(ctx context.Context, where state.BackupStore, b *state.Backup) error {
+	store, err := t.openToDelete(ctx, where)
+	if err != nil {
 		return err
 	}
-	return backup.Delete(ctx, store, id, disks)
+	if b.IsPlain() { // It has no other files, and a host scans its pool for each name that doesn't exist.
+		for _, name := range backup.FilesOf(b) {
+			if err := store.Delete(ctx, name); err != nil {
+				return err
+			}
+		}
+	} else if err := backup.Delete(ctx, store, b.ID, len(b.Disks)); err != nil {
+		return err
+	}
+	t.RemoveSubfolder(ctx, where, b.UUID, b.ID)
+	return nil
+}
+
+// RemoveSubfolder removes the subfolder of a deleted backup, unless its guest has another there. A subfolder that holds
+// any file stays.
+func (t *Tender) RemoveSubfolder(ctx context.Context, where state.BackupStore, uuid, id string) {
+	dir := where.Dir
+	isThere := func(place state.BackupStore) bool { return place.Same(where) && place.Dir == dir }
+	if dir == "" || slices.ContainsFunc(t.Record.State().BackupsOf(uuid), func(b *state.Backup) bool {
+		return b.ID != id && slices.ContainsFunc(b.Places(), isThere)
+	}) {
+		return
+	}
+	where.Dir, where.Key = "", ""
+	top, err := t.openToDelete(ctx, where)
+	if err == nil {
+		err = top.Delete(ctx, dir)
+	}
+	if err != nil {
+		t.Log.Warn("a subfolder without backups stays", "store", where.String(), "subfolder", dir, "error", err)
+	}
 }
 
 // hasLeftSpec reports whether the bucket or the host of a store has no block any more.

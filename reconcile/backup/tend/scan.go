@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -14,11 +15,14 @@ import (
 // scanner holds the state of one call of Scan.
 type scanner struct {
 	Inspector
-	raw       listing          // the scanned store, with its files as they are
-	decrypted map[string]int64 // the names and lengths that its encrypted files have once they are decrypted
-	locked    []string         // the IDs of the backups that no key opens
+	folders map[string]map[string]int64 // the files as they are, by subfolder
+	locked  []string                    // the IDs of the backups that no key opens
 
-	// These are the scanned store as seen with the key of the backup that is being judged.
+	// These are the subfolder of the backup that is being judged.
+	raw       listing          // with its files as they are
+	decrypted map[string]int64 // the names and lengths that its encrypted files have once they are decrypted
+
+	// These are that subfolder as seen with the backup's key.
 	where state.BackupStore
 	store backup.Store
 	files map[string]int64
@@ -28,12 +32,11 @@ type scanner struct {
 func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 	st := t.Record.State() // A backup that is made after the listing must not count as missing.
 	s := &scanner{Inspector: t.NewInspector(), where: where}
-	s.raw = s.list(ctx, where)
-	if s.raw.err != nil {
-		return s.raw.err
+	dirs, err := s.listAll(ctx)
+	if err != nil {
+		return err
 	}
-	s.decrypted = backup.Decrypted(s.raw.files)
-	ids := append(backup.IDs(s.raw.files), backup.IDs(s.decrypted)...)
+	ids := slices.Collect(maps.Keys(dirs))
 	found := len(ids)
 	if found == 0 {
 		return fmt.Errorf("%w: there are no backups in %s", t.ErrInvalid, s.where)
@@ -46,6 +49,9 @@ func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		known, _ := t.Record.State().Backups.Get(id)
+		if err := s.enter(ctx, dirs[id], known); err != nil {
+			return err
+		}
 		b, err := s.judge(ctx, id, known)
 		if now, _ := t.Record.State().Backups.Get(id); err == nil && b != nil && (known == nil || now != nil) &&
 			!reflect.DeepEqual(b, known) {
@@ -67,14 +73,57 @@ func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 	return nil
 }
 
-// chooseKey sets where, store and files for the key that a backup has in the scanned store. known may be nil.
-func (s *scanner) chooseKey(ctx context.Context, id string, known *state.Backup) (err error) {
-	var recorded state.BackupStore
-	if known != nil {
-		if at := slices.IndexFunc(known.Places(), s.where.Same); at >= 0 {
-			recorded = known.Places()[at]
+// listAll lists the store, and returns for each ID the subfolders that have its manifest, in order. The top is "".
+func (s *scanner) listAll(ctx context.Context) (dirs map[string][]string, err error) {
+	store, err := s.Stores.Open(ctx, s.where, false)
+	if err != nil {
+		return nil, err
+	}
+	files, err := store.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.folders, dirs = backup.BySubfolder(files), map[string][]string{}
+	for _, dir := range slices.Sorted(maps.Keys(s.folders)) {
+		if dir != "" && s.Record.State().Level < state.LevelDrift {
+			s.Supervisor.Warn("subfolders are left out: upgrade all members of the cluster, and scan again")
+			break
+		}
+		for _, id := range append(backup.IDs(s.folders[dir]), backup.IDs(backup.Decrypted(s.folders[dir]))...) {
+			dirs[id] = append(dirs[id], dir)
 		}
 	}
+	return dirs, nil
+}
+
+// placeOf returns what the record says about a backup in the scanned store, or the zero value. known may be nil.
+func (s *scanner) placeOf(known *state.Backup) state.BackupStore {
+	if known != nil {
+		if at := slices.IndexFunc(known.Places(), s.where.Same); at >= 0 {
+			return known.Places()[at]
+		}
+	}
+	return state.BackupStore{}
+}
+
+// enter sets raw and decrypted for a backup. It prefers the recorded subfolder among those that have the manifest.
+func (s *scanner) enter(ctx context.Context, dirs []string, known *state.Backup) (err error) {
+	dir := s.placeOf(known).Dir
+	if len(dirs) > 0 && !slices.Contains(dirs, dir) {
+		dir = dirs[0]
+	}
+	if s.raw.store != nil && dir == s.where.Dir {
+		return nil
+	}
+	s.where.Dir, s.where.Key = dir, ""
+	s.raw.files, s.decrypted = s.folders[dir], backup.Decrypted(s.folders[dir])
+	s.raw.store, err = s.Stores.Open(ctx, s.where, false)
+	return err
+}
+
+// chooseKey sets where, store and files for the key that a backup has in the scanned store. known may be nil.
+func (s *scanner) chooseKey(ctx context.Context, id string, known *state.Backup) (err error) {
+	recorded := s.placeOf(known)
 	access, isPlain := s.Stores.Access(), backup.HasManifest(s.raw.files, id)
 	s.where.Key, s.where.Managed = recorded.Key, recorded.Managed
 	switch {
@@ -101,8 +150,8 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 	} else if err != nil && !errors.Is(err, backup.ErrDamaged) {
 		return nil, err
 	}
-	if known != nil && known.Store.Same(s.where) && known.Store.Key == s.where.Key && !known.Pinned &&
-		known.Damage == "" && backup.IsListed(s.files, known) {
+	if known != nil && known.Store.Same(s.where) && known.Store.Key == s.where.Key &&
+		known.Store.Dir == s.where.Dir && !known.Pinned && known.Damage == "" && backup.IsListed(s.files, known) {
 		return known, nil
 	}
 	m, err := backup.ReadManifest(ctx, s.store, id)
@@ -126,11 +175,11 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 	switch {
 	case !backup.IsListed(s.files, &b):
 		return s.withDamage(b, "one of its files is missing or has another length"), nil
-	case !b.Store.Same(s.where) && b.Damage == "" && backup.IsListed(s.list(ctx, b.Store).files, &b):
+	case !b.Store.Same(s.where) && b.Damage == "" && backup.IsListed(s.list(ctx, b.Store, &b).files, &b):
 		// The backup is still in its recorded store. Both stores may be one folder under two names.
 		if at := slices.IndexFunc(b.Copies, s.where.Same); at >= 0 {
 			b.Copies = slices.Clone(b.Copies)
-			b.Copies[at].Key = s.where.Key
+			b.Copies[at].Key, b.Copies[at].Dir = s.where.Key, s.where.Dir
 		} else if s.Record.State().Level >= state.LevelIdentity {
 			b.Copies = append(slices.Clip(b.Copies), s.where)
 		}
@@ -138,7 +187,7 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 	case !b.Store.Same(s.where):
 		b.Store, b.Copies = s.where, slices.DeleteFunc(slices.Clone(b.Copies), s.where.Same)
 	}
-	b.Store.Key = s.where.Key
+	b.Store.Key, b.Store.Dir = s.where.Key, s.where.Dir
 	if b.Damage != "" { // The files may have been mended, which their lengths don't show.
 		if err = backup.Verify(ctx, s.store, &b); errors.Is(err, backup.ErrDamaged) && ctx.Err() == nil {
 			return s.withDamage(b, describeDamage(err)), nil

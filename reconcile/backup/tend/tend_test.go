@@ -94,7 +94,8 @@ func (s *site) Open(_ context.Context, where state.BackupStore, write bool) (bac
 	if where.Bucket != "" {
 		return s.Access().OpenBucket(where.Bucket)
 	}
-	return s.folders.Open(where.Folder, write)
+	store, err := s.folders.Open(where.Folder, write)
+	return backup.Within(store, where.Dir), err
 }
 
 func (s *site) must(err error) {

@@ -46,7 +46,7 @@ func (v *verifier) verifyIn(ctx context.Context, b *state.Backup, where state.Ba
 	if err := v.Supervisor.Announce("verifying " + b.ID); err != nil {
 		return err
 	}
-	l, isCopy := v.list(ctx, where), where != b.Store
+	l, isCopy := v.list(ctx, where, b), where != b.Store
 	err := l.err
 	if err == nil && isCopy && where.Bucket == "" && !backup.HasAny(l.files, b) {
 		err = errors.New("none of its files is there: mount that place, or scan it to forget the copy")

@@ -76,5 +76,8 @@ func removal(dir string, names []string) string {
 	case spec.PoolLogical:
 		return fmt.Sprintf("for i in %s; do lvremove %s/$i; done", list, advise.Quote(path.Base(dir)))
 	}
+	if list == backup.pattern { // It matches subfolders too.
+		list = "-r " + list
+	}
 	return fmt.Sprintf("cd %s && rm %s", advise.Quote(dir), list)
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -84,7 +83,7 @@ func (j Journal) unpackedFiles() (files []File) {
 			continue
 		}
 		for n := range j.Subject().BackedUpDisks() {
-			files = append(files, scratchFile(disk.Named(j.Instance.Host, j.ScratchPool(), backup.PlainFile(id, n))))
+			files = append(files, scratchFile(j.PlainRef(id, n)))
 		}
 	}
 	return files

@@ -1,0 +1,102 @@
+package reconcile_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// wantAtTop fails unless the top of the first host's pool has that many files of backups, and that many subfolders.
+func (l *lab) wantAtTop(files, subfolders int) {
+	l.t.Helper()
+	volumes, err := l.openHost(1).ListVolumes(l.t.Context(), hypervisor.Pool{Path: "/srv/vms"})
+	l.must(err)
+	for _, v := range volumes {
+		if hypervisor.IsSubfolder(v.Name) {
+			subfolders--
+		} else if strings.HasPrefix(v.Name, "np-backup-") {
+			files--
+		}
+	}
+	if files != 0 || subfolders != 0 {
+		l.t.Errorf("the pool lacks %d files and %d subfolders: %+v", files, subfolders, volumes)
+	}
+}
+
+func TestSubfolderComesAndGoesWithItsBackups(t *testing.T) {
+	withRules(t, spec.Backup{Keep: 1, FullEvery: 2, Pool: "pool.vms"}, func(l *lab) {
+		mend := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Err: hypervisor.ErrRefused})
+		l.do(backUp)
+		l.wantAtTop(0, 0)
+		mend()
+		for range 3 {
+			l.backUpNow()
+		}
+		l.wantAtTop(0, 1)
+		last := l.rec.State().BackupsOf(l.only().UUID)
+		if len(last) != 1 || !strings.HasSuffix(last[0].Store.Dir, "-"+l.only().UUID[:8]) {
+			l.t.Fatalf("the backups are %+v", last)
+		}
+		l.do(planner.Ask{Action: planner.AskScanBackups, Instance: "pool.vms", Host: l.only().Host})
+		if now, _ := l.rec.State().Backups.Get(last[0].ID); now.Damage != "" || now.Store != last[0].Store {
+			l.t.Errorf("a scan makes it %+v", now)
+		}
+		l.do(planner.Ask{Action: planner.AskDiscardBackup, Instance: last[0].Address()})
+		l.wantAtTop(0, 0)
+	})
+}
+
+// afterUpgrade runs a test on a guest that has made backups into its pool at the level before subfolders.
+func afterUpgrade(t *testing.T, rules spec.Backup, before, after func(*lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		l.startController()
+		defer func() { l.kill() }()
+		atLevel(scenario{setup: func(l *lab) { l.wantInstances(1) }}, state.LevelRealSize).setup(l)
+		rules.Interval, rules.Pool = 1000*time.Hour, "pool.vms"
+		l.spec.Instances[0].Backup = &rules
+		l.applyOnFirst()
+		before(l)
+		_, err := l.rec.Propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}})
+		l.must(err)
+		after(l)
+	})
+}
+
+func TestChainAtTheTopOfAPoolGoesOnAndIsPrunedThere(t *testing.T) {
+	afterUpgrade(t, spec.Backup{Keep: 1, FullEvery: 2}, func(l *lab) { l.backUpNow() }, func(l *lab) {
+		written := l.writeAll(1)
+		if b := l.backUpNow(); b.Parent == "" {
+			l.t.Errorf("the chain has ended: %s", b.WhyFull())
+		}
+		l.wantAtTop(4, 0)
+		l.writeAll(2)
+		l.do(restoreLatest)
+		l.checkSees("after the restore", written)
+		l.backUpNow()
+		l.wantAtTop(0, 1)
+	})
+}
+
+func TestGuestWithoutIncrementsLeavesTheTopOfItsPool(t *testing.T) {
+	afterUpgrade(t, spec.Backup{Keep: 7, FullEvery: 1}, func(l *lab) {
+		for range 3 {
+			l.backUpNow()
+		}
+		l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 7, FullEvery: 7, Pool: "pool.vms"}
+		l.apply()
+	}, func(l *lab) {
+		made := []*state.Backup{l.backUpNow(), l.backUpNow()}
+		if made[0].Parent != "" || slices.ContainsFunc(made, func(b *state.Backup) bool { return b.Store.Dir == "" }) {
+			l.t.Errorf("the backups are %+v and %+v", made[0], made[1])
+		}
+	})
+}

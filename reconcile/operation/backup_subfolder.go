@@ -1,0 +1,45 @@
+package operation
+
+import (
+	"context"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
+)
+
+// enterSubfolder chooses and commits the subfolder of a new backup, and opens it. A chain never spans folders, and a
+// new chain in a pool goes into its guest's own. It returns the parent that b keeps, or nil.
+func (r *Runner) enterSubfolder(ctx context.Context, b, parent *state.Backup) (backup.Store, *state.Backup, error) {
+	hasSubfolders := b.Store.InPool() && r.env.Record.State().Level >= state.LevelDrift
+	if hasSubfolders && parent != nil && parent.Store.Dir == "" && r.isAlwaysFull() {
+		parent, _ = r.noParent(b, state.FullPlace)
+	}
+	if parent != nil {
+		b.Store.Dir = parent.Store.Dir
+	} else if hasSubfolders {
+		b.Store.Dir = backup.SubfolderFor(b)
+	}
+	if b.Store.Dir != "" {
+		if err := r.commitStep(ctx, journal.SubfolderStep(b.ID)+b.Store.Dir); err != nil {
+			return nil, nil, err
+		}
+	}
+	store, err := r.openStore(ctx, b.Store, true)
+	return store, parent, err
+}
+
+// isAlwaysFull reports whether the subject's last few backups are full ones, as are those of a raw disk whose guest is
+// off. Its chains never grow long enough to end, so it would stay at the top of its pool for ever.
+func (r *Runner) isAlwaysFull() bool {
+	const few = 3
+	all := r.env.Record.State().BackupsOf(r.journal().Subject().UUID)
+	return len(all) >= few && !slices.ContainsFunc(all[:few], func(b *state.Backup) bool { return b.Parent != "" })
+}
+
+// backupFileRef refers to the plain file of the n-th disk of the backup that is being made.
+func (r *Runner) backupFileRef(b *state.Backup, n int) disk.Ref {
+	return r.journal().PlainRef(b.ID, n)
+}
