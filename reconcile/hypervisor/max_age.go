@@ -14,6 +14,7 @@ type maxAgeKey struct{}
 //   - ListDomains always asks which domains exist and in which state. It may reuse a domain's definition, unless an
 //     event or the domain's statistics show a change.
 //   - GetVolume always asks whether the file exists, but may report the format and backing file of an earlier scan.
+//   - PeekPool may report an earlier scan of a pool with many backups, if it can still open one of them.
 func WithMaxAge(ctx context.Context, age time.Duration) context.Context {
 	return context.WithValue(ctx, maxAgeKey{}, age)
 }

@@ -128,7 +128,7 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 		return seen, nil
 	}
 	if err == nil {
-		seen.info, err = PeekPool(ctx, v.conn, seen.port())
+		seen.info, err = PeekPool(hypervisor.WithMaxAge(ctx, seen.maxAge()), v.conn, seen.port())
 	}
 	neverHad := errors.Is(err, hypervisor.ErrNotFound) && recordedPool(ob.Recorded(address), p.Path) == nil
 	if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok && !neverHad {

@@ -61,7 +61,7 @@ func backUp(ctx context.Context, r *Runner) error {
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err
 	}
-	if _, err := r.openStore(ctx, r.backupStore(), true); err != nil {
+	if err := r.prepareStore(ctx); err != nil {
 		return err
 	}
 	if err := r.tender().CheckMounted(ctx, r.backupStore(), r.journal().Subject()); err != nil {

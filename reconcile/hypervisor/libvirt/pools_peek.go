@@ -36,7 +36,7 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 	ref, err := h.findActivePool(ctx, dir)
 	if err == nil {
 		h.rememberPool(dir, ref)
-		info, err := h.measurePool(ctx, pool, ref)
+		info, err := h.peekActivePool(ctx, pool, ref)
 		info.ReadOnly = err == nil && h.isReadOnly(ctx, dir)
 		return info, h.failRead(action, err)
 	}

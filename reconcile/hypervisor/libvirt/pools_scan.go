@@ -28,6 +28,8 @@ type poolScans struct {
 	turn      *semaphore.Weighted // A creation takes 1, and a scan takes wholePool.
 	begun     atomic.Uint64       // counts the scans
 	succeeded uint64              // the number of the last one that did; guarded by turn
+
+	succeededAt atomic.Pointer[time.Time]
 }
 
 const wholePool = math.MaxInt32
@@ -57,6 +59,7 @@ func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error
 	err := h.scanPool(ctx, ref)
 	if err == nil {
 		scans.succeeded = number
+		scans.succeededAt.Store(new(time.Now()))
 	}
 	return err
 }

@@ -56,3 +56,30 @@ func TestSubfoldersOfASquashedShare(t *testing.T) {
 		t.Errorf("pools outlast the connection: %s", pools)
 	}
 }
+
+func TestLookAtAPoolSparesItsBackups(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab := shared.Get(t)
+	host, dir := openHost(t, "kvm1", lab.Hosts[0].URI).(storageHost), filepath.Join(lab.Shared.Outside, "crowded")
+	pool := hypervisor.Pool{Path: lab.Shared.Inside + "/crowded", Shared: true}
+	must(t, os.Mkdir(dir, 0o755))
+	for n := range 200 {
+		must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("np-backup-%d.json", n)), nil, 0o600))
+	}
+	_, err := host.EnsurePool(t.Context(), pool)
+	must(t, err)
+	scans := func(name string, age time.Duration) bool {
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		_, err := host.PeekPool(hypervisor.WithMaxAge(t.Context(), age), pool)
+		must(t, err)
+		_, err = lab.Do(t.Context(), "virsh", "kvm1", "vol-name", pool.Path+"/"+name)
+		return err == nil
+	}
+	if scans("a", time.Hour) || !scans("b", 0) {
+		t.Error("the age of the last scan doesn't decide")
+	}
+	must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o755)))
+	if !scans("c", time.Hour) {
+		t.Error("an empty mount point goes unnoticed")
+	}
+}
