@@ -122,6 +122,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	// Plan the storage work, which depends on where instances will be.
 	snapshot.Reconcile(given, holds, hosts, out)
 	volumes.Reconcile(found.Kept)
+	create.ReportUnrevived(given, holds, out)
 	updater.Replicate(holds)
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)

@@ -137,6 +137,7 @@ var AskActions = plan.AskActions
 const (
 	ReasonNew            = plan.ReasonNew
 	ReasonReturned       = plan.ReasonReturned
+	ReasonLostFleet      = plan.ReasonLostFleet
 	ReasonSuccessor      = plan.ReasonSuccessor
 	ReasonRemoved        = plan.ReasonRemoved
 	ReasonAdopted        = plan.ReasonAdopted
@@ -266,6 +267,7 @@ const (
 	CodeSharedChanged   = plan.CodeSharedChanged
 	CodeOtherStack      = plan.CodeOtherStack
 	CodeEmptyFleet      = plan.CodeEmptyFleet
+	CodeNotRestored     = plan.CodeNotRestored
 	CodeNotInTrash      = plan.CodeNotInTrash
 	CodeNotInSpec       = plan.CodeNotInSpec
 	CodeNoImage         = plan.CodeNoImage
@@ -300,3 +302,6 @@ type LeftOut = plan.LeftOut
 
 // FreshAll stands in Options.Fresh for every instance and volume.
 const FreshAll = plan.FreshAll
+
+// RestoreAll says from which backups the guests and volumes of a lost fleet come back.
+type RestoreAll = plan.RestoreAll

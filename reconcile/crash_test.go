@@ -110,6 +110,7 @@ var scenarios = []scenario{
 	{"back up, and copy to a bucket", false, copiedToBucket, ask(backUp), 1},
 	{"back up into a pool with a key", true, encryptedInPool, ask(backUp), 1},
 	{"restore from a bucket", false, inBucket, ask(restoreLatest), 1},
+	{"restore a site", false, func(l *lab) { l.loseSite() }, (*lab).restoreSite, 1},
 	{"tend backups", false, backedUpTwice, tendBackups, 1},
 	{"restore a backup", false, backedUpTwice, ask(restoreLatest), 1},
 	{"back up into a pool, and prune", true, backedUpIntoPool, ask(backUp), 1},

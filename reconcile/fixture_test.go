@@ -38,6 +38,8 @@ type lab struct {
 	record reconcile.Record
 
 	asks []planner.Ask // included in the next approval
+	// restoreAll is included in every approval.
+	restoreAll *planner.RestoreAll
 
 	faults []string // log of injected faults, with times
 	// lateCreates tolerates empty files that late calls create under names no longer in use.
@@ -156,7 +158,7 @@ func (l *lab) approve() []string {
 	l.t.Helper()
 	for range 20 {
 		wanted := l.copySpec()
-		opts := planner.Options{Asks: l.asks}
+		opts := planner.Options{Asks: l.asks, RestoreAll: l.restoreAll}
 		plan, _, err := l.c.Plan(l.t.Context(), &wanted, opts)
 		if err != nil {
 			l.t.Fatal(err)

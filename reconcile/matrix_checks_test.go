@@ -112,7 +112,7 @@ func (tr *trial) checkGuest(in *state.Instance, d sim.DomainTruth) {
 
 // mayLack reports whether a guest has lost the disk with a write on request, or as the manual says for a dead host.
 func (tr *trial) mayLack(in *state.Instance, w guestWrite) bool {
-	isCreate := tr.op.Action == state.Create && tr.op.Kind == ""
+	isCreate := tr.op.Action == state.Create && !tr.op.Kind.Returns()
 	addsDisk := tr.op.Kind == state.RebuildElsewhere || tr.op.Action == state.Resize || tr.wasExchangeAbandoned(w.uuid)
 	if w.uuid == tr.uuid && tr.lost != "" && (isCreate || addsDisk && !w.recorded) {
 		return true // The host died before the new disk was the guest's, and the trash has it.

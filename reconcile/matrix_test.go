@@ -225,7 +225,7 @@ func (tr *trial) settle() *planner.Plan {
 		tr.awaitOpen()
 	}
 	for round := 0; ; round++ {
-		wanted, opts := tr.copySpec(), planner.Options{AllowPartial: true}
+		wanted, opts := tr.copySpec(), planner.Options{AllowPartial: true, RestoreAll: tr.restoreAll}
 		p, _, err := tr.c.Plan(tr.t.Context(), &wanted, opts)
 		tr.must(err)
 		hasNewMode := slices.ContainsFunc(wanted.Hosts, func(h spec.Host) bool {

@@ -14,7 +14,7 @@ import (
 // The kinds of operations that have a BackupJob.
 const (
 	Elsewhere      Kind = "elsewhere" // of a TakeSnapshot: all disks are copied to a BackupStore
-	FromBackup     Kind = "backup"    // of a Rebuild: disks are replaced by those of a backup
+	FromBackup     Kind = "backup"    // of a Rebuild: disks are replaced by those of a backup; see also Revives
 	VerifyBackups  Kind = "verify"
 	DiscardBackups Kind = "discard"
 	ScanBackups    Kind = "scan" // record the backups that a store has
@@ -136,6 +136,11 @@ type BackupGuest struct {
 	Root       *RootImage        `json:"root,omitempty"` // nil if unknown; needs LevelRealSize
 	// PCI is the part of Instance.PCI that concerns the NICs. It needs LevelRealSize.
 	PCI map[string]string `json:"pci,omitempty"`
+	// SecurityGroups are those of its block, and Open says that it had none. Without either, they are unknown. These
+	// fields and RestoredIn, which is that of the instance or volume, need LevelDrift.
+	SecurityGroups []spec.Address `json:"security_groups,omitempty"`
+	Open           bool           `json:"open,omitempty"`
+	RestoredIn     string         `json:"restored_in,omitempty"`
 }
 
 // BackupJob holds the parameters of an operation on backups.

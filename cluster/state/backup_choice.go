@@ -14,6 +14,7 @@ import (
 type BackupOrigin struct {
 	Fleet   string `json:"fleet,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
+	Stack   string `json:"stack,omitempty"` // the tenant that had the guest there, if any; needs LevelDrift
 }
 
 // String describes the fleet for people. That of a nil origin is the record's own.
@@ -99,6 +100,8 @@ type BackupQuery struct {
 	UUID     string // of the instance; "" if it doesn't exist
 	ID       string // "" for the newest
 	Place    string // "" for any
+	// Revived says that the instance was created from another fleet's backup, and has kept its UUID.
+	Revived bool
 }
 
 // Concerns reports whether q may mean the backup with that ID, of the instance with that address and UUID.
@@ -127,6 +130,7 @@ func (q BackupQuery) Choose(all []BackupCandidate) (chosen BackupCandidate, note
 		if meant, err = q.ofOneFleet(groupByFleet(all)); err != nil {
 			return chosen, nil, err
 		}
+		notes = q.noteLostFleet(all, meant[0])
 	}
 	isEarlier := func(b BackupCandidate) bool { return b.UUID != q.UUID }
 	if own := slices.DeleteFunc(slices.Clone(meant), isEarlier); len(own) > 0 && len(own) < len(meant) {
@@ -141,6 +145,20 @@ func (q BackupQuery) Choose(all []BackupCandidate) (chosen BackupCandidate, note
 	return chosen, nil, &ChoiceError{meant[0].Flaw, []string{
 		"Choose another with -backup, or mend the files and verify them again.",
 	}}
+}
+
+// noteLostFleet names the newest backup of a fleet of the same name, if this fleet's own is preferred to it. The own
+// one may be of a blank guest that an apply has made in place of the lost one.
+func (q BackupQuery) noteLostFleet(newestFirst []BackupCandidate, preferred BackupCandidate) []string {
+	at := slices.IndexFunc(newestFirst, func(b BackupCandidate) bool {
+		return b.Origin != nil && b.Origin.Fleet == q.Fleet && b.UUID != preferred.UUID && b.Flaw == ""
+	})
+	if at < 0 || preferred.Origin != nil {
+		return nil
+	}
+	lost := newestFirst[at]
+	return []string{fmt.Sprintf("%s had another %s; if its data is wanted, add -backup %s",
+		lost.Origin, q.Instance, lost.ID)}
 }
 
 func (q BackupQuery) notFound() *ChoiceError {
@@ -174,14 +192,19 @@ func groupByFleet(all []BackupCandidate) (groups [][]BackupCandidate) {
 // ofOneFleet returns the group of this fleet, or else of a lost one with the same name. If the user has named a place
 // that has both, either may be meant. A differently named fleet is taken only for an instance that doesn't exist.
 func (q BackupQuery) ofOneFleet(groups [][]BackupCandidate) ([]BackupCandidate, *ChoiceError) {
-	var own, namesakes [][]BackupCandidate
+	var own, forebears, namesakes [][]BackupCandidate
 	for _, g := range groups {
 		switch origin := g[0].Origin; {
 		case origin == nil:
 			own = append(own, g)
+		case q.Revived && g[0].UUID == q.UUID:
+			forebears = append(forebears, g)
 		case origin.Fleet == q.Fleet && (q.Fleet != "default" || q.Place != "" || q.UUID == ""):
 			namesakes = append(namesakes, g)
 		}
+	}
+	if len(own) == 0 {
+		own = forebears
 	}
 	meant := own
 	if len(own) == 0 || q.Place != "" {

@@ -12,9 +12,9 @@ func TestChoiceOfBackup(t *testing.T) {
 		"newer":   {UUID: "u", Places: []string{"nas"}},
 		"broken":  {UUID: "u", Places: []string{"nas"}, Flaw: "it is damaged"},
 		"earlier": {UUID: "e", Places: []string{"nas"}},
-		"lost":    {UUID: "l", Places: []string{"nas"}, Origin: &BackupOrigin{"prod", "1"}},
-		"twin":    {UUID: "t", Places: []string{"nas"}, Origin: &BackupOrigin{"prod", "2"}},
-		"staging": {UUID: "s", Places: []string{"nas"}, Origin: &BackupOrigin{"staging", "3"}},
+		"lost":    {UUID: "l", Places: []string{"nas"}, Origin: &BackupOrigin{Fleet: "prod", Cluster: "1"}},
+		"twin":    {UUID: "t", Places: []string{"nas"}, Origin: &BackupOrigin{Fleet: "prod", Cluster: "2"}},
+		"staging": {UUID: "s", Places: []string{"nas"}, Origin: &BackupOrigin{Fleet: "staging", Cluster: "3"}},
 		"unknown": {UUID: "x", Places: []string{"nas"}, Origin: &BackupOrigin{}},
 	}
 	for _, c := range []struct{ have, uuid, id, place, want string }{ // have is the oldest first

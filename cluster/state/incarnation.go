@@ -18,6 +18,14 @@ func (st State) EndedLives() map[string]bool {
 			ended[InstanceUUID(st.ClusterID, spec.Address(address), n)] = true
 		}
 	}
+	for _, op := range st.Operations.All() { // The UUID of a lost fleet's guest is derived from nothing here.
+		if !op.Revives() || op.Action != Create || !op.Phase.Final() || op.Phase == Done {
+			continue
+		}
+		if b := st.SourceOf(op.Backup); b != nil {
+			ended[b.UUID] = true
+		}
+	}
 	for _, in := range st.Instances.All() {
 		delete(ended, in.UUID)
 	}

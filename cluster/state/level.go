@@ -85,7 +85,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
-		if ops[i].Action == Stop && ops[i].Kind == Hard {
+		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() {
 			level = max(level, LevelDrift)
 		}
 		if ops[i].Recovery != nil {

@@ -25,7 +25,8 @@ type Volume struct {
 	Making         bool          `json:"making,omitempty"`   // its file isn't there yet
 	CreatedAt      time.Time     `json:"created_at,omitzero"`
 	TrashRetention time.Duration `json:"trash_retention"`
-	Image          *VolumeImage  `json:"image,omitempty"` // nil if no image is known to have filled it
+	Image          *VolumeImage  `json:"image,omitempty"`       // nil if no image is known to have filled it
+	RestoredIn     string        `json:"restored_in,omitempty"` // see Instance.RestoredIn
 }
 
 // DiskVolume is the role of a volume among the disks of an instance.
@@ -41,8 +42,9 @@ type Attached struct {
 	Slot           int           `json:"slot"` // position in the guest, from 0; decides the device letter
 	Pool           Pool          `json:"pool"`
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
-	Boot           bool          `json:"boot,omitempty"`      // it takes the place of the root disk; needs LevelTeams
-	ReadOnly       bool          `json:"read_only,omitempty"` // needs LevelTeams
+	Boot           bool          `json:"boot,omitempty"`        // it takes the place of the root disk; needs LevelTeams
+	ReadOnly       bool          `json:"read_only,omitempty"`   // needs LevelTeams
+	RestoredIn     string        `json:"restored_in,omitempty"` // see Instance.RestoredIn
 }
 
 // Block returns the attach block that asks for the attachment.
@@ -96,7 +98,7 @@ func (v *Volume) DiskFor(others []Disk) Disk {
 	return Disk{Role: DiskVolume, Path: v.Path, Format: v.Format, Bytes: v.Bytes, Volume: Attached{
 		Address: v.Address, Stack: v.Stack, UUID: v.UUID, Incarnation: v.Incarnation, Serial: serial,
 		Slot: slot, Pool: v.Pool,
-		TrashRetention: v.TrashRetention,
+		TrashRetention: v.TrashRetention, RestoredIn: v.RestoredIn,
 	}}
 }
 
@@ -174,7 +176,7 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 		next := Volume{
 			Address: d.Volume.Address, Stack: d.Volume.Stack, UUID: d.Volume.UUID, Incarnation: d.Volume.Incarnation,
 			Serial: d.Volume.Serial, Pool: d.Volume.Pool, Format: d.Format, Bytes: d.Bytes, CreatedAt: t.Time,
-			TrashRetention: d.Volume.TrashRetention,
+			TrashRetention: d.Volume.TrashRetention, RestoredIn: d.Volume.RestoredIn,
 		}
 		if old, ok := t.Volumes.Get(string(next.Address)); ok && old.UUID == next.UUID {
 			next = *old

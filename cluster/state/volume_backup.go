@@ -13,7 +13,7 @@ import (
 func (v *Volume) AsInstance() *Instance {
 	return &Instance{
 		Address: v.Address, Name: v.Serial, UUID: v.UUID, Host: v.Host, Pool: v.Pool, CreatedAt: v.CreatedAt,
-		Disks: []Disk{v.DiskFor(nil)},
+		Disks: []Disk{v.DiskFor(nil)}, RestoredIn: v.RestoredIn,
 	}
 }
 

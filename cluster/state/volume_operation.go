@@ -62,6 +62,9 @@ func (t *transition) checkVolume(op *Operation) *Refusal {
 				}
 			}
 		}
+		if op.Revives() {
+			return cmp.Or(t.checkRevival(op, op.Volume.UUID), t.checkVolumeSpace(op, op.Volume.MiB()))
+		}
 		return t.checkVolumeSpace(op, op.Volume.MiB())
 	}
 	switch {

@@ -26,6 +26,7 @@ var takesGuest = map[string]string{
 	"apply -exclude": "-auto-approve", "apply -fresh": "-auto-approve", "apply -target": "-auto-approve",
 	"destroy -exclude": "-auto-approve", "destroy -target": "-auto-approve", "inventory -name": "",
 	"plan -exclude": "", "plan -fresh": "", "plan -target": "", "rollback -fresh": "1", "status -name": "",
+	"restore -exclude": "-all -auto-approve",
 }
 
 func TestEveryCommandThatTakesAGuestIsListed(t *testing.T) {

@@ -30,11 +30,12 @@ type restoreCommand struct {
 	*backupCommand
 	request wire.Ask
 	at      restoreTarget
+	site    siteFlags
 }
 
 func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore ADDRESS",
+		Use:   "restore ADDRESS|-all",
 		Short: "Bring an instance, or some of its disks, back from a backup or a snapshot",
 		Long: `Restore replaces the disks of a guest, or a volume, with those of a backup or a snapshot. By default it
 takes the newest undamaged backup. It asks first. A running guest is shut down once the restored disks
@@ -44,6 +45,10 @@ If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
 guest whose host is fenced is restored on another host.
 
+After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans the
+place that -from names, and brings back every guest and volume that has a backup, with its UUID and
+addresses. It asks for your word that the originals are off. Run it again to go on after a failure.
+
 Use restore for lost or damaged data. Use revert to undo a restore, rebuild or resize, undelete to bring
 back a terminated guest from the trash, and rollback for a bad edit of the spec.` + undoHelp + nameHelp,
 		Example: `  novaplan restore instance.db
@@ -51,7 +56,8 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db -snapshot before_pg17
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
-  novaplan restore instance.db -from /mnt/backups`,
+  novaplan restore instance.db -from /mnt/backups
+  novaplan restore -all -from bucket.offsite`,
 	}
 	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
 	r.request.Action = string(planner.AskRestore)
@@ -68,8 +74,13 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		"if restore creates the instance, put its disks into the pool with this `NAME`")
 	network := cmd.Flags().String("network", "",
 		"if restore creates the instance, connect it to the network with this `NAME`")
+	r.addSiteFlags()
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
-		switch {
+		switch err = r.checkSiteFlags(args); {
+		case err != nil:
+			return err
+		case r.site.all:
+			return r.restoreAll()
 		case len(args) != 1 || ask.From == "" && r.host != "":
 			return cli.UsageError(cmd, "restore wants one address, such as instance.db; -host goes only with -from")
 		case ask.Snapshot != "" && ask.Name+ask.From != "":
@@ -269,6 +280,9 @@ func (r *restoreCommand) declare(backup wire.Backup) (_ string, err error) {
 		text, err = declareVolume(backup, r.request.Disk, r.at)
 	} else {
 		text, err = declareInstance(backup, r.at)
+		if _, warning := r.at.securityGroups(backup); err == nil && warning != "" {
+			r.c.Warnf("%s: %s", r.at.Address, warning)
+		}
 	}
 	if err != nil {
 		return "", err
@@ -301,6 +315,9 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 	}
 	flags := r.flags
 	flags.Target = []string{r.request.Instance}
+	if r.level >= state.LevelDrift {
+		flags.EmptyFor = backup.ID
+	}
 	return runApply(r.c, r.cmd, ".", &flags, "restore")
 }
 

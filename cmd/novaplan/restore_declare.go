@@ -74,7 +74,10 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
-	instance += propertiesLiteral(g.Properties) + at.nics(g.NICs) + attach
+	instance += at.securityLines(b) + propertiesLiteral(g.Properties) + at.nics(g.NICs) + attach
+	if at.Address != spec.Address(b.Instance).Local() {
+		instance += noBackups
+	}
 	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
 		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes,
 		hcltext.Quote(label), instance), nil
@@ -116,15 +119,24 @@ func propertiesLiteral(all map[string]string) string {
 	return text + "}\n"
 }
 
+// networkFor returns the network that a declared NIC is connected to.
+func (at restoreTarget) networkFor(n wire.BackupNIC) spec.Address {
+	network := spec.Address(n.Network).Local().Relative()
+	if own := at.Spec.Networks; len(own) == 1 && !at.Spec.Tenant {
+		network = own[0].Address
+	}
+	return cmp.Or(at.Network, network)
+}
+
+// noBackups exempts a copy from the folder's backup block.
+const noBackups = "backup { enabled = false } # it is a copy; remove this line to have it backed up\n"
+
 func (at restoreTarget) nics(all []wire.BackupNIC) string {
 	var text strings.Builder
 	for _, n := range all {
-		network := spec.Address(n.Network).Local().Relative()
-		if own := at.Spec.Networks; len(own) == 1 && !at.Spec.Tenant {
-			network = own[0].Address
-		}
+		network := at.networkFor(n)
 		fmt.Fprintf(&text, "nic { # was on %s\nnetwork = %s\n", hcltext.Quote(strings.TrimSpace(n.Network+" "+n.IP)),
-			hcltext.Reference(cmp.Or(at.Network, network)))
+			hcltext.Reference(network))
 		if !slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
 			return slices.ContainsFunc(in.NICs, func(other wire.NIC) bool { return other.MAC == n.MAC })
 		}) {

@@ -46,9 +46,12 @@ func declareVolume(b wire.Backup, disk string, at restoreTarget) (string, error)
 	case at.Network != "":
 		return "", errors.New("-network goes with an instance")
 	}
-	pool, err := at.poolLine()
+	settings, err := at.poolLine()
+	if d.Name != string(at.Address) {
+		settings += noBackups
+	}
 	return fmt.Sprintf("# Written by novaplan restore for the backup %s.\n\nvolume %s {\n%ssize = %s\n%s}\n",
-		hcltext.Quote(b.ID), hcltext.Quote(at.Address.Label()), at.volumeName(d), sizeLiteral(d.Bytes), pool), err
+		hcltext.Quote(b.ID), hcltext.Quote(at.Address.Label()), at.volumeName(d), sizeLiteral(d.Bytes), settings), err
 }
 
 // checkVolumeFits is checkBackupFits for a volume.

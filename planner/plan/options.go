@@ -57,6 +57,19 @@ type Options struct {
 	// Fresh names instances and volumes, their blocks or modules, or FreshAll. They are made empty even if they could
 	// come back from the trash.
 	Fresh []spec.Address `json:"fresh,omitempty"`
+	// RestoreAll, if set, creates the missing instances and volumes from the backups of a lost fleet, with their
+	// identities, and leaves out those that have none. Whoever approves the plan vouches that the originals are off.
+	RestoreAll *RestoreAll `json:"restore_all,omitempty"`
+	// EmptyFor is the ID of the backup that a restore will put into the instance or volume which this plan creates. An
+	// instance at the backup's own address gets the IP addresses that it had, where they are free.
+	EmptyFor string `json:"empty_for,omitempty"`
+}
+
+// RestoreAll says from which backups the guests and volumes of a lost fleet come back.
+type RestoreAll struct {
+	From string       // the folder, or the address of the pool or bucket; "" for any place
+	Host spec.Address // has the local pool that is read
+	Of   string       // the beginning of the lost fleet's cluster ID; needed only if several fleets have backups
 }
 
 // FreshAll stands in Options.Fresh for every instance and volume.

@@ -8,6 +8,7 @@ const (
 	ReasonNew            = "new"              // in the spec, not in the record
 	ReasonSuccessor      = "successor"        // new, but the trash has a predecessor that may be wanted
 	ReasonReturned       = "returned"         // its block is back, so it comes back from the trash
+	ReasonLostFleet      = "lost-fleet"       // it comes back from the backup of a lost fleet
 	ReasonRemoved        = "removed"          // in the record, no longer in the spec
 	ReasonAdopted        = "adopted"          // its block names a guest that is there already
 	ReasonForgotten      = "forgotten"        // removed { destroy = false }
@@ -122,6 +123,7 @@ const (
 	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
 	CodeBackupFails     = "backup-fails"      // its next backup or scheduled snapshot would fail
 	CodeRestoreAtRisk   = "restore-at-risk"   // its backups may not be restorable when they are needed
+	CodeNotRestored     = "not-restored"      // it doesn't come back from the backups of a lost fleet
 	CodeMissing         = "missing"           // the domain is gone, but may be on another host
 	CodeDiskSize        = "disk-size"         // a disk's real size isn't the recorded one
 	CodeFileGone        = "file-gone"         // a file that a guest needs to start is gone

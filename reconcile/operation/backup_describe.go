@@ -13,6 +13,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 	if err := r.describeSubject(ctx, &b); err != nil {
 		return b, err
 	}
+	r.describeStanding(&b.Guest)
 	for _, one := range r.journal().Subject().BackedUpDisks() {
 		bytes, err := r.measureDisk(ctx, one.Disk)
 		if err != nil {
@@ -27,4 +28,17 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 		return b, fmt.Errorf("%w: %s has no disk", ErrInvalid, r.inst.Address)
 	}
 	return b, nil
+}
+
+// describeStanding notes which fleet has brought the subject back, if any, and the security groups of a guest.
+func (r *Runner) describeStanding(g *state.BackupGuest) {
+	subject := r.journal().Subject()
+	if r.env.Record.State().Level < state.LevelDrift {
+		return
+	}
+	g.RestoredIn = subject.RestoredIn
+	if want := r.desired.Index.Instances[subject.Address]; want != nil {
+		g.SecurityGroups = want.SecurityGroups
+		g.Open = len(want.SecurityGroups) == 0 && (subject.Security == nil || !subject.Security.Closed)
+	}
 }

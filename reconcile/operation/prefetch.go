@@ -21,7 +21,7 @@ func ImagesToFetch(st state.State, op *state.Operation) []spec.Address {
 	in, recorded := st.Instances.Get(string(op.Instance))
 	switch {
 	case op.Action == state.CreateVolume:
-		if want := st.Desired.Index.Volumes[op.Volume.Address]; want != nil {
+		if want := st.Desired.Index.Volumes[op.Volume.Address]; want != nil && !op.Revives() {
 			images = append(images, want.Image)
 		}
 	case op.Action == state.Rescue && op.Build != nil:

@@ -40,6 +40,7 @@ type Sequence struct {
 func Steps() []Sequence {
 	return []Sequence{
 		{Action: state.Create, Steps: createSteps()},
+		{Action: state.Create, Kind: state.FromBackup, Steps: createFromBackupSteps()},
 		{Action: state.Terminate, Steps: terminateSteps()},
 		{Action: state.Migrate, Kind: state.Live, Steps: liveSteps()},
 		{Action: state.Migrate, Kind: state.Cold, Steps: coldSteps()},
@@ -78,6 +79,7 @@ func Steps() []Sequence {
 		{Action: state.CreateVolume, Kind: state.Undelete, Steps: undeleteVolumeSteps()},
 		{Action: state.CreateVolume, Kind: state.FromImage, Steps: importVolumeSteps()},
 		{Action: state.CreateVolume, Kind: state.FromSnapshot, Steps: volumeFromSnapshotSteps()},
+		{Action: state.CreateVolume, Kind: state.FromBackup, Steps: volumeFromSnapshotSteps()},
 		{Action: state.RestoreVolume, Steps: restoreVolumeSteps()},
 		{Action: state.DeleteVolume, Steps: deleteVolumeSteps()},
 		{Action: state.GrowVolume, Steps: growVolumeSteps()},

@@ -26,6 +26,7 @@ type Backup struct {
 type BackupOrigin struct {
 	Fleet   string `json:"fleet,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
+	Stack   string `json:"stack,omitempty" doc:"the tenant that had the guest there, if any"`
 }
 
 // BackupDisk is one disk in a backup.
@@ -48,6 +49,9 @@ type BackupGuest struct {
 	NICs       []BackupNIC       `json:"nics,omitempty"`
 	Properties map[string]string `json:"properties,omitempty" doc:"the image properties that select virtual hardware"`
 	Adopted    bool              `json:"adopted,omitempty"`
+
+	SecurityGroups []string `json:"security_groups,omitempty" doc:"unknown if neither this nor open is set"`
+	Open           bool     `json:"open,omitempty" doc:"it had no security group"`
 }
 
 // BackupNIC is a network interface of the instance of a backup.

@@ -32,6 +32,17 @@ type Options struct {
 	// With Rebalance or Roll, nothing else is planned. They are for the spec in force.
 	Rebalance *RebalanceOptions `json:"rebalance,omitempty"`
 	Roll      *RollOptions      `json:"roll,omitempty"`
+
+	// These two need level 13.
+	RestoreAll *RestoreAll `json:"restore_all,omitempty" doc:"create what is missing from a lost fleet's backups; whoever approves this vouches that the originals are off"`
+	EmptyFor   string      `json:"empty_for,omitempty" doc:"the ID of the backup that a restore will put into the new guest or volume"`
+}
+
+// RestoreAll says from which backups the guests and volumes of a lost fleet come back.
+type RestoreAll struct {
+	From string `json:"from,omitempty" doc:"the folder, or the address of the pool or bucket; any place if absent"`
+	Host string `json:"host,omitempty" doc:"name or address of the host that has the local pool"`
+	Of   string `json:"of,omitempty" doc:"the beginning of the lost fleet's cluster ID, if several fleets have backups"`
 }
 
 // Ask requests a one-off action on an instance, such as a reboot.

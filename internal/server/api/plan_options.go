@@ -15,6 +15,10 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 	opts := planner.Options{
 		AllowPartial: o.AllowPartial, Destroy: o.Destroy, EditsOnly: o.EditsOnly, LeaveHalted: o.LeaveHalted,
 	}
+	opts.EmptyFor = o.EmptyFor
+	if r := o.RestoreAll; r != nil {
+		opts.RestoreAll = &planner.RestoreAll{From: r.From, Host: spec.Address(r.Host), Of: r.Of}
+	}
 	err := parseMaintenance(o, &opts)
 	if err != nil {
 		return opts, err

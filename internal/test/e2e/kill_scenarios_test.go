@@ -5,7 +5,9 @@ package e2e
 import (
 	"fmt"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -200,6 +202,13 @@ func compares(k *trial) { k.compare(); k.requireReplaced() }
 
 func turns(from, to string) deed { return changes(guestFile, `"`+from+`"`, `"`+to+`"`) }
 
+// losesSite leaves nothing of the fleet but its files and its backups.
+func losesSite(k *trial) {
+	k.powerOff()
+	k.run("destroy", "-purge", "-confirm", "kills").ok()
+	k.must(os.RemoveAll(filepath.Join(k.dir, ".novaplan")))
+}
+
 // fences switches the guest off and declares its host dead.
 func fences(k *trial) {
 	k.powerOff()
@@ -342,7 +351,11 @@ func copyScenarios() []killScenario {
 	}
 	// The next backup stands on the interrupted one, or on its bitmap.
 	nextIsWhole := inTurn(works, runs(backup...), marks, works, goesBack("root", "data"), runs(restore...), compares)
+	siteIsLost := after(has(made, "# more", backsUp), runs(backup...), losesSite)(
+		"restore", "-all", "-from", "pool.shared", "-originals-off")
 	return []killScenario{
+		{name: "restore-site", sequence: "backup create", prepare: siteIsLost},
+		{name: "restore-site-volume", sequence: "backup create-volume", prepare: siteIsLost},
 		{name: "snapshot", sequence: "snapshot", sample: "copy", prepare: after(has(made), marks)(snapshot...),
 			then: func(k *trial) {
 				all := k.status().Snapshots

@@ -25,7 +25,10 @@ func everyOperation() []string {
 	names := []string{incrementalBackup, revertedMigration}
 	sequences := operation.Steps()
 	for _, seq := range sequences {
-		names = append(names, sequenceName(seq.Action, seq.Kind))
+		// It takes a second fleet to restore a lost one. The matrix of package reconcile has that.
+		if op := (state.Operation{Action: seq.Action, Kind: seq.Kind}); !op.Revives() {
+			names = append(names, sequenceName(seq.Action, seq.Kind))
+		}
 	}
 	for _, action := range state.Actions() {
 		if !slices.ContainsFunc(sequences, func(seq operation.Sequence) bool { return seq.Action == action }) {

@@ -21,7 +21,7 @@ import (
 func (c *Creator) buildInstance(
 	in *spec.Instance, q *placement.Request, h *fleet.Host,
 ) (*state.Instance, []*draft.Job, bool) {
-	nics, after, ok := c.ports.Assign(in)
+	nics, after, ok := c.ports.Assign(in, c.revivals[in.Address])
 	if !ok {
 		return nil, nil, false
 	}
@@ -49,8 +49,12 @@ func (c *Creator) buildInstance(
 		port.ApplySecurity(c.given, in, b)
 	}
 	b.UUID = state.InstanceUUID(c.given.ClusterID(), in.Address, b.Incarnation)
+	if r := c.revivals[in.Address]; r != nil {
+		b = c.withIdentity(b, r)
+	}
 	b.Domain = state.DomainName(b.UUID, in.Name)
-	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, h) {
+	// For a guest of a lost fleet, Admit has looked for its UUID. An earlier attempt may have left the name.
+	if b.RestoredIn == "" && !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, h) {
 		return nil, nil, false
 	}
 	return b, after, true
@@ -90,7 +94,7 @@ func (c *Creator) planCreate(
 		change.Details = append(change.Details,
 			fmt.Sprintf("tried before on %s: %s", c.given.HostName(f.LastHost), f.Error))
 	}
-	if last != nil && last.UUID != b.UUID {
+	if last != nil && last.UUID != b.UUID && b.RestoredIn == "" {
 		if _, shelved := c.given.State.Shelved.Get(string(in.Address)); !shelved {
 			change.Details = append(change.Details,
 				"new disks: "+advise.Command("undelete %s", in.Address.Block())+
@@ -126,6 +130,8 @@ func (c *Creator) planCreate(
 	return j
 }
 
+const emptyDisk = "empty disk"
+
 func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	f := c.given.Index.Flavors[in.Flavor]
 	d := []string{"flavor " + f.Name}
@@ -136,7 +142,7 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 		}
 	}
 	if b.IsBlank() && b.CreatedAt.IsZero() {
-		d = append(d, "empty disk")
+		d = append(d, emptyDisk)
 	}
 	if b.IsVolumeBacked() {
 		d = append(d, "boots from "+string(b.BootVolume()))

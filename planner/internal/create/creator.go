@@ -35,7 +35,8 @@ type Creator struct {
 	machines map[machineKey]string // the results of chooseMachine
 	chosen   map[spec.Address]int  // the results of searchHosts
 
-	returning []*spec.Instance // those that Admit has found in the trash
+	returning []*spec.Instance                // those that Admit has found in the trash
+	revivals  map[spec.Address]*input.Revival // those that it has found in the backups of a lost fleet
 }
 
 // New returns a creator that adds its jobs to out and puts their instances into future.
@@ -47,6 +48,7 @@ func New(
 		given: given, holds: holds, hosts: hosts, locator: locator, picker: picker, future: future,
 		volumes: volumes, draft: out,
 		ports: port.NewAllocator(given, out), machines: map[machineKey]string{}, chosen: map[spec.Address]int{},
+		revivals: map[spec.Address]*input.Revival{},
 	}
 }
 
@@ -67,12 +69,21 @@ func (c *Creator) Admit(candidates []*spec.Instance) (admitted []*spec.Instance)
 		case c.holds.Has(in.Address):
 		case c.returns(in):
 			c.admitReturn(in)
-		case guard.CheckCreatable(c.given, c.draft, in) &&
-			!c.locator.RefuseStampedDuplicate(in) && !c.locator.RefusePossibleDuplicate(in):
+		case c.given.Options.RestoreAll != nil,
+			c.mayCreate(in) && !guard.RefuseBlank(c.given, c.draft, in.Address, in.Source):
 			admitted = append(admitted, in)
 		}
 	}
+	if c.given.Options.RestoreAll != nil {
+		return c.admitRevivals(admitted)
+	}
 	return admitted
+}
+
+// mayCreate reports whether a block can be built and exists nowhere yet, and adds an error if not.
+func (c *Creator) mayCreate(in *spec.Instance) bool {
+	return guard.CheckCreatable(c.given, c.draft, in) &&
+		!c.locator.RefuseStampedDuplicate(in) && !c.locator.RefusePossibleDuplicate(in)
 }
 
 // Place chooses a host for each instance, those that have disks first, and plans to create it there.
@@ -151,7 +162,11 @@ func (c *Creator) placeNew(in *spec.Instance) {
 	}
 	explained := c.picker.ExplainChoice(q, at)
 	c.future.Put(at, q.Occupant())
-	c.planCreate(in, build, h, after, explained)
+	j := c.planCreate(in, build, h, after, explained)
+	if r := c.revivals[in.Address]; r != nil {
+		fillFromBackup(j, r)
+	}
+	guard.WarnOfBlank(c.given, c.draft, in.Address, in.Source)
 }
 
 // reportUnplaced reports that an instance fits on no host, and why.

@@ -1,6 +1,7 @@
 package create
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -35,6 +36,7 @@ func (c *Creator) newRequests(unshelving []*fleet.Instance, admitted []*spec.Ins
 
 func (c *Creator) createRequest(in *spec.Instance) *placement.Request {
 	q := c.picker.CreateRequest(in)
+	q.Size.DiskMiB = cmp.Or(c.revivedRootMiB(in), q.Size.DiskMiB)
 	q.Tried = c.given.Failures(in.Address, state.Create).Tried
 	return q
 }

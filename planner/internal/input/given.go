@@ -57,6 +57,8 @@ type cache struct {
 	halts         map[spec.Address]*state.Instance // by update scope
 	rehashed      map[[2]state.Fingerprint]bool
 
+	lostFleet *lostFleet
+
 	targets, excluded refs.Selection
 	aliases           map[spec.Address][]spec.Address // the addresses that the proposal's moved blocks replace
 }

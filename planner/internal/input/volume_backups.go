@@ -24,6 +24,7 @@ type VolumeSource struct {
 // can't be restored: ".
 func RestoredBackup(st state.State, v *state.Volume, ask *plan.Ask) (from VolumeSource, err error) {
 	q := state.BackupQuery{Fleet: st.Fleet, Instance: v.Address, UUID: v.UUID, ID: ask.Name}
+	q.Revived = v.RestoredIn != ""
 	if ask.From != "" {
 		from.Store, err = st.StoreAt(ask.From, ask.Host)
 		if err != nil {
@@ -36,7 +37,8 @@ func RestoredBackup(st state.State, v *state.Volume, ask *plan.Ask) (from Volume
 	var all []state.BackupCandidate
 	for _, b := range st.Backups.All() {
 		has := slices.ContainsFunc(b.Disks, isIt)
-		if b.Instance.Tenant() != v.Address.Tenant() ||
+		isOfStandIn := q.Revived && q.ID == "" && !has // A blank volume may have had its address.
+		if b.Instance.Tenant() != v.Address.Tenant() || isOfStandIn ||
 			!has && !slices.ContainsFunc(b.Disks, isNamesake) && !q.Concerns(b.ID, b.Instance, b.UUID) {
 			continue
 		}

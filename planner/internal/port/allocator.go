@@ -33,13 +33,21 @@ func NewAllocator(given *input.Given, out *draft.Draft) *Allocator {
 }
 
 // Assign gives each NIC of a new instance its MAC and IP address. It also returns the terminations that must first
-// release one of these addresses. On failure it adds an error and returns false.
-func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft.Job, ok bool) {
+// release one of these addresses. On failure it adds an error and returns false. revival is nil unless the
+// instance comes back from a lost fleet, with the addresses that it had.
+func (al *Allocator) Assign(in *spec.Instance, revival *input.Revival) (nics []state.NIC, after []*draft.Job, ok bool) {
 	if RefuseUnfiltered(al.given, al.draft, in, nil) || al.draft.RefuseWithheld(in.Address) {
 		return nil, nil, false
 	}
+	former := al.formerNICs(in, revival)
 	for i, n := range in.NICs {
 		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
+		if !al.takeFormerIPs(in, n, &nic, former[i], revival != nil) {
+			return nil, nil, false
+		}
+		if nic.MAC == "" && revival != nil {
+			nic.MAC = former[i].MAC
+		}
 		if nic.MAC == "" {
 			nic.MAC = al.deriveMAC(in.Address, nic.Name, nil)
 		} else if holder := al.holderOfMAC(nic.MAC); holder != "" && al.keepsMAC(holder, in.Address, nic) {

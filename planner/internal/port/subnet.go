@@ -82,7 +82,7 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 }
 
 // loadSubnets marks the addresses that are in use: by the record, by open and new jobs, by every fixed address of the
-// spec, whether or not its instance exists yet, and by the ports of clients.
+// spec, whether or not its instance exists yet, by the ports of clients, and by the guests of a lost fleet.
 func (al *Allocator) loadSubnets() {
 	al.rules = NewRules(al.given.State, al.given.Spec, al.given.Observed)
 	for i := range al.given.Spec.Networks {
@@ -120,6 +120,7 @@ func (al *Allocator) loadSubnets() {
 			al.subnets[spec.Address(o.Attributes[state.PortNetwork])].take(ip, o.Address)
 		}
 	}
+	al.reserveFormer()
 }
 
 func (al *Allocator) takeAddressesOf(in *state.Instance) {

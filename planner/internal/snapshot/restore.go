@@ -178,6 +178,7 @@ func (r *restorer) checkUnambiguous() bool {
 func (r *restorer) findBackup() bool {
 	st, have := r.given.State, r.inst.Have
 	q := state.BackupQuery{Fleet: st.Fleet, Instance: have.Address, UUID: have.UUID, ID: r.ask.Name}
+	q.Revived = have.RestoredIn != ""
 	if r.ask.From != "" {
 		store, err := r.given.State.StoreAt(r.ask.From, r.ask.Host)
 		if err != nil {
@@ -187,7 +188,8 @@ func (r *restorer) findBackup() bool {
 	}
 	var all []state.BackupCandidate
 	for _, b := range st.Backups.All() {
-		if b.Instance.Tenant() == have.Address.Tenant() && q.Concerns(b.ID, b.Instance, b.UUID) {
+		isOfStandIn := q.Revived && q.ID == "" && b.UUID != q.UUID // A blank guest may have had its address.
+		if b.Instance.Tenant() == have.Address.Tenant() && q.Concerns(b.ID, b.Instance, b.UUID) && !isOfStandIn {
 			all = append(all, r.candidate(b))
 		}
 	}

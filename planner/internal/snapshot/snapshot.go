@@ -208,7 +208,7 @@ func discard(out *draft.Draft, s *state.DiskSnapshot, reason state.Reason) {
 // such job.
 func linkDependents(given *input.Given, out *draft.Draft) {
 	for _, j := range out.Jobs {
-		if j.Approved || j.Op.Action != state.Create || j.Op.Kind.Returns() || j.Op.Build.Image.Kind() != "snapshot" {
+		if j.Approved || j.Op.Action != state.Create || j.Op.Kind != "" || j.Op.Build.Image.Kind() != "snapshot" {
 			continue
 		}
 		image := j.Op.Build.Image

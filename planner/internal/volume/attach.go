@@ -80,6 +80,8 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetc
 		reason = "that has to be made first"
 	case v.have == nil && v.busy:
 		reason = "that has to come back from the trash first"
+	case v.have == nil && l.refuseWithoutData(v):
+		reason = "that has to be restored first"
 	case v.have == nil:
 		return true
 	case v.busy:

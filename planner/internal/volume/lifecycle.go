@@ -29,6 +29,13 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		l.createOrGrow(v, nil)
 		return
 	}
+	if l.refuseWithoutData(v) {
+		return
+	}
+	if l.given.Options.RestoreAll != nil {
+		l.reviveUnattached(v)
+		return
+	}
 	pool := l.declaredPool(v.want)
 	if h := l.hostForCopy(v.want, pool); h != nil {
 		l.create(v, h)
@@ -74,6 +81,10 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	address := v.want.Address
 	lives, _ := l.given.State.Lives.Get(string(address))
 	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
+	revival, _ := l.revivalOf(address) // refuseWithoutData has reported an error.
+	if revival != nil {
+		id = revival.UUID
+	}
 	pool := l.declaredPool(v.want)
 	format := pool.Traits().Format
 	name := "np-" + id + "-volume." + strings.Replace(format, "raw", "img", 1)
@@ -97,18 +108,22 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	} else if v.want.CopyOf() != "" { // snapshot.Volumes completes the job.
 		op.Kind, content = state.FromSnapshot, ", a full copy of "+describeSource(v.want)
 	}
-	if last := l.trashOf(v); last != nil && !last.Succeeded {
+	if last := l.trashOf(v); last != nil && !last.Succeeded && revival == nil {
 		if l.given.Missed(address) != nil {
 			reason.Code = plan.ReasonSuccessor
 		}
 		detail += content + ": " + advise.Command("undelete %s", v.want.Address.Block()) +
 			" would bring back the one that is in the trash until " +
 			phrase.Time(last.Expires)
-	} else if op.Kind != "" {
+	} else if op.Kind != "" && revival == nil {
 		detail += content
 	}
 	op.Reason = reason
-	l.addJob(v, op, plan.ActCreateVolume, detail)
+	j := l.addJob(v, op, plan.ActCreateVolume, detail)
+	if revival != nil {
+		fillFromBackup(j, revival, l.given.ClusterID())
+	}
+	guard.WarnOfBlank(l.given, l.draft, address, v.want.Source)
 	l.future.Hold(h.Ordinal, pool, int64(v.want.Size))
 }
 

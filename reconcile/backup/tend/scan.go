@@ -219,16 +219,17 @@ func (s *scanner) withOrigin(m *backup.Manifest, known *state.Backup) state.Back
 		return b
 	}
 	// A takeover gives the fleet another cluster. An adopted guest keeps its UUID in any fleet, so only a name that
-	// somebody has chosen tells that the fleet is the same.
+	// somebody has chosen tells that the fleet is the same. A guest that was restored into another fleet keeps its UUID
+	// too, while its original may live on.
 	for _, in := range st.Instances.All() {
 		if in.UUID == b.UUID && in.Address.Tenant() == m.Backup.Instance.Tenant() &&
-			(in.Found == nil || m.Fleet == st.Fleet && st.Fleet != "default") {
+			in.RestoredIn == b.Guest.RestoredIn && (in.Found == nil || m.Fleet == st.Fleet && st.Fleet != "default") {
 			b.Instance, b.Pinned, b.Origin = in.Address, b.Pinned && b.Origin == nil, nil
 			return b
 		}
 	}
 	for _, v := range st.Volumes.All() {
-		if v.UUID == b.UUID && v.Address.Tenant() == m.Backup.Instance.Tenant() {
+		if v.UUID == b.UUID && v.Address.Tenant() == m.Backup.Instance.Tenant() && v.RestoredIn == b.Guest.RestoredIn {
 			b.Instance, b.Pinned, b.Origin = v.Address, false, nil
 			return b
 		}
@@ -238,6 +239,9 @@ func (s *scanner) withOrigin(m *backup.Manifest, known *state.Backup) state.Back
 	}
 	if st.Level >= state.LevelIdentity {
 		b.Origin = &state.BackupOrigin{Fleet: fmt.Sprintf("%.200s", m.Fleet), Cluster: fmt.Sprintf("%.36s", m.Cluster)}
+	}
+	if st.Level >= state.LevelDrift {
+		b.Origin.Stack = m.Backup.Instance.Tenant()
 	}
 	return b
 }

@@ -90,6 +90,8 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		return j.migratedFiles(token)
 	case j.Op.Action.ExchangesDisks():
 		return j.replacementFiles(token)
+	case j.Op.Action == state.Create && j.Op.Revives():
+		return j.revivedFiles(token)
 	case j.Op.Action == state.Create, j.Op.Action == state.Replicate:
 		return j.returningFiles(token)
 	case j.IsStreamed(token):

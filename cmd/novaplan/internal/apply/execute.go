@@ -88,6 +88,7 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 		r.Summarize(a.c, a.p.Session, a.p.Plan)
 	}
 	a.hintRevert(r)
+	a.hintRestoreAgain(r)
 	if err := a.showOutputs(ctx); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type Options struct {
 	AsApplied      bool   // a one-off event uses the last applied spec and ignores the files
 	confirmed      bool   // this plan is part of a purge that the user has already confirmed
 	ConfirmName    string // the fleet's name, which confirms a purge without a question
+	OriginalsOff   bool   // the user's word that the guests of a lost fleet are off
 
 	Modules   []spec.Address // were named, and stand for some of the Asks
 	Edits     *specdir.Edits // are written once the plan is approved; may be nil

@@ -17,6 +17,9 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 		return err
 	}
 	NoteOverride(ctx, a.c, a.p)
+	if asked, err := a.obtainWord(ctx); asked {
+		return err
+	}
 	switch {
 	case a.opts.hasEdits() && !a.opts.AutoApprove,
 		a.opts.Purge, !plan.Empty() && !a.opts.AutoApprove && !a.p.Saved && !a.opts.isImplicitlyApproved(plan):

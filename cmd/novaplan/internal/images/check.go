@@ -117,7 +117,8 @@ func Needed(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
 	carried := sync.OnceValue(func() map[spec.Address]bool { return findCarried(s, plan) })
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
-		if a := spec.Address(ch.Address); ch.Action == "upload" && !carried()[a] || ch.Action == "create-volume" {
+		if a := spec.Address(ch.Address); ch.Action == "upload" && !carried()[a] ||
+			ch.Action == "create-volume" && ch.Reason.Code != planner.ReasonLostFleet {
 			sent[a] = true
 		}
 	}

@@ -35,6 +35,8 @@ type Options struct {
 	Lose, Drain     []string
 	Rebalance       *wire.RebalanceOptions
 	Roll            *wire.RollOptions
+	RestoreAll      *wire.RestoreAll
+	EmptyFor        string
 
 	comment *comment // set during WithComment
 }
@@ -54,6 +56,7 @@ func (o *Options) ToWire() wire.Options {
 	return wire.Options{
 		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
 		MakeRoom: o.MakeRoom, Lose: o.Lose, Drain: o.Drain, Rebalance: o.Rebalance, Roll: o.Roll, Fresh: o.Fresh,
+		RestoreAll: o.RestoreAll, EmptyFor: o.EmptyFor,
 	}
 }
 

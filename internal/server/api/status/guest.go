@@ -8,7 +8,10 @@ import (
 func describeGuest(g state.BackupGuest) wire.BackupGuest {
 	out := wire.BackupGuest{
 		Name: g.Name, VCPUs: g.Size.VCPUs, MemoryMiB: g.Size.MemoryMiB, SwapMiB: g.Size.SwapMiB,
-		Properties: g.Properties, Adopted: g.Adopted,
+		Properties: g.Properties, Adopted: g.Adopted, Open: g.Open,
+	}
+	for _, group := range g.SecurityGroups {
+		out.SecurityGroups = append(out.SecurityGroups, string(group))
 	}
 	for _, n := range g.NICs {
 		out.NICs = append(out.NICs, wire.BackupNIC{

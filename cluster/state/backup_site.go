@@ -1,0 +1,63 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// From LevelDrift on, a Create or CreateVolume of the kind FromBackup brings a guest or volume of a lost fleet back
+// with its UUID. That fleet may still live, as in a drill. Both fleets then make backups under one UUID, and RestoredIn
+// tells whose they are.
+
+// Revives reports whether the operation creates an instance or a volume with the identity and the data of a backup.
+func (o *Operation) Revives() bool {
+	return o.Kind == FromBackup && (o.Action == Create || o.Action == CreateVolume)
+}
+
+// HasRevived reports whether the fleet has begun to bring back the guests of a lost one.
+func (st State) HasRevived() bool {
+	for _, in := range st.Instances.All() {
+		if in.RestoredIn != "" {
+			return true
+		}
+	}
+	for _, op := range st.Operations.All() {
+		if op.Revives() {
+			return true
+		}
+	}
+	return false
+}
+
+// FormerAddress returns the address that the subject of a backup has in its own fleet, with its stack. The record files
+// the backups of all stacks of another fleet under its host stack.
+func (b *Backup) FormerAddress() spec.Address {
+	if b.Origin == nil {
+		return b.Instance
+	}
+	return b.Instance.In(b.Origin.Stack)
+}
+
+// checkRevival refuses to bring a UUID back that the record has already, so that no guest exists twice.
+func (t *transition) checkRevival(op *Operation, uuid string) *Refusal {
+	if refused := t.requireLevel(LevelDrift); refused != nil {
+		return refused
+	}
+	b := t.SourceOf(op.Backup)
+	if b == nil || b.FormerAddress().Tenant() != op.Subject().Tenant() ||
+		b.UUID != uuid && !slices.ContainsFunc(b.Disks, func(d BackupDisk) bool { return d.Volume == uuid }) {
+		return refuse(Invalid, "%s needs a backup of %s from its own stack", op.ID, uuid)
+	}
+	for _, in := range t.Instances.All() {
+		if in.UUID == uuid {
+			return refuse(WrongPhase, "%s is back already, as %s", op.Subject(), in.Address)
+		}
+	}
+	for _, v := range t.Volumes.All() {
+		if v.UUID == uuid {
+			return refuse(WrongPhase, "%s is back already, as %s", op.Subject(), v.Address)
+		}
+	}
+	return nil
+}

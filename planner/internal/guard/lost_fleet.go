@@ -1,0 +1,63 @@
+package guard
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RevivalReason is the reason of an operation that brings an instance or a volume of a lost fleet back.
+func RevivalReason(r *input.Revival) state.Reason {
+	return state.Reason{Code: plan.ReasonLostFleet, Message: "restored as it was in " + r.Origin.String()}
+}
+
+// ReportNotRestored adds the error that an instance or a volume of a lost fleet stays away. The others come back.
+func ReportNotRestored(out *draft.Draft, a spec.Address, at spec.Source, why string, detail ...string) {
+	if len(detail) == 0 {
+		detail = []string{"Mend that or name another place with -from, and run the command again. " + adviseEmpty(a)}
+	}
+	out.Fail(plan.Message{Code: plan.CodeNotRestored, Address: a, Source: at, Detail: detail,
+		Summary: fmt.Sprintf("%s can't be restored: %s", a, why)})
+}
+
+func adviseEmpty(a spec.Address) string {
+	return "To do without its data, run " + advise.Command("apply -fresh %s", a) + "."
+}
+
+// findDisplaced returns what another fleet had at the address of a new instance or volume that is to be empty, unless
+// the user has said that it is to be.
+func findDisplaced(given *input.Given, a spec.Address) *input.Former {
+	f, o := given.FormerAt(a), &given.Options
+	if f == nil || o.RestoreAll != nil || o.EmptyFor != "" || len(o.Asks) > 0 || given.WantsEmpty(a) {
+		return nil
+	}
+	return f
+}
+
+// RefuseBlank refuses to create an empty instance or volume in place of one that is still to be restored.
+func RefuseBlank(given *input.Given, out *draft.Draft, a spec.Address, at spec.Source) bool {
+	f := findDisplaced(given, a)
+	if f == nil || !given.ForbidsBlank(f) {
+		return false
+	}
+	out.Fail(plan.Message{Code: plan.CodeNotRestored, Address: a, Source: at,
+		Summary: fmt.Sprintf("%s is not created empty: it is still to be restored from %s", a, f.Backups[0].ID),
+		Detail:  []string{advise.Command("restore -all") + " brings it back. " + adviseEmpty(a)}})
+	return true
+}
+
+// WarnOfBlank warns that a new instance or volume is empty, although another fleet's backup of it is known.
+func WarnOfBlank(given *input.Given, out *draft.Draft, a spec.Address, at spec.Source) {
+	if f := findDisplaced(given, a); f != nil {
+		out.Warn(plan.Message{Code: plan.CodeNotRestored, Address: a, Source: at,
+			Summary: fmt.Sprintf("%s is created without its data, which %s has backed up as %s",
+				a, f.Origin, f.Backups[0].ID),
+			Detail: []string{"If that fleet is lost, don't apply: " + advise.Command("restore -all") +
+				" brings its guests back as they were."}})
+	}
+}
