@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -48,7 +49,7 @@ func (r *restoreCommand) restoreAll() error {
 		return err
 	}
 	request := &wire.RestoreAll{From: r.request.From, Host: r.host, Of: r.site.of}
-	s, err := r.status(r.cmd.Context())
+	s, err := r.status(r.cmd.Context(), connect.NoBackups())
 	if err != nil { // There is no record yet. The apply reports one that can't be read.
 		s = &wire.Status{}
 	} else if r.level < state.LevelDrift {

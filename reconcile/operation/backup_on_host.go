@@ -39,7 +39,7 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 	}
 	for n := range b.Disks {
 		d, from := &b.Disks[n], r.journal().ScratchRef(token, n)
-		to := r.backupFileRef(b, n)
+		to := r.journal().PlainRef(b.ID, n)
 		err := r.createEmpty(ctx, to, disk.CopyFormat, d.Bytes)
 		if err == nil {
 			err = r.packFile(ctx, from, to, d)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
@@ -47,9 +46,4 @@ func (r *Runner) isAlwaysFull() bool {
 	const few = 3
 	all := r.env.Record.State().BackupsOf(r.journal().Subject().UUID)
 	return len(all) >= few && !slices.ContainsFunc(all[:few], func(b *state.Backup) bool { return b.Parent != "" })
-}
-
-// backupFileRef refers to the plain file of the n-th disk of the backup that is being made.
-func (r *Runner) backupFileRef(b *state.Backup, n int) disk.Ref {
-	return r.journal().PlainRef(b.ID, n)
 }

@@ -140,7 +140,7 @@ func newestIn(st state.State, where state.BackupStore, subject *state.Instance) 
 			return b
 		}
 	}
-	for _, b := range st.Backups.All() {
+	for b := range st.DistinctBackups() {
 		if isThere(b) && (newest == nil || b.At.After(newest.At)) {
 			newest = b
 		}

@@ -11,10 +11,15 @@ import (
 // DueForVerifying returns the older backups whose turn has come with made.
 func (t *Tender) DueForVerifying(made *state.Backup) []*state.Backup {
 	st := t.Record.State()
-	if rules := st.Desired.BackupRules(made.Instance); rules.Elsewhere() {
+	if rules := st.Desired.BackupRules(made.Instance); rules.Elsewhere() && !t.savesDownloads(made.Store) {
 		return st.ToVerify(made, rules, time.Now())
 	}
 	return nil
+}
+
+func (t *Tender) savesDownloads(where state.BackupStore) bool {
+	bucket := t.Record.State().Whole().BucketAt(where.Bucket)
+	return bucket != nil && bucket.TrustChecksums
 }
 
 // VerifyInTurn reads the backups that are DueForVerifying, and records which are damaged. That is no fault of the new
@@ -32,14 +37,15 @@ func (t *Tender) VerifyInTurn(ctx context.Context, made *state.Backup) error {
 	return nil
 }
 
-// verifyOld reads a backup in the stores that are still in the spec, unless it was deleted meanwhile.
+// verifyOld reads a backup in its stores, unless it was deleted meanwhile. It leaves out the stores that have left the
+// spec, and the buckets whose blocks say that downloads are to be saved.
 func (v *verifier) verifyOld(ctx context.Context, id string) error {
 	b, ok := v.Record.State().Backups.Get(id)
 	if !ok {
 		return nil
 	}
 	for _, where := range b.Places() {
-		if v.hasLeftSpec(where) {
+		if v.hasLeftSpec(where) || v.savesDownloads(where) {
 			continue
 		}
 		if err := v.verifyIn(ctx, b, where); err != nil {

@@ -143,7 +143,7 @@ func (h *host) sweepSubfolders(ctx context.Context) {
 	if !isDue {
 		return
 	}
-	all, _ := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+	all, _ := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
 		all, _, err := rpc.ConnectListAllStoragePools(1, golibvirt.ConnectListStoragePoolsTransient)
 		return all, err
 	})
