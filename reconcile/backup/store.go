@@ -59,23 +59,39 @@ type Folders struct {
 // Open returns the store of a folder. With create, it makes a missing one below Root. It never makes another: that may
 // be on a file system that isn't mounted.
 func (f Folders) Open(folder string, create bool) (Store, error) {
-	dir, creatable, err := f.locate(folder)
+	dir, _, err := f.resolve(folder)
 	if err != nil {
 		return nil, err
 	}
-	if create && creatable {
-		if err := makeFolder(dir); err != nil {
-			return nil, err
+	err = folderStore(dir).await(context.Background(), lookupPatience, func() error {
+		if _, creatable, _ := f.locate(folder); create && creatable {
+			if err := makeFolder(dir); err != nil {
+				return err
+			}
 		}
-	}
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, noFolder(dir)
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			return noFolder(dir)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return folderStore(dir), nil
 }
 
 // locate returns the path of a folder, and whether it may be made if it is missing: it is below Root, which exists.
 func (f Folders) locate(folder string) (dir string, creatable bool, err error) {
+	dir, inside, err := f.resolve(folder)
+	if err != nil {
+		return "", false, err
+	}
+	_, err = os.Stat(f.Root)
+	return dir, inside && (err == nil || f.Simulated), nil
+}
+
+// resolve returns the path of a folder, and whether that is below Root. It looks at no file.
+func (f Folders) resolve(folder string) (dir string, inside bool, err error) {
 	root, err := filepath.Abs(f.Root)
 	if f.Root == "" || err != nil {
 		return "", false, errors.New("this controller has no folder for backups: set backup_dir in server.hcl")
@@ -88,12 +104,11 @@ func (f Folders) locate(folder string) (dir string, creatable bool, err error) {
 		dir = filepath.Join(root, dir)
 	}
 	below, err := filepath.Rel(root, dir)
-	inside := err == nil && filepath.IsLocal(below)
+	inside = err == nil && filepath.IsLocal(below)
 	if !inside && !f.Anywhere {
 		return "", false, fmt.Errorf("folder %s is not below the server's backup_dir: change one of them", folder)
 	}
-	_, err = os.Stat(root)
-	return dir, inside && (err == nil || f.Simulated), nil
+	return dir, inside, nil
 }
 
 func noFolder(dir string) error {
@@ -105,35 +120,45 @@ type folderStore string
 // unfinished ends the name of a file in a folder until it is complete.
 const unfinished = ".part"
 
-func (s folderStore) Put(_ context.Context, name string, write func(io.Writer) error) error {
+func (s folderStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	path := filepath.Join(string(s), name)
-	f, err := os.OpenFile(path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	var f *os.File
+	err := s.await(ctx, lookupPatience, func() (err error) {
+		if f, err = os.OpenFile(path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+			shareWithGroup(f, 0o640)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	shareWithGroup(f, 0o640)
-	if err = write(f); err == nil {
-		// Inspect compares the time with the controller's clock, and would read the file again if a NAS's were ahead.
-		_ = os.Chtimes(f.Name(), time.Time{}, time.Now())
-		err = durable.Install(f, path)
+	if err = write(&awaitedFile{ctx: ctx, folder: s, file: f}); err == nil {
+		err = s.await(ctx, dataPatience, func() error {
+			// Inspect compares the time with the controller's clock, and would read the file again if a NAS's were ahead.
+			_ = os.Chtimes(f.Name(), time.Time{}, time.Now())
+			return durable.Install(f, path)
+		})
 	}
-	if err != nil {
-		_, _ = f.Close(), os.Remove(f.Name()) // The first error is the one to report.
+	if err != nil { // The first error is the one to report.
+		_ = s.await(ctx, lookupPatience, func() error { return errors.Join(f.Close(), os.Remove(f.Name())) })
 	}
 	return err
 }
 
 func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
-	f, err := os.Open(filepath.Join(string(s), name))
+	var f *os.File
+	err := s.await(ctx, lookupPatience, func() (err error) {
+		f, err = os.Open(filepath.Join(string(s), name))
+		return err
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return missing(name)
 	}
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // That ends the copy.
-	_, err = io.Copy(w, f)
+	_, err = io.CopyBuffer(w, &awaitedFile{ctx: ctx, folder: s, file: f}, make([]byte, 256<<10))
+	_ = s.await(ctx, lookupPatience, f.Close) // Nothing was written.
 	return err
 }
 
@@ -161,28 +186,36 @@ func listSubfolder(ctx context.Context, sub Store, dir string, sizes map[string]
 	return err
 }
 
-func (s folderStore) Stat(_ context.Context, names []string) (map[string]File, error) {
+func (s folderStore) Stat(ctx context.Context, names []string) (map[string]File, error) {
 	files := map[string]File{}
-	for _, name := range names {
-		switch info, err := os.Stat(filepath.Join(string(s), name)); {
-		case err == nil && info.Mode().IsRegular():
-			files[name] = File{info.Size(), info.ModTime()}
-		case err != nil && !errors.Is(err, fs.ErrNotExist):
-			return nil, err
+	err := s.await(ctx, lookupPatience, func() error {
+		for _, name := range names {
+			switch info, err := os.Stat(filepath.Join(string(s), name)); {
+			case err == nil && info.Mode().IsRegular():
+				files[name] = File{info.Size(), info.ModTime()}
+			case err != nil && !errors.Is(err, fs.ErrNotExist):
+				return err
+			}
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return files, nil
 }
 
 func (folderStore) ChecksUploads(context.Context) bool { return false }
 
-func (s folderStore) Delete(_ context.Context, name string) error {
-	for _, file := range []string{name, name + unfinished} {
-		if err := os.Remove(filepath.Join(string(s), file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+func (s folderStore) Delete(ctx context.Context, name string) error {
+	return s.await(ctx, lookupPatience, func() error {
+		for _, file := range []string{name, name + unfinished} {
+			if err := os.Remove(filepath.Join(string(s), file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }

@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFolderThatHangsIsLeftBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		folder, began := folderStore(t.TempDir()), time.Now()
+		unread, hung := io.Pipe()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		file := &awaitedFile{ctx: ctx, folder: folder, file: struct {
+			io.Reader
+			io.Writer
+		}{Writer: hung}}
+		if _, err := file.Write([]byte("x")); !errors.Is(err, ctx.Err()) || time.Since(began) != time.Minute+parting {
+			t.Errorf("a cancelled write ends after %s: %v", time.Since(began), err)
+		}
+
+		file.ctx = t.Context()
+		if _, err := file.Write([]byte("x")); err == nil {
+			t.Error("a write that hangs succeeds")
+		}
+		began = time.Now()
+		if err := folder.Delete(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "doesn't answer") ||
+			time.Since(began) > 0 {
+			t.Errorf("the next call ends after %s: %v", time.Since(began), err)
+		}
+
+		_ = unread.Close()
+		synctest.Wait()
+		if err := folder.Delete(t.Context(), "a"); err != nil {
+			t.Errorf("once the folder is back: %v", err)
+		}
+	})
+}
