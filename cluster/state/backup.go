@@ -42,7 +42,11 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	if host == "" {
 		return nil
 	}
-	running, storing, most := 0, 0, t.Whole().Backup.WithDefaults().ParallelPerHost
+	limits := t.Whole().Backup.WithDefaults()
+	if op.Kind == Elsewhere && op.Backup.Store.InPool() && op.SharesFleetsTurns() && t.IsPoolWritingFull(limits) {
+		return refuse(LimitReached, "%d backups are being written into pools", limits.ParallelTotal)
+	}
+	running, storing, most := 0, 0, limits.ParallelPerHost
 	for _, other := range t.Running() {
 		if other.IsStoring() && other.From == host {
 			storing++
@@ -124,6 +128,7 @@ func (t *transition) pinBackups(instance spec.Address) {
 	if !ok {
 		return
 	}
+	t.pinStoring(in.UUID)
 	for _, old := range t.BackupsOf(in.UUID) {
 		b := *old
 		b.Pinned = true

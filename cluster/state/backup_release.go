@@ -25,6 +25,7 @@ type Released struct {
 	// Guest has the identity, host, pool and disks that the instance had. It stands for Volume if no guest had that.
 	Guest  Instance `json:"guest"`
 	Volume *Volume  `json:"volume,omitempty"` // if only that is backed up
+	Pinned bool     `json:"pinned,omitempty"` // the guest has lost the disks since; see pinBackups
 }
 
 // UUID returns that of the instance or volume which is backed up.
@@ -87,11 +88,43 @@ func (st State) IsStoringBackupOf(a spec.Address) bool {
 	return st.index.released > 0 && st.StoringBackups()[a]
 }
 
-// noteBackupStep applies the steps StepReadPrefix and StepStored.
+// IsPoolWritingFull reports whether hosts are writing as many read backups into pools as the fleet has turns. No
+// further one begins then, because a local copy is quick, and all hosts would otherwise write to one NAS at once.
+func (st State) IsPoolWritingFull(limits spec.BackupLimits) bool {
+	writing := 0
+	for _, op := range st.Running() {
+		if op.IsStoring() && op.From != "" {
+			writing++
+		}
+	}
+	return writing >= limits.ParallelTotal
+}
+
+// pinStoring has the backups of a UUID pinned that are read, but not recorded yet.
+func (t *transition) pinStoring(uuid string) {
+	for _, op := range t.Running() {
+		if op.IsStoring() && op.Backup.Released.UUID() == uuid {
+			next := *op
+			next.Backup = new(*op.Backup)
+			next.Backup.Released = new(*op.Backup.Released)
+			next.Backup.Released.Pinned = true
+			t.setOperation(&next)
+		}
+	}
+}
+
+// noteBackupStep applies the steps StepReadPrefix and StepStored, and pins a new backup as pinStoring has asked.
 func (t *transition) noteBackupStep(c *Step) {
 	op, _ := t.Operations.Get(c.Operation)
 	if t.Level < LevelDrift || op.Kind != Elsewhere {
 		return
+	}
+	if op.IsStoring() && op.Backup.Released.Pinned {
+		if b, ok := t.Backups.Get(op.Backup.Released.ID); ok && !b.Pinned {
+			pinned := *b
+			pinned.Pinned = true
+			t.Backups = t.Backups.With(b.ID, &pinned)
+		}
 	}
 	if id, ok := strings.CutPrefix(c.Step, StepReadPrefix); ok && !op.IsReleased() {
 		t.releaseGuest(op, id)
@@ -104,13 +137,17 @@ func (t *transition) noteBackupStep(c *Step) {
 
 func (t *transition) releaseGuest(op *Operation, id string) {
 	was := &Released{ID: id, Volume: op.Volume}
+	if now, ok := t.Volumes.Get(string(op.BackedUp())); ok && op.Volume != nil && now.UUID == op.Volume.UUID {
+		was.Volume = new(*op.Volume) // An earlier operation of the same plan may have moved it.
+		was.Volume.Pool, was.Volume.Path, was.Volume.Format = now.Pool, now.Path, now.Format
+	}
 	in, ok := t.Instances.Get(string(op.Instance))
 	if ok {
 		was.Guest = Instance{
 			Address: in.Address, Name: in.Name, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: in.Disks,
 		}
 	} else if op.Volume != nil {
-		was.Guest = *op.Volume.AsInstance()
+		was.Guest = *was.Volume.AsInstance()
 		was.Guest.Host = op.From
 	}
 	for _, failed := range t.UnstoredBackups(was.UUID()) { // The operation has just dropped their bitmaps.

@@ -273,5 +273,11 @@ func (t *transition) renameVolumes(names map[spec.Address]spec.Address) {
 			rename(&v.Address)
 			op.Volume = &v
 		}
+		if op.Backup != nil && op.Backup.Released != nil && op.Backup.Released.Volume != nil {
+			was := op.Backup.Released // rewriteTables has copied it.
+			was.Volume = new(*was.Volume)
+			rename(&was.Volume.Address)
+			rename(&was.Guest.Address)
+		}
 	}, nil)
 }

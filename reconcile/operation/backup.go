@@ -57,6 +57,14 @@ func backUp(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: the backup was interrupted after its disks were read; %s makes another",
 			ErrInvalid, advise.Command("backup %s", r.op.BackedUp()))
 	}
+	err := attemptBackup(ctx, r)
+	if r.op.IsReleased() && !isAnyOf(err, ErrAborted, ErrLost) { // The step can't be repeated without the guest.
+		return asDefinite(err)
+	}
+	return err
+}
+
+func attemptBackup(ctx context.Context, r *Runner) error {
 	ctx = r.withLoneDisk(ctx)
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +30,8 @@ func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
 	}
 	r.dropMarks(ctx, r.staleMarks(b))
 	r.saveFirmwareAtEnd(ctx)
-	if err := r.commitStep(ctx, state.StepReadPrefix+b.ID); err != nil {
+	// An abort may have ended ctx. A commit that it interrupted would pass for a lost leadership.
+	if err := r.commitStep(context.WithoutCancel(ctx), state.StepReadPrefix+b.ID); err != nil {
 		return err
 	}
 	now, ok := r.env.Record.State().Operations.Get(r.op.ID)
@@ -111,6 +114,10 @@ func (r *Runner) retireBackupFiles(ctx context.Context) error {
 		return err
 	}
 	for _, f := range r.journal().Files() {
+		// A store that hangs must not leave copies of whole disks in the guest's own pool.
+		if slices.Contains(r.deleted, f.Ref) || !isUnanswered(err) && r.retire(ctx, []journal.File{f}) == nil {
+			continue
+		}
 		if err := r.abandonFile(ctx, f, nil, "it can't be deleted now: "+err.Error()); err != nil {
 			return err
 		}

@@ -22,7 +22,8 @@ const (
 	mostForZeros = 2 << 30
 	// fastestFill is the bytes a second at which a pool is assumed to fill between two looks at it.
 	fastestFill = 1 << 30
-	// These are the longest times between two looks at a pool. A look opens every file, and a pool of backups has many.
+	// These are the longest times between two looks at a pool. A look opens every file, and the top of a pool of
+	// backups may have many.
 	lookInterval       = time.Minute
 	backupLookInterval = 10 * time.Minute
 	// lookPatience is how much longer than it takes to fill a pool a guest's backup goes on without a look at it.
@@ -87,7 +88,10 @@ func (s scratchRoom) lasts() time.Duration {
 func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, holdsGuest bool, done <-chan struct{}) error {
 	longest := lookInterval
 	if s.purpose == forBackup {
-		longest, holdsGuest = backupLookInterval, false
+		holdsGuest = false
+		if _, isSubfolder := s.pool.Parent(); !isSubfolder {
+			longest = backupLookInterval
+		}
 	}
 	for seen := time.Now(); s.check() == nil; {
 		select {
@@ -103,6 +107,8 @@ func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, holdsGuest bo
 		cancel()
 		if err == nil { // The copy itself notices a host that is gone.
 			s.free, seen = info.Available, time.Now()
+		} else if s.purpose == forBackup && hypervisor.IsPoolSilent(err) { // The copy would hang with its pool.
+			return fmt.Errorf("%w: on %s: %v", ErrInvalid, s.host, err)
 		} else if holdsGuest && !time.Now().Before(doubt) {
 			return fmt.Errorf("%w: %s doesn't tell how much room pool %s has left, and the guest would pause without "+
 				"any: %s shows whether a pool hangs (%v)", ErrInvalid, s.host, s.pool.Path, advise.Command("doctor"), err)

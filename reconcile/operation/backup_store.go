@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // openStore opens a store of backups, to write to it or only to read. It encrypts and decrypts if where has a key.
@@ -32,16 +35,16 @@ func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write b
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-		return backup.Within(store, where.Dir), nil
-	}
-	if where.Pool.Shared && r.inst != nil {
-		where.Host = r.inst.Host
+		return abortableStore{backup.Within(store, where.Dir), func() int64 { return 0 }}, nil
 	}
 	pool := disk.HostPool(where.Subpool())
-	h, err := r.storageHostFor(ctx, where.Host, pool)
-	for i := 0; err != nil && pool.Shared && r.inst == nil && i < len(r.desired.Spec.Hosts); i++ {
-		where.Host = r.desired.Spec.Hosts[i].Address
-		h, err = r.storageHostFor(ctx, where.Host, pool)
+	var h hypervisor.Host
+	var err error
+	for _, host := range r.hostsOfStore(where) {
+		where.Host = host
+		if h, err = r.storageHostFor(ctx, host, pool); err == nil {
+			break
+		}
 	}
 	if err != nil && (r.inst == nil || where.Host != r.inst.Host) {
 		err = asDefinite(err) // Nothing is left half done on that host, so there is no reason to wait for it.
@@ -49,8 +52,32 @@ func (r *Runner) openFiles(ctx context.Context, where state.BackupStore, write b
 	return hostStore{backup.InPool(h, pool), r, disk.Named(where.Host, pool, "")}, err
 }
 
-// abortableStore lets an abort interrupt transfers, and the wait for a bucket that has stopped answering. Its reads
-// keep to a backup's bandwidth, because they share the site's link with the guests.
+// hostsOfStore returns the hosts through which to try a pool, in order. The host that wrote an old backup may have left
+// the fleet since, and asking it would claim it again.
+func (r *Runner) hostsOfStore(where state.BackupStore) (hosts []spec.Address) {
+	switch {
+	case !where.Pool.Shared:
+		return []spec.Address{where.Host}
+	case r.inst != nil:
+		return []spec.Address{r.inst.Host}
+	}
+	for _, h := range r.env.Record.State().Desired.Spec.Hosts {
+		switch {
+		case r.isFenced(h.Address):
+		case h.Address == where.Host:
+			hosts = slices.Insert(hosts, 0, h.Address)
+		default:
+			hosts = append(hosts, h.Address)
+		}
+	}
+	if len(hosts) == 0 {
+		return []spec.Address{where.Host}
+	}
+	return hosts
+}
+
+// abortableStore lets an abort interrupt transfers, and the wait for a store that has stopped answering. The reads
+// of a bucket keep to a backup's bandwidth, because they share the site's link with the guests.
 type abortableStore struct {
 	backup.Store
 	bandwidth func() int64

@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 )
 
 func scanBackupSteps() []Step {
@@ -50,9 +49,7 @@ func hasNothingToVerify(_ context.Context, r *Runner) (bool, error) {
 func verifyInTurn(ctx context.Context, r *Runner) error {
 	err := r.awaitTurn(ctx, true)
 	if made := r.madeBackup(); err == nil && made != nil {
-		_, err = timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
-			return nil, r.tender().VerifyInTurn(ctx, made)
-		})
+		err = r.tender().VerifyInTurn(ctx, made)
 	}
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return err

@@ -25,6 +25,9 @@ func sortByUrgency(due []*backup) {
 // instance with a queued backup isn't repaired, and the backup ahead of it may take hours.
 func selectStartable(given *input.Given, due []*backup) (startable []*backup) {
 	t := countTurns(given)
+	if given.State.IsPoolWritingFull(t.limits) {
+		due = slices.DeleteFunc(due, func(b *backup) bool { return b.Rules.Pool != "" })
+	}
 	picked := map[*backup]bool{}
 	for rank := range lastRank + 1 {
 		for _, b := range due {

@@ -19,6 +19,9 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 	if !rules.Elsewhere() || st.IsHeld(made.Instance.Tenant()) {
 		return nil
 	}
+	if have, ok := st.BackupSubject(made.Instance); ok && have.UUID != made.UUID { // The rules are a successor's.
+		return nil
+	}
 	old, inspector := st.Prunable(made, rules), t.NewInspector()
 	all := st.BackupsOf(made.UUID)
 	for inspected := map[string]bool{}; len(old) > 0; {
