@@ -171,7 +171,8 @@ func (y *year) measureStores(cost *monthCost) {
 		return err
 	}))
 	for _, d := range y.world.Truth().Disks {
-		if cost.files++; strings.HasPrefix(d.Path, "/srv/nas/") {
+		cost.files++
+		if strings.HasPrefix(d.Path, "/srv/nas/") {
 			cost.stored += d.FileBytes
 		}
 	}

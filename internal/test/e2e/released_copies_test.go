@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -62,7 +63,7 @@ func TestCopiesOfReleasesComeBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := newReleasedFleet(t, encrypts)
+			f := newReleasedFleet(t, encrypts, guestsToShelve)
 			f.program = program
 			f.makeCopies()
 
@@ -86,9 +87,77 @@ func TestCopiesOfReleasesComeBack(t *testing.T) {
 	}
 }
 
+// TestBackupsOfReleasesArePruned has each release that knew backups make a chain in each place. The present program
+// restores it, adds to it, and deletes it once retention no longer keeps it.
+func TestBackupsOfReleasesArePruned(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	for release, encrypts := range map[string]bool{"5b2f2de": false, "7f1e0aa": false, "8f62e9a8": true} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			program, err := tooltest.Release(release)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f := newReleasedFleet(t, encrypts, "")
+			f.program = program
+			f.apply()
+			f.fillDisks("first", f.guests, `-c "write -s $noise 1M 2M"`)
+			f.full = f.backUp(false)
+			f.fillDisks("second", f.guests, `-c "write -z 1M 512k" -c "write -s $noise 2560k 1M"`)
+			f.incremental = f.backUp(true)
+
+			f.program = ""
+			f.apply()
+			f.fillDisks("third", f.guests, `-c "write -P 3 2M 1M"`)
+			mixed := f.backUp(true)
+			f.restoreBackups(f.incremental, "second")
+			f.restoreBackups(mixed, "third")
+			f.pruneReleasedBackups()
+			f.settled()
+		})
+	}
+}
+
+// pruneReleasedBackups has retention keep only one new backup of each guest, and fails if an old one leaves a file.
+func (f *releasedFleet) pruneReleasedBackups() {
+	old := slices.Concat(slices.Collect(maps.Values(f.full)), slices.Collect(maps.Values(f.incremental)))
+	listFiles := func() string { return f.lab.Exec("kvm1", "find", "/srv", "/var/lib/libvirt") + f.listFolder() }
+	files := listFiles()
+	for _, id := range old {
+		if !strings.Contains(files, id) {
+			f.t.Fatalf("no file of %s is among these:\n%s", id, files)
+		}
+	}
+	for _, guest := range f.guests {
+		f.edit(strings.TrimPrefix(guest, "instance.")+".np.hcl", "keep     = 5", "keep = 1\nfull_every = 1")
+	}
+	f.apply()
+	f.fillDisks("fourth", f.guests, `-c "write -P 4 0 1M"`)
+	newest := f.backUp(false)
+	files, rows := listFiles(), f.run("backup", "-list", "-json").ok().stdout
+	for _, id := range old {
+		if strings.Contains(files+rows, id) {
+			f.t.Errorf("%s isn't pruned:\n%s\n%s", id, files, rows)
+		}
+	}
+	f.fillDisks("fifth", f.guests, `-c "write -P 5 0 4M"`)
+	f.restoreBackups(newest, "fourth")
+}
+
+// listFolder returns the paths of all files in the backup folder.
+func (f *releasedFleet) listFolder() string {
+	out, err := exec.Command("find", f.folder).Output()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return string(out)
+}
+
 // releasedFleet is a fleet that an earlier release has made.
 type releasedFleet struct {
 	*fleet
+	folder            string            // the place of one guest's backups
 	guests            []string          // the addresses of the guests that have backups
 	full, incremental map[string]string // the IDs of their backups, by address
 }
@@ -96,10 +165,10 @@ type releasedFleet struct {
 var shelvedGuests = []string{"instance.shelved[0]", "instance.shelved[1]"}
 
 // newReleasedFleet writes a spec with one guest for each place that backups can have.
-func newReleasedFleet(t *testing.T, encrypts bool) *releasedFleet {
-	f := &releasedFleet{fleet: newCounterFleet(t, 2, guestsToShelve)}
+func newReleasedFleet(t *testing.T, encrypts bool, otherGuests string) *releasedFleet {
+	f := &releasedFleet{fleet: newCounterFleet(t, 2, otherGuests), folder: t.TempDir()}
 	places := map[string]string{
-		"folder": fmt.Sprintf("folder = %q", t.TempDir()), "local": "pool = pool.local", "shared": "pool = pool.shared",
+		"folder": fmt.Sprintf("folder = %q", f.folder), "local": "pool = pool.local", "shared": "pool = pool.shared",
 	}
 	if encrypts {
 		//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
@@ -169,14 +238,16 @@ func (f *releasedFleet) backUp(incremental bool) map[string]string {
 	f.run(append([]string{"backup", "-auto-approve"}, f.guests...)...).ok()
 	var all []wire.Backup
 	decode(f.t, f.run("backup", "-list", "-json").ok().stdout, &all)
+	slices.SortFunc(all, func(a, b wire.Backup) int { return a.At.Compare(b.At) })
 	ids := map[string]string{}
 	for _, b := range all {
-		if (b.Parent != "") == incremental {
-			ids[b.Instance] = b.ID
+		ids[b.Instance] = b.ID
+		if (b.Parent != "") != incremental {
+			delete(ids, b.Instance)
 		}
 	}
 	if len(ids) != len(f.guests) {
-		f.t.Fatalf("not every guest has a backup with incremental=%t: %+v", incremental, all)
+		f.t.Fatalf("not every guest's newest backup has incremental=%t: %+v", incremental, all)
 	}
 	return ids
 }
