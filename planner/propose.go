@@ -3,9 +3,11 @@ package planner
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/identity"
+	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/target"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
@@ -23,6 +25,12 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	before := withRenumberedHosts(withoutOtherMoves(st, o.Tenant), proposed, o)
 	proposal.Replaces = before.Whole()
 	next := proposeWhole(before, proposed, o)
+	if o.RestoreAll != nil {
+		if left := input.New(next, nil, time.Time{}, o).WithoutBackup(); len(left) > 0 {
+			o.Exclude = slices.Concat(o.Exclude, left)
+			next = proposeWhole(before, proposed, o)
+		}
+	}
 	part := next.Part(o.Tenant)
 	proposal.Conflicts = append(proposal.Conflicts, st.Conflicts(part)...)
 	proposal.Transfers = st.Transfers(part)

@@ -39,7 +39,7 @@ func restsOnCommit(st state.State, a planner.Approval) bool {
 
 // isPartial reports whether an approval takes only some blocks from its files.
 func isPartial(o planner.Options) bool {
-	return len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 || o.Destroy
+	return len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 || o.Destroy || o.RestoreAll != nil
 }
 
 // maxVariablesText limits the variables of a provenance, in bytes.

@@ -169,9 +169,11 @@ type BackupNews struct {
 	Drop    []string          `json:"drop,omitempty"`
 }
 
+const backupIDTime = "20060102T150405Z"
+
 // BackupID names a backup after its instance, its time and a token that is never used again.
 func BackupID(name string, at time.Time, token string) string {
-	return cmp.Or(slugOf(name), "guest") + "-" + at.UTC().Format("20060102T150405Z") + "-" + token
+	return cmp.Or(slugOf(name), "guest") + "-" + at.UTC().Format(backupIDTime) + "-" + token
 }
 
 // Address returns the address by which commands and plans name the backup.
@@ -194,6 +196,7 @@ func (t *transition) noteBackups(news *BackupNews) {
 		}
 		if t.Level < LevelDrift {
 			b.dropSums()
+			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}

@@ -39,6 +39,12 @@ func (b *Backup) FormerAddress() spec.Address {
 	return b.Instance.In(b.Origin.Stack)
 }
 
+// hasOriginalOf reports whether a volume was brought back from the fleet and the stack that have made the backup of it.
+func (b *Backup) hasOriginalOf(v *Volume) bool {
+	return v.RestoredIn != "" && b.FormerAddress().Tenant() == v.Address.Tenant() &&
+		slices.ContainsFunc(b.Disks, func(d BackupDisk) bool { return d.Volume == v.UUID })
+}
+
 // checkRevival refuses to bring a UUID back that the record has already, so that no guest exists twice.
 func (t *transition) checkRevival(op *Operation, uuid string) *Refusal {
 	if refused := t.requireLevel(LevelDrift); refused != nil {

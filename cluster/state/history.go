@@ -61,7 +61,7 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 		e.Tenant = t.tenantFromLevelTeams(op.Owner())
 	}
 	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= LevelTeams {
-		e.Outcome, e.Routine = now.eventOutcome(), now.routine()
+		e.Outcome, e.Routine = now.eventOutcome(), t.routineOf(now)
 		if t.Level >= LevelRealSize && now.hasRestarted() {
 			e.Outcome = OutcomeRestarted
 		}

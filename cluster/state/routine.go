@@ -23,7 +23,11 @@ const (
 	RebalanceRequestPrefix = "rebalance-"
 )
 
-func isControllersRequest(id string) bool {
+// ByController names the controller as the author of what it does by itself.
+const ByController = "controller"
+
+// hasControllersPrefix proves nothing by itself, because clients choose their own request IDs.
+func hasControllersPrefix(id string) bool {
 	return strings.HasPrefix(id, RepairRequestPrefix) || strings.HasPrefix(id, RebalanceRequestPrefix)
 }
 
@@ -33,15 +37,25 @@ func (o *Operation) IsUpkeep() bool {
 	return o.backsUp() || o.Action == TendBackups && o.Kind == VerifyBackups
 }
 
-// routine returns the class of an event about the operation in its present phase.
-func (o *Operation) routine() Routine {
+func (o *Operation) isUneventful() bool { return o.IsUpkeep() && o.Phase == Done }
+
+// routineOf returns the class of an event about an operation in its present phase.
+func (st State) routineOf(o *Operation) Routine {
 	switch {
-	case o.IsUpkeep() && o.Phase == Done:
+	case o.isUneventful():
 		return Uneventful
-	case o.IsUpkeep(), isControllersRequest(o.Request):
+	case o.IsUpkeep(), st.isUnasked(o):
 		return Notable
 	}
 	return ""
+}
+
+// isUnasked reports whether the controller has approved an operation by itself, as a repair or a move.
+func (st State) isUnasked(o *Operation) bool {
+	return hasControllersPrefix(o.Request) && slices.ContainsFunc([]string{"", o.Owner()}, func(tenant string) bool {
+		r, ok := st.RequestOf(tenant, o.Request)
+		return ok && r.Caused(o) && r.Routine == Notable
+	})
 }
 
 // routineOfApproval returns the class of an approval of ops. One that changes what is wanted has none.
@@ -50,7 +64,7 @@ func (t *transition) routineOfApproval(c *Approve, ops []Operation) Routine {
 		return ""
 	}
 	isAllUpkeep := !slices.ContainsFunc(ops, func(op Operation) bool { return !op.IsUpkeep() })
-	switch isUnasked := isControllersRequest(c.Request); {
+	switch isUnasked := c.By == ByController && hasControllersPrefix(c.Request); {
 	case isAllUpkeep && (isUnasked || len(ops) > 0 && len(c.Cancel) == 0):
 		return Uneventful
 	case isUnasked:
@@ -63,7 +77,7 @@ func (t *transition) routineOfApproval(c *Approve, ops []Operation) Routine {
 func uneventfulFirst(ops []*Operation) []*Operation {
 	var uneventful, others []*Operation
 	for _, op := range ops {
-		if op.routine() == Uneventful {
+		if op.isUneventful() {
 			uneventful = append(uneventful, op)
 		} else {
 			others = append(others, op)

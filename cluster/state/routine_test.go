@@ -22,11 +22,17 @@ func machineWithRoutine(t *testing.T, level uint32) *machine {
 	return m
 }
 
+// ownRepair is the request that carryOutAs approves as the controller.
+const ownRepair = RepairRequestPrefix + "1"
+
 // carryOutAs approves one operation under a request ID, and ends it with a problem, which may be empty.
 func (m *machine) carryOutAs(request string, op Operation, problem string) {
 	m.t.Helper()
 	c := m.approval(nil, op)
 	c.Approve.Request = request
+	if request == ownRepair {
+		c.Approve.By = ByController
+	}
 	m.must(c)
 	m.must(start(op.ID))
 	m.must(finish(op.ID, problem))
@@ -51,7 +57,8 @@ func TestWhichEventsAreRoutine(t *testing.T) {
 		"a failed backup": {"r", askedBackup("1"), "full", []Routine{Uneventful, Notable}},
 		"a verification":  {"r", tend(VerifyBackups), "", []Routine{Uneventful, Uneventful}},
 		"a deletion":      {"r", tend(DiscardBackups), "", []Routine{"", ""}},
-		"a repair":        {RepairRequestPrefix + "1", actionOp("1", StartUp, web0), "", []Routine{Notable, Notable}},
+		"a repair":        {ownRepair, actionOp("1", StartUp, web0), "", []Routine{Notable, Notable}},
+		"a client's ID":   {RepairRequestPrefix + "2", actionOp("1", StartUp, web0), "", []Routine{"", ""}},
 	} {
 		for _, level := range []uint32{LevelRealSize, LevelDrift} {
 			m, want := machineWithRoutine(t, level), tc.want

@@ -49,7 +49,7 @@ func (st State) hasOwnSource(op *Operation) bool {
 	}
 	b := st.SourceOf(op.Backup)
 	return st.Level >= LevelRealSize && op.Action == RestoreVolume && b != nil &&
-		b.Instance.Tenant() == op.Volume.Address.Tenant()
+		(b.Instance.Tenant() == op.Volume.Address.Tenant() || b.hasOriginalOf(op.Volume))
 }
 
 // noteRestoredVolume lets a revert find the file that an unattached volume had. A volume without an image gets the

@@ -14,8 +14,9 @@ import (
 
 // siteFlags are the flags of restore -all.
 type siteFlags struct {
-	all bool
-	of  string
+	all          bool
+	of           string
+	ignoreLocked bool
 }
 
 func (r *restoreCommand) addSiteFlags() {
@@ -25,12 +26,14 @@ func (r *restoreCommand) addSiteFlags() {
 	flags.BoolVar(&r.flags.OriginalsOff, "originals-off", false,
 		"with -all, give your word that the original guests are off and stay off")
 	flags.StringVar(&r.site.of, "of", "", "with -all, take the backups of the fleet with this `CLUSTER` ID")
+	flags.BoolVar(&r.site.ignoreLocked, "ignore-locked", false,
+		"with -all, go on although no key opens some newer backups")
 	flags.StringArrayVar(&r.flags.Exclude, "exclude", nil, "with -all, leave out this `ADDRESS`; repeatable")
 }
 
 // checkSiteFlags refuses the flags of a single restore with -all, and those of -all without it.
 func (r *restoreCommand) checkSiteFlags(args []string) error {
-	unfit, relation := []string{"originals-off", "of", "exclude"}, "goes only with"
+	unfit, relation := []string{"originals-off", "of", "ignore-locked", "exclude"}, "goes only with"
 	if r.site.all {
 		unfit, relation = []string{"backup", "snapshot", "disk", "pool", "network", "as-applied"}, "doesn't go with"
 	}
@@ -48,7 +51,7 @@ func (r *restoreCommand) restoreAll() error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	request := &wire.RestoreAll{From: r.request.From, Host: r.host, Of: r.site.of}
+	request := &wire.RestoreAll{From: r.request.From, Host: r.host, Of: r.site.of, IgnoreLocked: r.site.ignoreLocked}
 	s, err := r.status(r.cmd.Context(), connect.NoBackups())
 	if err != nil { // There is no record yet. The apply reports one that can't be read.
 		s = &wire.Status{}
@@ -89,7 +92,7 @@ func (r *restoreCommand) findBackups(status *wire.Status) error {
 		return errors.New("these files declare no host: run restore -all in the folder of the lost fleet")
 	}
 	// A target reaches what refers to it, so a guest that an earlier run has left out would be created blank.
-	flags.Exclude = slices.Concat(
+	flags.Exclude = slices.Concat(r.flags.Exclude,
 		blocksOf(s.Instances, func(b spec.Instance) spec.Address { return b.Address }),
 		blocksOf(s.Volumes, func(b spec.Volume) spec.Address { return b.Address }),
 		blocksOf(status.Instances, func(in wire.Instance) spec.Address { return spec.Address(in.Address) }))

@@ -25,6 +25,9 @@ func chooseBackup(ask wire.Ask, at restoreTarget) (wire.Backup, []string, error)
 	var all []state.BackupCandidate
 	var elements []string
 	for _, b := range at.Status.Backups {
+		if b.Origin != nil && b.Origin.Stack != "" && !at.Spec.Tenant && b.ID != ask.Name { // It was a tenant's.
+			continue
+		}
 		if of := spec.Address(b.Instance); of != at.Address && of.Block() == at.Address && ask.Name == "" {
 			elements = append(elements, fmt.Sprintf("  -backup %s  of %s", b.ID, of))
 		}

@@ -70,6 +70,8 @@ type RestoreAll struct {
 	From string       // the folder, or the address of the pool or bucket; "" for any place
 	Host spec.Address // has the local pool that is read
 	Of   string       // the beginning of the lost fleet's cluster ID; needed only if several fleets have backups
+	// IgnoreLocked goes on although a scan has left out newer backups that no key opens.
+	IgnoreLocked bool `json:",omitempty"`
 }
 
 // FreshAll stands in Options.Fresh for every instance and volume.

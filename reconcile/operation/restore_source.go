@@ -33,6 +33,8 @@ func (r *Runner) restoreDisk(
 		where := damaged.of.StoreNear(r.op.Backup.Store)
 		if where.Same(damaged.of.Store) { // The next restore then chooses another backup.
 			err = errors.Join(err, r.noteDamage(ctx, damaged.of.ID, damaged.error))
+		} else {
+			err = errors.Join(err, r.tender().ForgetDamagedCopy(ctx, damaged.of.ID, where))
 		}
 		return fmt.Errorf("%w: in %s: %w", ErrInvalid, where, err)
 	}
@@ -171,3 +173,6 @@ func (f backupFile) blame(err error) error {
 	}
 	return err
 }
+
+// CommitStep implements tend.Record.
+func (t tending) CommitStep(ctx context.Context, step string) error { return t.r.commitStep(ctx, step) }

@@ -43,6 +43,8 @@ type RestoreAll struct {
 	From string `json:"from,omitempty" doc:"the folder, or the address of the pool or bucket; any place if absent"`
 	Host string `json:"host,omitempty" doc:"name or address of the host that has the local pool"`
 	Of   string `json:"of,omitempty" doc:"the beginning of the lost fleet's cluster ID, if several fleets have backups"`
+
+	IgnoreLocked bool `json:"ignore_locked,omitempty" doc:"go on although no key opens some newer backups"`
 }
 
 // Ask requests a one-off action on an instance, such as a reboot.

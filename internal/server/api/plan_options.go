@@ -17,7 +17,9 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 	}
 	opts.EmptyFor = o.EmptyFor
 	if r := o.RestoreAll; r != nil {
-		opts.RestoreAll = &planner.RestoreAll{From: r.From, Host: spec.Address(r.Host), Of: r.Of}
+		opts.RestoreAll = &planner.RestoreAll{
+			From: r.From, Host: spec.Address(r.Host), Of: r.Of, IgnoreLocked: r.IgnoreLocked,
+		}
 	}
 	err := parseMaintenance(o, &opts)
 	if err != nil {

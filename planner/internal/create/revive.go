@@ -136,7 +136,8 @@ func fillFromBackup(j *draft.Job, r *input.Revival) {
 
 // isStandIn reports whether the record has another instance or volume at an address than the lost fleet had there.
 func isStandIn(given *input.Given, a spec.Address) bool {
-	return given.State.Exists(a) && given.FormerAt(a) != nil
+	f := given.FormerAt(a)
+	return given.State.Exists(a) && f != nil && !f.WasBack
 }
 
 // ReportUnrevived says what a plan that restores all leaves out, and what becomes of the lost fleet's backups.
@@ -147,27 +148,28 @@ func ReportUnrevived(given *input.Given, holds input.Holds, out *draft.Draft) {
 	var without, standIns, undeclared []spec.Address
 	classify := func(a spec.Address) {
 		switch {
-		case holds.Has(a):
+		case holds.Has(a), given.Excludes(a), !given.Owns(a):
 		case isStandIn(given, a):
 			standIns = append(standIns, a)
 		case given.FormerAt(a) == nil && !given.State.Exists(a) && !isPlanned(out, a):
 			without = append(without, a)
 		}
 	}
-	for i := range given.Spec.Instances {
-		in := &given.Spec.Instances[i]
-		if f := given.FormerAt(in.Address); in.Adopt == nil {
+	files := cmp.Or(given.Desired.Unselected, given.Spec) // The proposal lacks the blocks that have no backup.
+	for i := range files.Instances {
+		in := &files.Instances[i]
+		if f := given.FormerAt(in.Address); in.Adopt == nil || given.Excludes(in.Address) {
 			classify(in.Address)
 		} else if f != nil && !holds.Has(in.Address) && !given.State.Exists(in.Address) && !isPlanned(out, in.Address) {
 			guard.ReportNotRestored(out, in.Address, in.Source, "it was adopted, and its block describes no machine",
 				adviseDeclared(in, f.Backups[0]))
 		}
 	}
-	for i := range given.Spec.Volumes {
-		classify(given.Spec.Volumes[i].Address)
+	for i := range files.Volumes {
+		classify(files.Volumes[i].Address)
 	}
 	for _, f := range given.Formers() {
-		if given.Owns(f.Address) && !given.Declares(f.Address) {
+		if given.Owns(f.Address) && !given.Declares(f.Address) && !given.Excludes(f.Address) && !f.WasBack {
 			undeclared = append(undeclared, f.Address)
 		}
 	}

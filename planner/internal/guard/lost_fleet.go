@@ -32,8 +32,8 @@ func adviseEmpty(a spec.Address) string {
 // findDisplaced returns what another fleet had at the address of a new instance or volume that is to be empty, unless
 // the user has said that it is to be.
 func findDisplaced(given *input.Given, a spec.Address) *input.Former {
-	f, o := given.FormerAt(a), &given.Options
-	if f == nil || o.RestoreAll != nil || o.EmptyFor != "" || len(o.Asks) > 0 || given.WantsEmpty(a) {
+	f := given.FormerAt(a)
+	if f == nil || f.WasBack || given.Options.RestoreAll != nil || given.IsToBeFilled(a) || given.WantsEmpty(a) {
 		return nil
 	}
 	return f

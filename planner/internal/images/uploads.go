@@ -71,7 +71,7 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 		}
 	}
 	for _, j := range out.Jobs {
-		if j.Approved || j.Dropped || j.Op.Kind == state.FromBackup {
+		if j.Approved || j.Dropped {
 			continue
 		}
 		setup, at, pool := mediaOf(given, hosts, j)
@@ -79,6 +79,9 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 			if !d.IsEmpty() {
 				want(d.Medium.Image, at, pool)
 			}
+		}
+		if j.Op.Kind == state.FromBackup { // Its root disk needs no image.
+			continue
 		}
 		switch j.Op.Action {
 		case state.Rebuild:

@@ -72,7 +72,7 @@ func holdUnchosen(g *Given, listed map[spec.Address]bool) {
 	reached, was, is := g.reachedByTargets(), refs.Declared(g.Base().Spec), refs.Declared(g.Spec)
 	hold := func(a spec.Address) {
 		// A block that the selection has added or removed belongs to it, like the other elements of a shifted list.
-		if was[a] == is[a] && !g.Chooses(a) && (!reached[a] || g.Excludes(a)) {
+		if was[a] == is[a] && !g.Chooses(a) && (!reached[a] || g.Excludes(a) || g.awaitsOtherRestore(a)) {
 			listed[a] = true
 		}
 	}

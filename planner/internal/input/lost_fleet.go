@@ -23,6 +23,8 @@ type Former struct {
 	Backups []*state.Backup // those that hold it, the newest first
 	// Expected says that this fleet is likely to bring it back: it has the other's name, or has begun to do so.
 	Expected bool
+	// WasBack says that this fleet has had it and has destroyed it since, so it is no longer to be restored.
+	WasBack bool
 }
 
 // lostFleet indexes the backups of other fleets.
@@ -101,7 +103,36 @@ func (g *Given) lostFleet() *lostFleet {
 		})
 	}
 	g.indexFormers(l, foreign)
+	if g.Options.RestoreAll != nil && l.err == nil {
+		l.err = g.checkLocked(l)
+		if l.err != nil {
+			l.all, l.byAddress = nil, nil
+		}
+	}
 	return l
+}
+
+// checkLocked refuses to restore from backups that are older than one which no key opens. Whose that one is, only its
+// key could tell.
+func (g *Given) checkLocked(l *lostFleet) *state.ChoiceError {
+	o := g.Options.RestoreAll
+	store, _ := g.RestoreStore() // chooseLostFleet has reported an error.
+	locked := g.State.NewestLocked(func(s state.BackupStore) bool { return o.From == "" || s.Same(store) })
+	at := slices.IndexFunc(l.all, func(f *Former) bool {
+		return g.Owns(f.Address) && g.Declares(f.Address) && !g.State.Exists(f.Address) &&
+			f.Backups[0].At.Before(locked)
+	})
+	if at < 0 || o.IgnoreLocked {
+		return nil
+	}
+	return &state.ChoiceError{
+		Why: fmt.Sprintf("no key opens a backup of %s, and the newest readable one of %s is older",
+			phrase.Time(locked), l.all[at].Address),
+		Choices: []string{
+			"Add a backup_key block with the missing key to the host stack, and scan again, as -from does.",
+			"If that key is lost, or those backups are another fleet's, add -ignore-locked to take the older data.",
+		},
+	}
 }
 
 func newestFirst(a, b *state.Backup) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.ID, a.ID)) }
@@ -157,9 +188,31 @@ func (g *Given) indexFormers(l *lostFleet, foreign []*state.Backup) {
 			if f := known[s]; f != nil && b.Origin == nil && !l.recorded[s.uuid] {
 				f.Backups = append(f.Backups, b)
 				slices.SortFunc(f.Backups, newestFirst)
+				f.WasBack = f.WasBack || !b.Pinned || b.Guest.RestoredIn != ""
 			}
 		}
 	}
+	revived := listRevived(g.State)
+	for _, f := range l.all {
+		_, trashed := g.State.Trash.Get(f.UUID)
+		f.WasBack = f.WasBack || trashed || revived[f.UUID]
+		f.Expected = f.Expected && (!f.WasBack || g.Options.RestoreAll != nil)
+	}
+}
+
+// listRevived returns the UUIDs of the instances and volumes that the record's operations have brought back.
+func listRevived(st state.State) map[string]bool {
+	revived := map[string]bool{}
+	for _, op := range st.Operations.All() {
+		switch {
+		case !op.Revives() || op.Phase != state.Done:
+		case op.Volume != nil:
+			revived[op.Volume.UUID] = true
+		case st.SourceOf(op.Backup) != nil:
+			revived[st.SourceOf(op.Backup).UUID] = true
+		}
+	}
+	return revived
 }
 
 // subject identifies an instance or a volume in backups.
@@ -283,4 +336,63 @@ func (g *Given) Revive(f *Former) (*Revival, error) {
 		return nil, fmt.Errorf("its backups are in %s, and not in %s", f.Backups[0].Store, store)
 	}
 	return nil, errors.New(flaws[0])
+}
+
+// IsToBeFilled reports whether a restore follows this plan and puts data into a new instance or volume. That is the
+// plan's target, or one of its volumes that the backup has.
+func (g *Given) IsToBeFilled(a spec.Address) bool {
+	if g.Options.EmptyFor == "" || len(g.Options.Target) == 0 {
+		return false
+	}
+	b, isKnown := g.State.Backups.Get(g.Options.EmptyFor)
+	f := g.FormerAt(a)
+	return g.Chooses(a) || isKnown && f != nil && g.IsNeeded(a) &&
+		slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool {
+			return d.Volume == f.UUID || spec.Address(d.Name).Local() == a.Local()
+		})
+}
+
+// awaitsOtherRestore reports whether something that the target of a restore can do without is still to be restored.
+func (g *Given) awaitsOtherRestore(a spec.Address) bool {
+	return g.Options.EmptyFor != "" && g.FormerAt(a) != nil && !g.State.Exists(a) && !g.IsNeeded(a)
+}
+
+// MayRestoreFrom reports whether a stack may restore from a backup. The record files those of another fleet's tenants
+// under the host stack, which gets them only by their ID. The tenant gets the originals of what it has brought back.
+func MayRestoreFrom(tenant string, b *state.Backup, id string, isOriginal bool) bool {
+	hasIt, hadIt := b.Instance.Tenant() == tenant, b.FormerAddress().Tenant() == tenant
+	return hasIt && (hadIt || tenant != "" || b.ID == id) || hadIt && isOriginal
+}
+
+// WithoutBackup returns the new blocks that a plan which restores all can't fill. They must stay out of the revision,
+// or a server would create them empty by itself. A volume stays if a guest that comes back needs it.
+func (g *Given) WithoutBackup() (left []spec.Address) {
+	if g.LostFleetError() != nil { // The plan is blocked, and must find that error again.
+		return nil
+	}
+	isLeft, isNeeded := map[spec.Address]bool{}, map[spec.Address]bool{}
+	leave := func(a spec.Address) { left, isLeft[a] = append(left, a), true }
+	inForce := refs.Declared(g.Base().Spec)
+	isNew := func(a spec.Address) bool { return g.Owns(a) && !inForce[a] && !g.State.Exists(a) }
+	for i := range g.Spec.Instances {
+		in := &g.Spec.Instances[i]
+		if in.Adopt == nil && isNew(in.Address) && g.FormerAt(in.Address) == nil {
+			leave(in.Address)
+			continue
+		}
+		for _, a := range refs.Of(in) {
+			isNeeded[a] = true
+		}
+	}
+	for i := range g.Spec.Volumes {
+		if a := g.Spec.Volumes[i].Address; isNew(a) && g.FormerAt(a) == nil && !isNeeded[a] {
+			leave(a)
+		}
+	}
+	for i := range g.Spec.Snapshots {
+		if s := &g.Spec.Snapshots[i]; isNew(s.Address) && isLeft[s.Of()] && !isNeeded[s.Address] {
+			leave(s.Address)
+		}
+	}
+	return left
 }

@@ -38,7 +38,7 @@ func RestoredBackup(st state.State, v *state.Volume, ask *plan.Ask) (from Volume
 	for _, b := range st.Backups.All() {
 		has := slices.ContainsFunc(b.Disks, isIt)
 		isOfStandIn := q.Revived && q.ID == "" && !has // A blank volume may have had its address.
-		if b.Instance.Tenant() != v.Address.Tenant() || isOfStandIn ||
+		if !MayRestoreFrom(v.Address.Tenant(), b, q.ID, q.Revived && has) || isOfStandIn ||
 			!has && !slices.ContainsFunc(b.Disks, isNamesake) && !q.Concerns(b.ID, b.Instance, b.UUID) {
 			continue
 		}

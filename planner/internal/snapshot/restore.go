@@ -189,7 +189,8 @@ func (r *restorer) findBackup() bool {
 	var all []state.BackupCandidate
 	for _, b := range st.Backups.All() {
 		isOfStandIn := q.Revived && q.ID == "" && b.UUID != q.UUID // A blank guest may have had its address.
-		if b.Instance.Tenant() == have.Address.Tenant() && q.Concerns(b.ID, b.Instance, b.UUID) && !isOfStandIn {
+		if q.Concerns(b.ID, b.Instance, b.UUID) && !isOfStandIn &&
+			input.MayRestoreFrom(have.Address.Tenant(), b, q.ID, q.Revived && b.UUID == q.UUID) {
 			all = append(all, r.candidate(b))
 		}
 	}

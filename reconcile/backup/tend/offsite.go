@@ -118,6 +118,17 @@ func (t *Tender) copyBackup(ctx context.Context, b *state.Backup) error {
 	return err
 }
 
+// ForgetDamagedCopy forgets the copy of a backup that a restore has found damaged. No scan records it again unread.
+func (t *Tender) ForgetDamagedCopy(ctx context.Context, id string, where state.BackupStore) error {
+	if t.Record.State().Level < state.LevelDrift || ctx.Err() != nil {
+		return nil
+	}
+	if err := t.Record.CommitStep(ctx, state.StepDamagedCopyPrefix+id); err != nil {
+		return err
+	}
+	return t.replaceCopy(ctx, id, where)
+}
+
 // replaceCopy forgets the copy that a backup has in a store, and records the copies in with instead.
 func (t *Tender) replaceCopy(ctx context.Context, id string, where state.BackupStore, with ...state.BackupStore) error {
 	known, ok := t.Record.State().Backups.Get(id)

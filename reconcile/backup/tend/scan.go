@@ -64,6 +64,9 @@ func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 	if len(s.locked) == 0 {
 		return nil
 	}
+	if err := s.noteLocked(ctx, t.Record); err != nil {
+		return err
+	}
 	message := fmt.Sprintf("no key of the spec opens %d of the %d backups in %s, such as %s: add a backup_key block "+
 		"with their key, and apply it", len(s.locked), found, s.where, s.locked[len(s.locked)-1])
 	if len(s.locked) >= found {
@@ -71,6 +74,19 @@ func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 	}
 	s.Supervisor.Warn(message)
 	return nil
+}
+
+// noteLocked records that backups are left out for lack of a key, so that no restore of the site overlooks them.
+func (s *scanner) noteLocked(ctx context.Context, record Record) error {
+	st := record.State()
+	unknown := slices.DeleteFunc(slices.Clone(s.locked), func(id string) bool {
+		_, isKnown := st.Backups.Get(id)
+		return isKnown
+	})
+	if len(unknown) == 0 || st.Level < state.LevelDrift {
+		return nil
+	}
+	return record.CommitStep(ctx, state.StepLocked(unknown))
 }
 
 // listAll lists the store, and returns for each ID the subfolders that have its manifest, in order. The top is "".
@@ -181,7 +197,7 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 			b.Copies = slices.Clone(b.Copies)
 			b.Copies[at].Key, b.Copies[at].Dir = s.where.Key, s.where.Dir
 		} else if s.Record.State().Level >= state.LevelIdentity {
-			b.Copies = append(slices.Clip(b.Copies), s.where)
+			return s.withCopy(ctx, b)
 		}
 		return &b, nil
 	case !b.Store.Same(s.where):
@@ -195,6 +211,20 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 		b.Damage = ""
 	}
 	return &b, err
+}
+
+// withCopy returns the entry of a backup with the scanned store as a further place. It first reads a copy that a
+// restore has found damaged, because the lengths of its files don't show whether they were mended.
+func (s *scanner) withCopy(ctx context.Context, b state.Backup) (*state.Backup, error) {
+	if s.Record.State().HadDamagedCopy(b.ID, s.where) {
+		if err := backup.Verify(ctx, s.store, &b); errors.Is(err, backup.ErrDamaged) && ctx.Err() == nil {
+			return s.withDamage(b, describeDamage(err)), nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	b.Copies = append(slices.Clip(b.Copies), s.where)
+	return &b, nil
 }
 
 // withDamage returns the entry of a backup that can't be restored from the scanned store.

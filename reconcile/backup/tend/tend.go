@@ -15,6 +15,8 @@ import (
 type Record interface {
 	State() state.State
 	CommitBackups(ctx context.Context, news *state.BackupNews) error
+	// CommitStep commits a step of the operation.
+	CommitStep(ctx context.Context, step string) error
 	// CheckLeader fails if this process may no longer change a store.
 	CheckLeader() error
 	// MarkPruning commits that the deletion of a backup's files begins, and IsPruning reports whether it did.

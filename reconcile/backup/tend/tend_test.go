@@ -73,6 +73,8 @@ func (s *site) Announce(string) error         { return nil }
 func (s *site) Meter(string, int64) io.Writer { return io.Discard }
 func (s *site) IsInterruption(err error) bool { return errors.Is(err, errStopped) }
 
+func (s *site) CommitStep(context.Context, string) error { return nil }
+
 func (s *site) MarkPruning(_ context.Context, id string) error {
 	s.pruning[id] = true
 	return nil

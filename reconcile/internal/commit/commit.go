@@ -19,7 +19,7 @@ var (
 )
 
 // ByController is the author of the commands that no user asked for.
-const ByController = "controller"
+const ByController = state.ByController
 
 // Record is the replicated record. After an error from a proposal it is unknown whether it was committed.
 type Record interface {

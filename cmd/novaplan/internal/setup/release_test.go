@@ -33,6 +33,7 @@ var sinceRelease = map[string]string{
 	"Options.empty_for":                     "it is sent only from level 13 on",
 	"RestoreAll.from":                       "it is sent only from level 13 on",
 	"RestoreAll.host":                       "it is sent only from level 13 on",
+	"RestoreAll.ignore_locked":              "it is sent only from level 13 on",
 	"RestoreAll.of":                         "it is sent only from level 13 on",
 	"Ask.record":                            "it is sent only from level 13 on",
 	"Ask.reason":                            "it is sent only from level 13 on",

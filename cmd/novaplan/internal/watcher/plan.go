@@ -170,10 +170,12 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	return p, err
 }
 
-// needsPerson reports whether a plan may go on with a rollout that a guest has halted, or undo edits made by hand. No
-// watcher does that by itself.
+// needsPerson reports whether a plan may go on with a rollout that a guest has halted, undo edits made by hand, or
+// create empty what a lost fleet has backed up. No watcher does that by itself.
 func needsPerson(p *planning.Proposal) bool {
-	concerns := func(m wire.Message) bool { return m.Code == planner.CodeHalted || m.Code == planner.CodeHandEdit }
+	concerns := func(m wire.Message) bool {
+		return m.Code == planner.CodeHalted || m.Code == planner.CodeHandEdit || m.Code == planner.CodeNotRestored
+	}
 	undoes := func(c wire.Change) bool { return c.Reason.Code == planner.ReasonFoundChanged }
 	return !p.Request.Options.LeaveHalted &&
 		(slices.ContainsFunc(p.Plan.Warnings, concerns) || slices.ContainsFunc(p.Plan.Changes, undoes))
