@@ -87,7 +87,11 @@ func TestNextLeaderDeletesTheCopiesBesideTheDisks(t *testing.T) {
 			l.kill()
 			l.startController()
 			l.apply()
-			if op := l.lastOperation(state.TakeSnapshot); op.Phase != state.Done || len(l.scratchPools()) > 0 {
+			want := state.Done
+			if method == "CopyVolume" { // The guest is released, so the backup can't begin again.
+				want = state.Failed
+			}
+			if op := l.lastOperation(state.TakeSnapshot); op.Phase != want || len(l.scratchPools()) > 0 {
 				l.t.Errorf("temporary files are in %q\n%s", l.scratchPools(), l.dump())
 			}
 		})

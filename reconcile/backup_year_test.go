@@ -31,7 +31,7 @@ type year struct {
 	content map[string]sim.Data // of the disk, by the ID of its backup
 }
 
-// monthCost has the sums of a month, and what is kept at its end.
+// monthCost has the sums of a month, and the means of what is kept after its nights.
 type monthCost struct {
 	calls, sent, changed int64
 	files, stored, rows  int64
@@ -108,6 +108,7 @@ func (y *year) liveMonth(n int) (cost monthCost) {
 	stop, calls := y.startDriftController(onlyWhenDue), y.world.Calls()
 	for day := range nightsPerMonth {
 		y.liveNight(&cost)
+		y.measureStores(&cost)
 		if day%nightsPerChange == 1 {
 			for i := range yearGuests {
 				y.write(i)
@@ -130,7 +131,7 @@ func (y *year) liveMonth(n int) (cost monthCost) {
 		}
 	}
 	cost.calls = int64(y.world.Calls() - calls)
-	y.measureStores(&cost)
+	cost.files, cost.stored, cost.rows = cost.files/nightsPerMonth, cost.stored/nightsPerMonth, cost.rows/nightsPerMonth
 	stop()
 	y.kill()
 	y.startController()
@@ -158,7 +159,7 @@ func (y *year) liveNight(cost *monthCost) {
 	}
 }
 
-// measureStores counts what the folder, the bucket, the hosts' pools and the record hold.
+// measureStores adds what the folder, the bucket, the hosts' pools and the record hold.
 func (y *year) measureStores(cost *monthCost) {
 	y.must(filepath.WalkDir(y.opts.Backups.Root, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -176,7 +177,7 @@ func (y *year) measureStores(cost *monthCost) {
 			cost.stored += d.FileBytes
 		}
 	}
-	cost.rows = int64(y.rec.State().Backups.Len())
+	cost.rows += int64(y.rec.State().Backups.Len())
 }
 
 // checkKeptBackups restores each guest's oldest and newest backup, and fails unless the old ones were read in turn.

@@ -58,7 +58,11 @@ func TestLostAnswers(t *testing.T) {
 						l.world.Inject(sim.Fault{Kind: kind, Method: method, Times: 1})
 						l.apply()
 						l.apply()
-						l.checkConverged()
+						if s.name == "back up into a pool, and prune" {
+							l.checkStoringFailed()
+						} else {
+							l.checkConverged()
+						}
 						if got := l.runningTotal(); got != s.guests {
 							t.Errorf("%d guests run, want %d\n%s", got, s.guests, l.dump())
 						}
@@ -67,6 +71,17 @@ func TestLostAnswers(t *testing.T) {
 			}
 		}
 	}
+}
+
+// checkStoringFailed is for a backup that is interrupted after it has released its guest, and so can't begin again. It
+// must fail, leave no file, and let the next one succeed.
+func (l *lab) checkStoringFailed() {
+	l.t.Helper()
+	l.wantLastFailure(state.TakeSnapshot, "outcome unknown")
+	l.checkBackupFiles()
+	l.backUpNow()
+	l.checkBackupFiles()
+	l.checkPlanEmpty()
 }
 
 // TestFailedLaunch tries other hosts, three in all, and leaves nothing on those that failed.

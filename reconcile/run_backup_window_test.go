@@ -114,6 +114,10 @@ func TestWeeksOfNights(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.nightly(7, "b")
+		for i := range l.spec.Instances {
+			l.spec.Instances[i].Backup.FullEvery = 7
+		}
+		l.apply()
 		defer l.startDriftController(onlyWhenDue)()
 		for night := range 14 {
 			begun, full, times := time.Now(), 0, ""

@@ -10,16 +10,23 @@ import (
 	"time"
 )
 
+// hungFile answers no call until it is closed.
+type hungFile chan struct{}
+
+func (f hungFile) Read(p []byte) (int, error) { return f.Write(p) }
+
+func (f hungFile) Write([]byte) (int, error) {
+	<-f
+	return 0, io.ErrClosedPipe
+}
+
 func TestFolderThatHangsIsLeftBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder, began := folderStore(t.TempDir()), time.Now()
-		unread, hung := io.Pipe()
+		hung := make(hungFile)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		file := &awaitedFile{ctx: ctx, folder: folder, file: struct {
-			io.Reader
-			io.Writer
-		}{Writer: hung}}
+		file := &awaitedFile{ctx: ctx, folder: folder, file: hung}
 		if _, err := file.Write([]byte("x")); !errors.Is(err, ctx.Err()) || time.Since(began) != time.Minute+parting {
 			t.Errorf("a cancelled write ends after %s: %v", time.Since(began), err)
 		}
@@ -34,7 +41,7 @@ func TestFolderThatHangsIsLeftBehind(t *testing.T) {
 			t.Errorf("the next call ends after %s: %v", time.Since(began), err)
 		}
 
-		_ = unread.Close()
+		close(hung)
 		synctest.Wait()
 		if err := folder.Delete(t.Context(), "a"); err != nil {
 			t.Errorf("once the folder is back: %v", err)
