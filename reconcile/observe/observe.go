@@ -97,6 +97,7 @@ type PoolPeeker interface {
 
 // Observe observes all hosts and dates the result now. It fails only if ctx ends.
 func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observed, error) {
+	ctx = hypervisor.Impatiently(ctx)
 	ob = ob.withDefaults()
 	visits := make([]*visit, len(ob.Hosts))
 	var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.

@@ -170,7 +170,7 @@ func (s *site) writeNoise(at string) {
 	s.lab.Exec("kvm1", "rm", noise)
 }
 
-// outlivesHangingNAS stops the NAS while the database's backup is written to it.
+// outlivesHangingNAS stops the NAS while the database's backup is written to it, and then kills the leader.
 func (s *site) outlivesHangingNAS() {
 	s.t.Helper()
 	web := s.instance(backedUpGuests[1])
@@ -179,6 +179,9 @@ func (s *site) outlivesHangingNAS() {
 		return exec.Command("sh", "-c", `find "$0" -type f -size +2M | grep -q .`, s.lab.Shared.Outside).Run() == nil
 	})
 	resume := s.hangNAS()
+	leader := s.leader()
+	s.kill(leader)
+	s.start(leader)
 	s.await("status names the NAS", func(all *wire.Status) error {
 		if !slices.ContainsFunc(all.Attention, func(a wire.Attention) bool {
 			return a.Kind == "storage_missing" && strings.Contains(a.Problem, "/srv/shared")

@@ -101,7 +101,7 @@ func (s *Survey) checkSameLockspace(ctx context.Context, h *spec.Host, pool *spe
 		_, err := leases.ProbeLease(ctx, s.leaseDir(), id)
 		if cancel(); err == nil {
 			return nil
-		} else if errors.Is(err, hypervisor.ErrRefused) {
+		} else if errors.Is(err, hypervisor.ErrRefused) && !hypervisor.IsPoolSilent(err) {
 			denial = fmt.Errorf("%s doesn't see its lease, so they don't share the directory: %w", witness.Name, err)
 		}
 	}

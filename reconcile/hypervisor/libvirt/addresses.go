@@ -71,7 +71,7 @@ func (c *addressCache) forEachDomain(
 		if err != nil {
 			continue
 		}
-		if s.acquireSlot(ctx) != nil {
+		if s.acquire(ctx, s.slots) != nil {
 			return
 		}
 		wait.Go(func() {

@@ -108,6 +108,9 @@ func (p *cephPool) findDefined(ctx context.Context, want *cephLogin) (cephView, 
 		if v, ok, err := p.readView(rpc, ownPoolRef(p.path)); ok || err != nil {
 			return v, err
 		}
+		if err := p.h.hangs.refusal(storageNeed{dir: poolList}); err != nil {
+			return cephView{}, err
+		}
 		refs, _, err := rpc.ConnectListAllStoragePools(1, golibvirt.ConnectListStoragePoolsRbd)
 		slices.SortFunc(refs, func(a, b golibvirt.StoragePool) int { return strings.Compare(a.Name, b.Name) })
 		for _, ref := range refs {
@@ -310,7 +313,7 @@ func (p *cephPool) openTemporary(ctx context.Context, l cephLogin) (v cephView, 
 		ended.Store(true)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.h.opts.stretch(cleanupTimeout))
 		defer cancel()
-		err := p.do(ctx, cephLookup, func(rpc *golibvirt.Libvirt) error { return dropTemporary(rpc, ref.Name) })
+		err := p.do(ctx, cephLookup, func(rpc *golibvirt.Libvirt) error { return p.dropTemporary(rpc, ref) })
 		if err != nil { // The key needn't wait for Ceph.
 			_ = p.h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.SecretUndefine(golibvirt.Secret{UUID: ref.UUID}) })
 		}
@@ -321,21 +324,27 @@ func (p *cephPool) openTemporary(ctx context.Context, l cephLogin) (v cephView, 
 			_, err = rpc.StoragePoolCreateXML(view.definition(), 0)
 		}
 		if ended.Load() {
-			_ = dropTemporary(rpc, ref.Name) // Nobody waits for an error.
+			_ = p.dropTemporary(rpc, ref) // Nobody waits for an error.
 		}
 		return err
 	})
 	return view, end, view.explainStart(err)
 }
 
-// dropTemporary removes the pool and the secret with a name, and any that a crash has left.
-func dropTemporary(rpc *golibvirt.Libvirt, name string) error {
-	goes := func(other string) bool { return other == name || storagexml.IsAbandoned(other, time.Now()) }
+// dropTemporary removes a pool and the secret with its name, and any that a crash has left.
+func (p *cephPool) dropTemporary(rpc *golibvirt.Libvirt, ref golibvirt.StoragePool) error {
+	goes := func(other string) bool { return other == ref.Name || storagexml.IsAbandoned(other, time.Now()) }
 	secrets, _, err := rpc.ConnectListAllSecrets(1, golibvirt.ConnectListSecretsEphemeral)
 	for _, secret := range secrets {
 		if goes(secret.UsageID) {
 			err = errors.Join(err, rpc.SecretUndefine(secret))
 		}
+	}
+	if p.h.hangs.refusal(storageNeed{dir: poolList}) != nil { // The listing would wait for a folder that hangs.
+		if endErr := rpc.StoragePoolDestroy(ref); !isNotFound(endErr) {
+			err = errors.Join(err, endErr)
+		}
+		return err
 	}
 	pools, _, listErr := rpc.ConnectListAllStoragePools(1, golibvirt.ConnectListStoragePoolsRbd)
 	for _, pool := range pools {

@@ -123,7 +123,7 @@ func (h *host) withHasher(
 			if err != nil {
 				return err
 			}
-			return h.onCopier(ctx, s.id, append(slices.Clip(disks), file), run)
+			return h.onBackupCopier(ctx, s.id, append(slices.Clip(disks), file), run)
 		})
 	})
 }

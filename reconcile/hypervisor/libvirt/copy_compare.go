@@ -19,7 +19,7 @@ func (c volumeCopy) compress(ctx context.Context, from domainxml.CopierSource) e
 		return err
 	}
 	disks := []domainxml.CopierSource{from, {Path: c.To.Path}}
-	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	err := c.h.onBackupCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		monitor := copierMonitor(rpc, dom)
 		poll := func() (bool, error) {
 			done, total, complete, err := monitor.PollPacking()
@@ -56,7 +56,7 @@ var errNoQuorum = fmt.Errorf("%w: QEMU can't compare disks", hypervisor.ErrUnsup
 
 // compare fails unless two disks are equal. Like SendVolume, it settles for samples if QEMU refuses to begin.
 func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource) error {
-	err := c.h.onCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	err := c.h.onBackupCopier(ctx, copierID(c.id), disks, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		monitor := copierMonitor(rpc, dom)
 		nodes, err := monitor.CopierNodes(len(disks))
 		if _, answered := reply.From(err); answered && isRefusal(err) { // Samples would need the monitor too.

@@ -67,18 +67,7 @@ func (h *host) withCopier(
 func (h *host) onCopier(
 	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
 ) error {
-	shared, err := h.supervisor.session(ctx)
-	if err != nil {
-		return err
-	}
-	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
-	if err != nil {
-		return err
-	}
-	if len(info.VirtTypes) == 0 {
-		return fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
-	}
-	text, err := h.withLogins(ctx, domainxml.CopierXML(info.VirtTypes[0], id.String(), disks))
+	shared, text, err := h.prepareCopier(ctx, id, disks)
 	if err != nil {
 		return err
 	}
@@ -90,6 +79,27 @@ func (h *host) onCopier(
 		}
 		return errors.Join(fn(s.rpc, dom), stopCopier(ctx, s.rpc, dom))
 	})
+}
+
+// prepareCopier returns the shared session and the XML of a copier, unless its start would hang.
+func (h *host) prepareCopier(
+	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource,
+) (shared *session, text string, err error) {
+	if err := refuseFilesIn(h.hangs.hungFolders(), pathsOf(disks), "a file to copy is"); err != nil {
+		return nil, "", err
+	}
+	if shared, err = h.supervisor.session(ctx); err != nil {
+		return nil, "", err
+	}
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
+	if err != nil {
+		return nil, "", err
+	}
+	if len(info.VirtTypes) == 0 {
+		return nil, "", fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
+	}
+	text, err = h.withLogins(ctx, domainxml.CopierXML(info.VirtTypes[0], id.String(), disks))
+	return shared, text, err
 }
 
 // copierID returns the UUID of the temporary domain that copies a stopped domain's disk. The UUID is derived from id,
@@ -162,7 +172,8 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	if err := h.thawIfFrozen(ctx, dom); err != nil { // The guest can't wait for the rest.
 		return h.failChange(action, err)
 	}
-	if err := h.endCopier(ctx, copierID(id)); err != nil {
+	// A lasting copier whose storage hangs ends later, and has none of the guest's disks to write to.
+	if err := h.endCopier(ctx, copierID(id)); err != nil && !hypervisor.IsPoolSilent(err) {
 		return h.failChange(action, err)
 	}
 	if pool, known := h.knownPool(stagingDir); known {
@@ -189,11 +200,17 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	return h.failChange(action, h.endMirrors(ctx, dom))
 }
 
-// endCopier ends a temporary domain, if it exists.
+// endCopier ends a temporary domain, if it exists. It returns a PoolError for a lasting copier whose storage hangs.
 func (h *host) endCopier(ctx context.Context, id uuid.UUID) error {
-	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainDestroyFlags(golibvirt.Domain{UUID: golibvirt.UUID(id)}, golibvirt.DomainDestroyDefault)
-	})
+	dom, dirs, err := h.findLastingCopier(ctx, id)
+	if len(dirs) > 0 {
+		return h.endLastingCopier(ctx, dom, dirs)
+	}
+	if err == nil {
+		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+			return rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyDefault)
+		})
+	}
 	if isNotFound(err) || reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It was ending already.
 		return nil
 	}

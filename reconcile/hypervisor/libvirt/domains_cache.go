@@ -88,6 +88,9 @@ func (h *host) beginListing(ctx context.Context, listed []golibvirt.DomainStatsR
 	exists := map[golibvirt.UUID]bool{}
 	for _, r := range listed {
 		exists[r.Dom.UUID] = true
+		if strings.HasPrefix(r.Dom.Name, copierPrefix) { // Its QEMU may wait for a NAS, and it is never listed.
+			continue
+		}
 		if !stateFromStats(r).isActive() {
 			inactive = append(inactive, r.Dom)
 		} else if h.mayBeOnCeph(ctx, r.Dom) { // While Ceph hangs, a question about its disks would make QEMU hang too.

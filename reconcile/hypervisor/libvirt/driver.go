@@ -58,7 +58,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 		access:   map[string]poolAccess{},
 		vouched:  map[string]bool{},
 	}
-	h.hangs.hangs, h.hangs.waiting = map[string]hang{}, map[*storageNeed]context.CancelFunc{}
+	h.hangs.hangs, h.hangs.waiting = map[string]hang{}, map[*storageNeed]func(hypervisor.PoolFault){}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
 	h.leaseWatches = &d.leaseWatches
@@ -108,6 +108,8 @@ type host struct {
 	helpers    atomic.Uint32 // see helperID
 
 	hangs storageHangs
+	// endingCopiers is the set of the lasting copiers that wait for their storage in order to end.
+	endingCopiers sync.Map
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex

@@ -21,6 +21,9 @@ var worldWideName = regexp.MustCompile(`^/dev/(` +
 // sampleDevice returns the hypervisor.FoundDisk.Sample of a block device. It returns ErrNotFound if the host can't read
 // or identify the device. An identity alone isn't enough: cloned hosts and software targets repeat them.
 func (h *host) sampleDevice(ctx context.Context, device string) (string, error) {
+	if !worldWideName.MatchString(device) {
+		ctx = forSearch(ctx)
+	}
 	sample, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		identity := device
 		if !worldWideName.MatchString(device) {

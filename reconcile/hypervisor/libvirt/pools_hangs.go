@@ -32,6 +32,7 @@ const poolList = ""
 type storageNeed struct {
 	dir        string // the folder of its pool, or poolList if it may lock any pool
 	altersList bool   // it adds a pool to libvirt's list, or removes one
+	deletes    bool   // it unlinks a file, which locks the folder for long if the file is large
 	changes    bool   // its outcome matters if it is given up
 }
 
@@ -69,8 +70,8 @@ type storageHangs struct {
 	probed  sync.Map // the set of folders that have answered a probe
 
 	mu      sync.Mutex
-	hangs   map[string]hang                     // by folder
-	waiting map[*storageNeed]context.CancelFunc // ends the wait for each call
+	hangs   map[string]hang                             // by folder
+	waiting map[*storageNeed]func(hypervisor.PoolFault) // tells each call of its obstacle
 }
 
 // folderOf returns the folder of a pool, or poolList if that is unknown.
@@ -89,13 +90,15 @@ func (s *storageHangs) find(dir string) (hang, bool) {
 	return found, ok
 }
 
-// hungFolders returns the folders whose storage itself is known to hang.
+// hungFolders returns the folders whose storage is known to hang. While the list of pools is locked, no probe can tell,
+// and an unanswered call for the folder itself is enough.
 func (s *storageHangs) hungFolders() (dirs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropEnded()
 	for dir, found := range s.hangs {
-		if found.fault == hypervisor.PoolHung {
+		isSuspect := found.fault == hypervisor.PoolDriverHung && found.ended != s.hangs[poolList].ended
+		if found.fault == hypervisor.PoolHung || isSuspect {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -136,9 +139,31 @@ func (s *storageHangs) obstacle(need storageNeed) *hypervisor.PoolError {
 	return blocked
 }
 
+// refusal returns the PoolError that a call would get now, or nil.
+func (s *storageHangs) refusal(need storageNeed) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if refusal := s.obstacle(need); refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// isDeletingIn reports whether a caller still waits for a file in a folder to be deleted.
+func (s *storageHangs) isDeletingIn(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for need := range s.waiting {
+		if need.deletes && need.dir == dir {
+			return true
+		}
+	}
+	return false
+}
+
 // admit notes that a call waits until leave is called, unless it would hang. leave returns its obstacle by then.
 func (s *storageHangs) admit(
-	need storageNeed, wake context.CancelFunc,
+	need storageNeed, wake func(hypervisor.PoolFault),
 ) (leave func() *hypervisor.PoolError, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,24 +190,33 @@ func (s *storageHangs) note(dir string, found hang) bool {
 	}
 	s.hangs[dir] = found
 	for need, wake := range s.waiting {
-		if s.obstacle(*need) != nil {
-			wake()
+		if refusal := s.obstacle(*need); refusal != nil {
+			wake(refusal.Fault)
 		}
 	}
 	return true
 }
 
 // doWatched is doWithTimeout for a call with a need. It returns a PoolError as soon as that is known to hang.
+//
+// A search locks the list of pools behind a slow call as it does behind a hung one. So a locked list doesn't end the
+// wait for a change or a scan that has been sent.
 func (h *host) doWatched(
 	ctx context.Context, need storageNeed, limit time.Duration, fn func(*golibvirt.Libvirt) error,
 ) error {
 	waiting, wake := context.WithCancel(ctx)
 	defer wake()
-	leave, err := h.hangs.admit(need, wake)
+	var declareLate atomic.Pointer[func()] // It is set once the call is sent.
+	isScan := hypervisor.StageOf(ctx) == hypervisor.Measuring && !need.altersList
+	isPatient := (need.changes || isScan) && !hypervisor.IsImpatient(ctx)
+	leave, err := h.hangs.admit(need, func(fault hypervisor.PoolFault) {
+		if fault != hypervisor.PoolDriverHung || !isPatient || declareLate.Load() == nil {
+			wake()
+		}
+	})
 	if err != nil {
 		return err
 	}
-	var declareLate atomic.Pointer[func()]
 	err = h.doShared(waiting, limit, func(rpc *golibvirt.Libvirt) error {
 		ended := make(chan struct{})
 		defer close(ended)
@@ -267,9 +301,14 @@ func (h *host) refuseHungDisks(ctx context.Context, id string) error {
 	if err != nil || d.Power.Active() {
 		return nil // The start says what is wrong.
 	}
+	return refuseFilesIn(hung, d.Files(), "the guest has a disk")
+}
+
+// refuseFilesIn fails if one of the files is in a folder that hangs. what begins the sentence that says so.
+func refuseFilesIn(hung, files []string, what string) error {
 	for _, dir := range hung {
-		if slices.ContainsFunc(d.Files(), func(file string) bool { return isWithin(file, dir) }) {
-			return &hypervisor.PoolError{Fault: hypervisor.PoolHung, Err: fmt.Errorf("the guest has a disk in %s", dir)}
+		if slices.ContainsFunc(files, func(file string) bool { return isWithin(file, dir) }) {
+			return &hypervisor.PoolError{Fault: hypervisor.PoolHung, Err: fmt.Errorf("%s in %s", what, dir)}
 		}
 	}
 	return nil

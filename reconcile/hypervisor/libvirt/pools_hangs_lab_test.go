@@ -10,6 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
@@ -65,4 +68,52 @@ func TestHungShareSparesOtherPools(t *testing.T) {
 	if left := lab.Virsh(kvm.Name, "pool-list", "--all", "--name"); len(strings.Fields(left)) != 2 {
 		t.Errorf("want only the two pools: %s", left)
 	}
+}
+
+// The share hangs while a backup is compressed into it. The copy is cancelled, and then its controller is replaced.
+func TestCopierOnHungShareLeavesDomainsListed(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "shared=squash"))
+	kvm, id := lab.Hosts[0], uuid.NewString()
+	const size = 32 << 20
+	folder := hypervisor.Pool{Path: lab.Shared.Inside + "/np-backup-db-00000001", Shared: true}
+	from := kvm.Local.Inside + "/copy"
+	lab.Exec(kvm.Name, "sh", "-c",
+		`head -c 32M /dev/urandom >"$0.raw" && qemu-img convert -O qcow2 "$0.raw" "$0"`, from)
+	first := openHost(t, kvm.Name, kvm.URI)
+	_, err := first.EnsurePool(t.Context(), folder)
+	must(t, err)
+	to, err := first.CreateVolume(t.Context(), folder, hypervisor.VolumeSpec{Name: "a", Format: "qcow2", Bytes: size})
+	must(t, err)
+	hasCopier := func() bool { return strings.Contains(lab.Virsh(kvm.Name, "list"), "np-copy-") }
+	leavesCopier := func(host hypervisor.Host) {
+		t.Helper()
+		must(t, host.EndCopy(t.Context(), id))
+		_, err := host.ListDomains(hypervisor.WithMaxAge(t.Context(), time.Minute))
+		if must(t, err); !hasCopier() {
+			t.Fatal("the copier was ended")
+		}
+	}
+
+	copying, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	defer signalShare(t, kvm, syscall.SIGCONT)
+	err = first.CopyVolume(copying, id, hypervisor.VolumeCopy{
+		From: hypervisor.Content{Path: from, Format: "qcow2"}, To: hypervisor.Content{Path: to.Path, Format: "qcow2"},
+		Bytes: size, Compress: true, Full: true, BytesPerSecond: 2 << 20,
+	}, func(p hypervisor.SendProgress) {
+		if p.Done > 1<<20 {
+			signalShare(t, kvm, syscall.SIGSTOP)
+			cancel()
+		}
+	})
+	if copying.Err() == nil {
+		t.Fatalf("the copy has ended before the hang: %v", err)
+	}
+	leavesCopier(first)
+	must(t, first.Close())
+	leavesCopier(openHost(t, kvm.Name, kvm.URI))
+
+	signalShare(t, kvm, syscall.SIGCONT)
+	eventually(t, "the copier ends", func() bool { return !hasCopier() })
 }

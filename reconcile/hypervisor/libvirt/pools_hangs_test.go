@@ -3,6 +3,7 @@ package libvirt
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -82,7 +83,7 @@ func TestHungPoolHoldsUpFewCalls(t *testing.T) {
 	} {
 		bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 			c.nas.serve(f, h)
-			ctx, began := t.Context(), time.Now()
+			ctx, began := hypervisor.Impatiently(t.Context()), time.Now()
 			var callers sync.WaitGroup
 			for range 3 * callSlots {
 				callers.Go(func() {
@@ -121,6 +122,54 @@ func TestSlowScanIsNoHang(t *testing.T) {
 		if err := h.scanPool(t.Context(), nasRef); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestLockedListEndsNoScanButKeepsGuestsFromStarting(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		nas := fakeNAS{isListLocked: true}
+		nas.serve(f, h)
+		time.AfterFunc(30*time.Second, func() {
+			defer close(nas.back)
+			if err := h.refreshPool(t.Context(), nasRef); faultOf(err) != hypervisor.PoolDriverHung {
+				t.Errorf("a later scan: %v", err)
+			}
+			if hung := h.hangs.hungFolders(); !slices.Equal(hung, []string{"/nas"}) {
+				t.Errorf("starts are refused in %q", hung)
+			}
+		})
+		if err := h.refreshPool(t.Context(), nasRef); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestSlowDeleteIsNoHang(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		var nas fakeNAS
+		nas.serve(f, h)
+		time.AfterFunc(50*time.Second, func() { close(nas.back) })
+		if err := h.deleteVolumeRef(t.Context(), volumeRef(nasRef, "disk")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestStorageLeavesASlotForOtherCalls(t *testing.T) {
+	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+		nas := fakeNAS{answersProbes: true}
+		nas.serve(f, h)
+		var scans sync.WaitGroup
+		for range 2 * callSlots {
+			scans.Go(func() { _ = h.scanPool(t.Context(), nasRef) })
+		}
+		time.Sleep(time.Second) // virtual
+		began := time.Now()
+		if err := h.do(t.Context(), ping); err != nil || time.Since(began) > 0 {
+			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+		close(nas.back)
+		scans.Wait()
 	})
 }
 

@@ -1,7 +1,9 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"sync"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
@@ -101,6 +104,24 @@ func (h *host) examineSlowCall(need storageNeed, ended <-chan struct{}) {
 	}
 }
 
+// checkParentAnswers fails unless the pool that contains a subfolder has answered a probe just now.
+func (h *host) checkParentAnswers(ctx context.Context, dir string) error {
+	need := storageNeed{dir: dir, altersList: true}
+	for _, probed := range []string{poolList, path.Dir(dir)} {
+		if err := h.hangs.refusal(need); err != nil {
+			return err
+		}
+		h.probe(ctx, probed, h.sendApart)
+	}
+	if err := h.hangs.refusal(need); err != nil {
+		return err
+	}
+	if _, hasAnswered := h.hangs.probed.Load(path.Dir(dir)); !hasAnswered || ctx.Err() != nil {
+		return &rpcconn.NotSentError{Err: cmp.Or(ctx.Err(), errors.New("a probe of its pool has got no answer"))}
+	}
+	return nil
+}
+
 // probe returns once a folder, or the list of pools, has answered or counts as hung.
 func (h *host) probe(ctx context.Context, dir string, send probeSender) {
 	if _, isLocked := h.hangs.find(poolList); isLocked {
@@ -129,7 +150,9 @@ func (h *host) runProbe(dir string, p *folderProbe, send probeSender) {
 	h.hangs.probed.Delete(dir)
 	isSilent := func() {
 		for !hasEnded(p.ended) {
-			h.declareHang(dir, found)
+			if !h.hangs.isDeletingIn(dir) {
+				h.declareHang(dir, found)
+			}
 			if _, isNoted := h.hangs.find(dir); isNoted || !pause(h.background, time.Second) {
 				break
 			}

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"sync/atomic"
@@ -48,8 +49,8 @@ func (h *host) scansOf(ref golibvirt.StoragePool) *poolScans {
 func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error {
 	scans := h.scansOf(ref)
 	earlier := scans.begun.Load()
-	if err := scans.turn.Acquire(ctx, wholePool); err != nil {
-		return &rpcconn.NotSentError{Err: err}
+	if err := h.awaitTurn(ctx, ref, scans); err != nil {
+		return err
 	}
 	defer scans.turn.Release(wholePool)
 	if scans.succeeded > earlier {
@@ -62,6 +63,29 @@ func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error
 		scans.succeededAt.Store(new(time.Now()))
 	}
 	return err
+}
+
+// awaitTurn acquires the whole pool, unless that turns out to hang. The scan before may wait to the end of its limit.
+func (h *host) awaitTurn(ctx context.Context, ref golibvirt.StoragePool, scans *poolScans) error {
+	waiting, wake := context.WithCancel(ctx)
+	defer wake()
+	var fault hypervisor.PoolFault
+	leave, err := h.hangs.admit(storageNeed{dir: h.hangs.folderOf(ref.Name)}, func(found hypervisor.PoolFault) {
+		fault = found
+		wake()
+	})
+	if err != nil {
+		return err
+	}
+	err = scans.turn.Acquire(waiting, wholePool)
+	leave()
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return &rpcconn.NotSentError{Err: ctx.Err()}
+	}
+	return &hypervisor.PoolError{Fault: fault, Err: errors.New("an earlier call still waits for it")}
 }
 
 // scanPool waits for the volumes that other clients are creating, and scans the pool.

@@ -19,7 +19,7 @@ const (
 	maxIdleSubfolders = 4
 	subfolderLinger   = 30 * time.Second
 	// subfolderSweep is the least time between two searches for the pools that a dead controller has left.
-	subfolderSweep = 10 * time.Minute
+	subfolderSweep = 24 * time.Hour
 	// subfolderFarewell is how long Close waits for the end of the pools.
 	subfolderFarewell = 3 * time.Second
 )
@@ -108,7 +108,7 @@ func (h *host) openSubfolder(ctx context.Context, pool hypervisor.Pool) (golibvi
 	if _, err := h.findParentPool(ctx, pool); err != nil && !isNotFound(err) {
 		return golibvirt.StoragePool{}, err
 	}
-	h.sweepSubfolders(ctx)
+	h.sweepSubfolders(ctx, dir)
 	ref, err := h.createTransientPool(ctx, dir)
 	if err != nil {
 		return ref, err
@@ -131,8 +131,9 @@ func (h *host) findParentPool(ctx context.Context, pool hypervisor.Pool) (golibv
 	return h.findPool(ctx, parent.Path)
 }
 
-// sweepSubfolders destroys the abandoned pools of subfolders. What it misses is left to the next time.
-func (h *host) sweepSubfolders(ctx context.Context) {
+// sweepSubfolders destroys the abandoned pools of subfolders. What it misses is left to the next time. Its search
+// would lock the list of pools behind storage that hangs, so the storage of the subfolder opened must answer first.
+func (h *host) sweepSubfolders(ctx context.Context, opened string) {
 	s := &h.subfolders
 	s.mu.Lock()
 	isDue := time.Since(s.sweptAt) > subfolderSweep
@@ -140,7 +141,7 @@ func (h *host) sweepSubfolders(ctx context.Context) {
 		s.sweptAt = time.Now()
 	}
 	s.mu.Unlock()
-	if !isDue {
+	if !isDue || h.checkParentAnswers(ctx, opened) != nil {
 		return
 	}
 	all, _ := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {

@@ -52,7 +52,7 @@ func (h *host) doesAgentAnswer(ctx context.Context, dom golibvirt.Domain) bool {
 	ctx, cancel := context.WithTimeout(ctx, agentProbeTimeout)
 	defer cancel()
 	s, err := h.addresses.side.connect(ctx, h, h.addresses.known.reset)
-	if err != nil || s.acquireSlot(ctx) != nil {
+	if err != nil || s.acquire(ctx, s.slots) != nil {
 		return false
 	}
 	answered := make(chan bool, 1)

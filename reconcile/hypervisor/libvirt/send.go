@@ -109,12 +109,25 @@ func (s *sending) report(now hypervisor.SendProgress) {
 	}
 }
 
+// findTarget looks the destination's file up. A search by path waits for any pool that hangs, so it comes last.
+func (s *sending) findTarget() (golibvirt.StorageVol, error) {
+	rpc, file := s.dest.rpc, path.Join(s.ToPool.Path, s.To)
+	for _, name := range s.h.likelyPoolNames(path.Dir(file)) {
+		if pool, err := rpc.StoragePoolLookupByName(name); err == nil {
+			if ref, err := rpc.StorageVolLookupByName(pool, s.To); err == nil && path.Clean(ref.Key) == file {
+				return ref, nil
+			}
+		}
+	}
+	return rpc.StorageVolLookupByPath(file)
+}
+
 func (s *sending) run(ctx context.Context) error {
 	_, _, length, err := s.source.rpc.StorageVolGetInfoFlags(s.from, uint32(golibvirt.StorageVolGetPhysical))
 	if err != nil {
 		return err
 	}
-	s.to, err = s.dest.rpc.StorageVolLookupByPath(path.Join(s.ToPool.Path, s.To))
+	s.to, err = s.findTarget()
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type session struct {
 	conn  *rpcconn.Conn
 	rpc   *golibvirt.Libvirt
 	slots chan struct{}
+	// storageSlots keeps the calls that wait for storage from taking the last slot.
+	storageSlots chan struct{}
 	// heartbeatNow requests an immediate heartbeat after a call has timed out.
 	heartbeatNow chan struct{}
 	// listening is set once forwardEvents runs for the session.
@@ -108,6 +110,7 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 		rpc:          rpc,
 		domains:      newDomainCache(),
 		slots:        make(chan struct{}, callSlots),
+		storageSlots: make(chan struct{}, callSlots-1),
 		heartbeatNow: make(chan struct{}, 1),
 		renewNow:     make(chan renewal),
 		replaced:     make(chan struct{}),
@@ -174,24 +177,34 @@ func (s *session) done() <-chan struct{} { return s.conn.Done() }
 // first, fn continues in the background until the reply arrives or the session ends.
 func (s *session) do(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	received := s.conn.Received()
-	err := s.acquireSlot(ctx)
-	if err == nil {
-		err = s.runInSlot(ctx, limit, fn)
-	}
+	err := s.runInSlot(ctx, limit, fn)
 	if errors.Is(err, context.DeadlineExceeded) && s.conn.Err() == nil && s.conn.Received() > received {
 		return hypervisor.WithSpeaker(err, hypervisor.SpeakerLibvirt)
 	}
 	return err
 }
 
-// runInSlot is run, and frees the caller's slot. A call that waits for storage keeps it until it is answered, so that
+// runInSlot is run in a slot. A call that waits for storage keeps it until it is answered, so that
 // such calls can never silence the heartbeat.
 func (s *session) runInSlot(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	if ctx.Value(storageNeedKey{}) == nil {
+		if err := s.acquire(ctx, s.slots); err != nil {
+			return err
+		}
 		defer func() { <-s.slots }()
 		return s.run(ctx, limit, fn)
 	}
-	endCall := sync.OnceFunc(func() { <-s.slots })
+	if err := s.acquire(ctx, s.storageSlots); err != nil {
+		return err
+	}
+	if err := s.acquire(ctx, s.slots); err != nil {
+		<-s.storageSlots
+		return err
+	}
+	endCall := sync.OnceFunc(func() {
+		<-s.slots
+		<-s.storageSlots
+	})
 	err := s.run(ctx, limit, func(rpc *golibvirt.Libvirt) error {
 		defer endCall()
 		return fn(rpc)
@@ -202,15 +215,15 @@ func (s *session) runInSlot(ctx context.Context, limit time.Duration, fn func(rp
 	return err
 }
 
-// acquireSlot waits for one of the connection's slots.
-func (s *session) acquireSlot(ctx context.Context) error {
+// acquire waits for one of the connection's slots.
+func (s *session) acquire(ctx context.Context, slots chan struct{}) error {
 	select {
-	case s.slots <- struct{}{}:
+	case slots <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case s.slots <- struct{}{}:
+	case slots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return &rpcconn.NotSentError{Err: ctx.Err()}

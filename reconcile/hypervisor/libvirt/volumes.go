@@ -314,6 +314,6 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 }
 
 func (h *host) deleteVolumeRef(ctx context.Context, ref golibvirt.StorageVol) error {
-	ctx = h.forChangeIn(ctx, ref.Pool)
+	ctx = needing(ctx, storageNeed{dir: h.hangs.folderOf(ref.Pool), changes: true, deletes: true})
 	return mapWriteError(h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }))
 }
