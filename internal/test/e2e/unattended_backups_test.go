@@ -80,7 +80,7 @@ instance "db" {
   security_groups  = [security_group.ssh]
   nic { network = network.lan }
   attach { volume = volume.data }
-  backup { bandwidth = 4 }
+  backup { bandwidth = 8 }
   lifecycle { prevent_destroy = true }
 }
 
@@ -134,7 +134,9 @@ func TestSiteOutlivesItsNASAndItsLoss(t *testing.T) {
 	s.push("Replace the lost host")
 	s.found("")
 	restore := []string{"restore", "-all", "-from", "bucket.far", "-auto-approve"}
-	s.checkout().run(restore...).exits(1).says("-originals-off")
+	unanswered := s.checkout().begin(restore...)
+	s.must(unanswered.stdin.Close())
+	unanswered.wait().exits(1).says("-originals-off")
 	s.checkout().run(append(restore, "-originals-off")...).ok()
 
 	for _, guest := range backedUpGuests {
@@ -143,9 +145,9 @@ func TestSiteOutlivesItsNASAndItsLoss(t *testing.T) {
 	same(s.fleet, "guests", s.identities(), before)
 	s.lab.Exec("kvm2", "qemu-img", "compare", "-U", s.disksOf(siteDB)["vdb"], "/var/lib/libvirt/images/expected")
 	s.wantInXML(siteDB, map[string]int{"<filterref": 1})
-	running := s.lab.Virsh("kvm2", "list")
+	running := s.lab.Virsh("kvm2", "list", "--persistent")
 	s.checkout().run(append(restore, "-originals-off")...).ok()
-	same(s.fleet, "domains after a second restore", []string{s.lab.Virsh("kvm2", "list")}, []string{running})
+	same(s.fleet, "domains after a second restore", []string{s.lab.Virsh("kvm2", "list", "--persistent")}, []string{running})
 	s.checkout().settled()
 }
 
