@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
@@ -71,6 +72,10 @@ func TestYearOfNights(t *testing.T) {
 func newYear(t *testing.T) *year {
 	y := &year{lab: newLab(t, 2, false), content: map[string]sim.Data{}}
 	y.world, y.opts.Retry = sim.New(sim.Options{BlockBytes: yearBlockBytes}), time.Hour
+	y.rec = cluster.NewMemoryFrom(state.State{}, time.Now) // The cluster's ID decides the UUIDs, which stagger chains.
+	y.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
+		ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: state.Level,
+	}})
 	y.spec.Pools = append(y.spec.Pools,
 		spec.Pool{Address: "pool.nas", Name: "nas", Type: spec.PoolDir, Path: "/srv/nas", Shared: true})
 	y.spec.Buckets = []spec.Bucket{{Address: "bucket.far", Name: "far", Endpoint: "http://localhost", Bucket: "far"}}
