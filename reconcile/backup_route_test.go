@@ -66,9 +66,10 @@ func TestBackupWithoutRoomBesideTheDisks(t *testing.T) {
 		l.checkSees("in the chain", saved)
 
 		l.spec.Instances[0].State = spec.Stopped
+		l.spec.Instances[0].Backup.FullEvery = 1
 		l.apply()
-		if b := l.backUpThrough("/srv/nfs"); !b.IsPlain() {
-			l.t.Errorf("the guest is off, but the backup is %+v", b)
+		if b := l.backUpThrough(state.DefaultPool); b.IsPlain() {
+			l.t.Errorf("the disks of the stopped guest don't fit, but the backup is %+v", b)
 		}
 	})
 }

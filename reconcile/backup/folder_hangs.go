@@ -12,16 +12,16 @@ import (
 // mount does. So each call of a folder runs in a goroutine of its own, which can be left behind.
 
 const (
-	// lookupPatience is how long a folder may take to find or delete files. A NAS may have to wake its disks.
+	// lookupPatience is how long a folder may take to find or open files. A NAS may have to wake its disks.
 	lookupPatience = time.Minute
-	// dataPatience is how long it may take for one read, write or flush.
+	// dataPatience is how long it may take for one read, write, flush, deletion or listing.
 	dataPatience = 15 * time.Minute
 	// parting is how long a call may still take once its context has ended.
 	parting = time.Second
 )
 
-// overdue is the set of folders with a call that has outlasted its patience. Each such call keeps a thread of the
-// process, so these folders get no more until it returns.
+// overdue has the folders with a call that has outlasted its patience, each with a channel that is closed when the call
+// returns. Each such call keeps a thread of the process, so these folders get no more until then.
 var overdue sync.Map
 
 // await makes a call of the folder. After an error the call may still be running, so it must use nothing that its
@@ -37,10 +37,12 @@ func (s folderStore) await(ctx context.Context, patience time.Duration, call fun
 	case err := <-done:
 		return err
 	case <-timeout.C:
-		overdue.Store(s, nil)
+		returned := make(chan struct{})
+		overdue.Store(s, returned)
 		go func() {
 			<-done
-			overdue.Delete(s)
+			overdue.CompareAndDelete(s, returned)
+			close(returned)
 		}()
 		return s.hangError()
 	case <-ctx.Done():
@@ -51,6 +53,19 @@ func (s folderStore) await(ctx context.Context, patience time.Duration, call fun
 	case <-time.After(parting):
 		return ctx.Err()
 	}
+}
+
+// cleanUp is await for a call that frees something. While the folder hangs, the call is made once it is back.
+func (s folderStore) cleanUp(ctx context.Context, call func() error) {
+	returned, hangs := overdue.Load(s)
+	if !hangs {
+		_ = s.await(ctx, dataPatience, call)
+		return
+	}
+	go func() {
+		<-returned.(chan struct{})
+		_ = call()
+	}()
 }
 
 func (s folderStore) hangError() error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,8 +42,19 @@ func TestFolderThatHangsIsLeftBehind(t *testing.T) {
 			t.Errorf("the next call ends after %s: %v", time.Since(began), err)
 		}
 
+		var isCleaned atomic.Bool
+		folder.cleanUp(t.Context(), func() error {
+			isCleaned.Store(true)
+			return nil
+		})
+		if synctest.Wait(); isCleaned.Load() {
+			t.Error("the folder gets another call while it hangs")
+		}
+
 		close(hung)
-		synctest.Wait()
+		if synctest.Wait(); !isCleaned.Load() {
+			t.Error("an unfinished file stays after the folder is back")
+		}
 		if err := folder.Delete(t.Context(), "a"); err != nil {
 			t.Errorf("once the folder is back: %v", err)
 		}

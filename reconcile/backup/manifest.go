@@ -13,11 +13,12 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
 const (
-	prefix = "np-backup-" // of all files
+	prefix = hypervisor.BackupPrefix
 	format = 1
 	// plainFormat is that of a backup with plain files, which a release that knows only format 1 would call missing.
 	plainFormat = 2

@@ -140,7 +140,7 @@ func (s folderStore) Put(ctx context.Context, name string, write func(io.Writer)
 		})
 	}
 	if err != nil { // The first error is the one to report.
-		_ = s.await(ctx, lookupPatience, func() error { return errors.Join(f.Close(), os.Remove(f.Name())) })
+		s.cleanUp(ctx, func() error { return errors.Join(f.Close(), os.Remove(f.Name())) })
 	}
 	return err
 }
@@ -158,23 +158,33 @@ func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
 		return err
 	}
 	_, err = io.CopyBuffer(w, &awaitedFile{ctx: ctx, folder: s, file: f}, make([]byte, 256<<10))
-	_ = s.await(ctx, lookupPatience, f.Close) // Nothing was written.
+	s.cleanUp(ctx, f.Close)
 	return err
 }
 
 func (s folderStore) List(ctx context.Context) (map[string]int64, error) {
-	entries, err := os.ReadDir(string(s))
+	var subfolders []string
 	sizes := map[string]int64{}
-	for _, e := range entries {
-		if e.IsDir() && hypervisor.IsSubfolder(e.Name()) {
-			if err := listSubfolder(ctx, folderStore(filepath.Join(string(s), e.Name())), e.Name(), sizes); err != nil {
-				return nil, err
+	err := s.await(ctx, dataPatience, func() error {
+		entries, err := os.ReadDir(string(s))
+		for _, e := range entries {
+			if e.IsDir() && hypervisor.IsSubfolder(e.Name()) {
+				subfolders = append(subfolders, e.Name())
+			} else if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
+				sizes[e.Name()] = info.Size()
 			}
-		} else if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
-			sizes[e.Name()] = info.Size()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range subfolders {
+		if err := listSubfolder(ctx, folderStore(filepath.Join(string(s), dir)), dir, sizes); err != nil {
+			return nil, err
 		}
 	}
-	return sizes, err
+	return sizes, nil
 }
 
 // listSubfolder adds the files of a subfolder to a result of List.
@@ -208,7 +218,7 @@ func (s folderStore) Stat(ctx context.Context, names []string) (map[string]File,
 func (folderStore) ChecksUploads(context.Context) bool { return false }
 
 func (s folderStore) Delete(ctx context.Context, name string) error {
-	return s.await(ctx, lookupPatience, func() error {
+	return s.await(ctx, dataPatience, func() error {
 		for _, file := range []string{name, name + unfinished} {
 			if err := os.Remove(filepath.Join(string(s), file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err

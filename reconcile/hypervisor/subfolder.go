@@ -9,6 +9,9 @@ import (
 // SubfolderFormat is the Volume.Format of a subfolder in the listing of its pool.
 const SubfolderFormat = "dir"
 
+// BackupPrefix begins the names of all files and subfolders of backups.
+const BackupPrefix = "np-backup-"
+
 var subfolderName = regexp.MustCompile(`^np-backup-[a-z0-9][a-z0-9-]{0,40}-[0-9a-f]{8}$`)
 
 // IsSubfolder reports whether a name is that of a subfolder with the backups of one guest.
@@ -17,7 +20,7 @@ var subfolderName = regexp.MustCompile(`^np-backup-[a-z0-9][a-z0-9-]{0,40}-[0-9a
 // that its parent is usable. Until then EnsurePool returns the size of the parent, and other calls return ErrNotFound.
 // DeleteVolume of its name in the parent removes it, and fails unless it is empty.
 func IsSubfolder(name string) bool {
-	return strings.HasPrefix(name, "np-backup-") && subfolderName.MatchString(name)
+	return strings.HasPrefix(name, BackupPrefix) && subfolderName.MatchString(name)
 }
 
 // Parent returns the pool of which p is a subfolder, if it is one; see IsSubfolder.

@@ -12,7 +12,7 @@ import (
 
 // backupRoute is the way that the data of a backup takes. While a running guest's disks are read, each of its writes
 // waits until the old block is in a temporary file. From LevelDrift on, that file is therefore never in the store,
-// unless the disk is there too.
+// unless the disk is there too. The same holds for a guest that is off, which can't start while its disks are read.
 type backupRoute int
 
 const (
@@ -30,7 +30,6 @@ const (
 type backupFacts struct {
 	level       uint32
 	openToHosts bool // a host can write the store's files
-	running     bool // a guest runs on the disks
 	fitsBeside  bool // there is surely room for the copies beside the disks
 }
 
@@ -47,8 +46,6 @@ func chooseBackupRoute(f backupFacts) (backupRoute, transfer.Detour) {
 		return routeInPool, ""
 	case f.fitsBeside:
 		return routeBeside, ""
-	case !f.running:
-		return routeInPool, ""
 	}
 	return routeStream, noRoomBeside
 }
@@ -56,8 +53,7 @@ func chooseBackupRoute(f backupFacts) (backupRoute, transfer.Detour) {
 // findBackupRoute checks the room for a backup, and returns its route and the pools to watch while the host copies.
 func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []scratchRoom, error) {
 	facts := backupFacts{
-		level: r.env.Record.State().Level, openToHosts: isOpenToHosts(r.op.Backup.Store), running: b.Running,
-		fitsBeside: true,
+		level: r.env.Record.State().Level, openToHosts: isOpenToHosts(r.op.Backup.Store), fitsBeside: true,
 	}
 	var rooms []scratchRoom
 	var err error

@@ -13,14 +13,12 @@ func TestChooseBackupRoute(t *testing.T) {
 		want   backupRoute
 		detour bool
 	}{
-		"running, with room": {backupFacts{now, true, true, true}, routeBeside, false},
-		"off, with room":     {backupFacts{now, true, false, true}, routeBeside, false},
-		"running, no room":   {backupFacts{now, true, true, false}, routeStream, true},
-		"off, no room":       {backupFacts{now, true, false, false}, routeInPool, false},
-		"into a folder":      {backupFacts{now, false, true, true}, routeStream, false},
-		"at level 12":        {backupFacts{state.LevelRealSize, true, true, true}, routeInPool, false},
-		"folder at level 12": {backupFacts{state.LevelRealSize, false, true, true}, routeStream, false},
-		"below level 12":     {backupFacts{state.LevelRealSize - 1, true, true, true}, routeDownload, false},
+		"with room":          {backupFacts{now, true, true}, routeBeside, false},
+		"without room":       {backupFacts{now, true, false}, routeStream, true},
+		"into a folder":      {backupFacts{now, false, true}, routeStream, false},
+		"at level 12":        {backupFacts{state.LevelRealSize, true, true}, routeInPool, false},
+		"folder at level 12": {backupFacts{state.LevelRealSize, false, true}, routeStream, false},
+		"below level 12":     {backupFacts{state.LevelRealSize - 1, true, true}, routeDownload, false},
 	} {
 		if got, detour := chooseBackupRoute(tc.facts); got != tc.want || (detour != "") != tc.detour {
 			t.Errorf("%s: route %d with the detour %q, want %d", name, got, detour, tc.want)

@@ -283,7 +283,7 @@ func (v *vacating) explainRest(ctx context.Context, names []string) error {
 			why = oldMarker
 		case used[name]:
 			why = inUse
-		case strings.HasPrefix(name, "np-backup-"):
+		case strings.HasPrefix(name, hypervisor.BackupPrefix):
 			why = backup
 		}
 		v.kept[why] = append(v.kept[why], name)

@@ -116,6 +116,9 @@ func (h *host) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 			return h.failClaimed(action, owner)
 		}
 	}
+	if err == nil {
+		go h.endOrphanedCopiers(h.background)
+	}
 	return h.failChange(action, err)
 }
 

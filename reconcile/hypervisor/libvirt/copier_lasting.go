@@ -28,10 +28,16 @@ const (
 	longestEndPause = time.Minute
 )
 
-// backupFolders returns the subfolders of pools that hold some of these files.
+// lastingID returns the UUID of the lasting copier that stands in for the one with id. It is another, because a copier
+// that waits for a NAS must not keep its guest's next one from starting.
+func lastingID(id uuid.UUID) uuid.UUID { return uuid.NewSHA1(id, []byte("lasting")) }
+
+// backupFolders returns the folders of those files that belong to backups.
 func backupFolders(files []string) (dirs []string) {
 	for _, file := range files {
-		if dir := path.Dir(file); hypervisor.IsSubfolder(path.Base(dir)) && !slices.Contains(dirs, dir) {
+		dir, name := path.Dir(file), path.Base(file)
+		isOfBackup := hypervisor.IsSubfolder(path.Base(dir)) || strings.HasPrefix(name, hypervisor.BackupPrefix)
+		if isOfBackup && !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -53,6 +59,12 @@ func (h *host) onBackupCopier(
 	if len(dirs) == 0 {
 		return h.onCopier(ctx, id, disks, fn)
 	}
+	id = lastingID(id)
+	if err := h.endIfLasting(ctx, id); err != nil {
+		return err
+	}
+	h.busyCopiers.Store(id, nil)
+	defer h.busyCopiers.Delete(id)
 	shared, text, err := h.prepareCopier(ctx, id, disks)
 	if err != nil {
 		return err
@@ -75,20 +87,47 @@ func (h *host) onBackupCopier(
 	})
 }
 
-// findLastingCopier returns the lasting copier with a UUID and its folders, or no folders if there is none.
-func (h *host) findLastingCopier(ctx context.Context, id uuid.UUID) (dom golibvirt.Domain, dirs []string, err error) {
-	dom, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
+// endIfLasting ends the lasting copier with a UUID, if there is one. It returns a PoolError while its storage hangs.
+func (h *host) endIfLasting(ctx context.Context, id uuid.UUID) error {
+	dom, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
 		return rpc.DomainLookupByUUID(golibvirt.UUID(id))
 	})
-	if err != nil {
-		return dom, nil, err
+	if err == nil {
+		err = h.endDomainIfLasting(ctx, dom)
 	}
+	if isNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+func (h *host) endDomainIfLasting(ctx context.Context, dom golibvirt.Domain) error {
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil || !strings.Contains(text, lastingMark) {
-		return dom, nil, err
+		return err
 	}
 	decoded, err := domainxml.Decode(text)
-	return dom, backupFolders(decoded.Paths()), err
+	if err != nil {
+		return err
+	}
+	return h.endLastingCopier(ctx, dom, backupFolders(decoded.Paths()))
+}
+
+// endOrphanedCopiers ends the lasting copiers that earlier controllers have left. Only the one that holds the claim may
+// call it.
+func (h *host) endOrphanedCopiers(ctx context.Context) {
+	all, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Domain, error) {
+		all, _, err := rpc.ConnectListAllDomains(1, golibvirt.ConnectListDomainsTransient)
+		return all, err
+	})
+	for _, dom := range all {
+		if _, isBusy := h.busyCopiers.Load(uuid.UUID(dom.UUID)); !isBusy && strings.HasPrefix(dom.Name, copierPrefix) {
+			err = errors.Join(err, h.endDomainIfLasting(ctx, dom))
+		}
+	}
+	if err != nil {
+		h.opts.Logger.Debug("a copier of an earlier controller isn't ended yet", "error", err)
+	}
 }
 
 // endLastingCopier ends a lasting copier if its folders answer. After an error it keeps trying in the background.
@@ -114,7 +153,7 @@ func (h *host) endLastingCopier(ctx context.Context, dom golibvirt.Domain, dirs 
 // write exits only once its storage answers.
 func (h *host) tryEndingCopier(ctx context.Context, dom golibvirt.Domain, dirs []string) error {
 	for _, dir := range dirs {
-		if err := h.checkParentAnswers(ctx, dir); err != nil {
+		if err := h.checkPoolAnswers(ctx, dir); err != nil {
 			return err
 		}
 	}

@@ -172,8 +172,11 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	if err := h.thawIfFrozen(ctx, dom); err != nil { // The guest can't wait for the rest.
 		return h.failChange(action, err)
 	}
+	if err := h.endCopier(ctx, copierID(id)); err != nil {
+		return h.failChange(action, err)
+	}
 	// A lasting copier whose storage hangs ends later, and has none of the guest's disks to write to.
-	if err := h.endCopier(ctx, copierID(id)); err != nil && !hypervisor.IsPoolSilent(err) {
+	if err := h.endIfLasting(ctx, lastingID(copierID(id))); err != nil && !hypervisor.IsPoolSilent(err) {
 		return h.failChange(action, err)
 	}
 	if pool, known := h.knownPool(stagingDir); known {
@@ -200,17 +203,11 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	return h.failChange(action, h.endMirrors(ctx, dom))
 }
 
-// endCopier ends a temporary domain, if it exists. It returns a PoolError for a lasting copier whose storage hangs.
+// endCopier ends a temporary domain, if it exists.
 func (h *host) endCopier(ctx context.Context, id uuid.UUID) error {
-	dom, dirs, err := h.findLastingCopier(ctx, id)
-	if len(dirs) > 0 {
-		return h.endLastingCopier(ctx, dom, dirs)
-	}
-	if err == nil {
-		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
-			return rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyDefault)
-		})
-	}
+	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainDestroyFlags(golibvirt.Domain{UUID: golibvirt.UUID(id)}, golibvirt.DomainDestroyDefault)
+	})
 	if isNotFound(err) || reply.HasCode(err, golibvirt.ErrOperationInvalid) { // It was ending already.
 		return nil
 	}

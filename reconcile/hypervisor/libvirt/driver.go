@@ -110,6 +110,7 @@ type host struct {
 	hangs storageHangs
 	// endingCopiers is the set of the lasting copiers that wait for their storage in order to end.
 	endingCopiers sync.Map
+	busyCopiers   sync.Map // the set of the UUIDs of the lasting copiers that calls are using
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex

@@ -38,7 +38,9 @@ func (h *host) peekActivePool(
 // findWitnessAmongBackups returns the name of a backup's file or subfolder if a pool has many of them, or else "".
 func (h *host) findWitnessAmongBackups(ctx context.Context, ref golibvirt.StoragePool) (string, error) {
 	files, err := h.listVolumeRefs(ctx, ref)
-	files = slices.DeleteFunc(files, func(v golibvirt.StorageVol) bool { return !strings.HasPrefix(v.Name, "np-backup-") })
+	files = slices.DeleteFunc(files, func(v golibvirt.StorageVol) bool {
+		return !strings.HasPrefix(v.Name, hypervisor.BackupPrefix)
+	})
 	if len(files) < manyBackups {
 		return "", err
 	}

@@ -70,25 +70,31 @@ func TestHungShareSparesOtherPools(t *testing.T) {
 	}
 }
 
-// The share hangs while a backup is compressed into it. The copy is cancelled, and then its controller is replaced.
+// The share hangs while a backup is compressed into it. The copy is cancelled, and then its controller is replaced by
+// one that knows nothing of it.
 func TestCopierOnHungShareLeavesDomainsListed(t *testing.T) {
 	tier.Of(t, tier.All)
+	t.Run("in a subfolder", func(t *testing.T) { hangUnderCopier(t, "/np-backup-db-00000001") })
+	t.Run("at the top", func(t *testing.T) { hangUnderCopier(t, "") })
+}
+
+func hangUnderCopier(t *testing.T, subfolder string) {
 	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "shared=squash"))
 	kvm, id := lab.Hosts[0], uuid.NewString()
 	const size = 32 << 20
-	folder := hypervisor.Pool{Path: lab.Shared.Inside + "/np-backup-db-00000001", Shared: true}
+	folder := hypervisor.Pool{Path: lab.Shared.Inside + subfolder, Shared: true}
 	from := kvm.Local.Inside + "/copy"
 	lab.Exec(kvm.Name, "sh", "-c",
 		`head -c 32M /dev/urandom >"$0.raw" && qemu-img convert -O qcow2 "$0.raw" "$0"`, from)
 	first := openHost(t, kvm.Name, kvm.URI)
 	_, err := first.EnsurePool(t.Context(), folder)
 	must(t, err)
-	to, err := first.CreateVolume(t.Context(), folder, hypervisor.VolumeSpec{Name: "a", Format: "qcow2", Bytes: size})
+	file := hypervisor.VolumeSpec{Name: hypervisor.BackupPrefix + "db.0.qcow2", Format: "qcow2", Bytes: size}
+	to, err := first.CreateVolume(t.Context(), folder, file)
 	must(t, err)
 	hasCopier := func() bool { return strings.Contains(lab.Virsh(kvm.Name, "list"), "np-copy-") }
 	leavesCopier := func(host hypervisor.Host) {
 		t.Helper()
-		must(t, host.EndCopy(t.Context(), id))
 		_, err := host.ListDomains(hypervisor.WithMaxAge(t.Context(), time.Minute))
 		if must(t, err); !hasCopier() {
 			t.Fatal("the copier was ended")
@@ -110,9 +116,12 @@ func TestCopierOnHungShareLeavesDomainsListed(t *testing.T) {
 	if copying.Err() == nil {
 		t.Fatalf("the copy has ended before the hang: %v", err)
 	}
+	must(t, first.EndCopy(t.Context(), id))
 	leavesCopier(first)
 	must(t, first.Close())
-	leavesCopier(openHost(t, kvm.Name, kvm.URI))
+	next := openHost(t, kvm.Name, kvm.URI)
+	must(t, next.SetClaim(t.Context(), hypervisor.Claim{Cluster: uuid.NewString(), Fleet: "lab", Epoch: 2}))
+	leavesCopier(next)
 
 	signalShare(t, kvm, syscall.SIGCONT)
 	eventually(t, "the copier ends", func() bool { return !hasCopier() })

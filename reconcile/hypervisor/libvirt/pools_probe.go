@@ -104,10 +104,13 @@ func (h *host) examineSlowCall(need storageNeed, ended <-chan struct{}) {
 	}
 }
 
-// checkParentAnswers fails unless the pool that contains a subfolder has answered a probe just now.
-func (h *host) checkParentAnswers(ctx context.Context, dir string) error {
-	need := storageNeed{dir: dir, altersList: true}
-	for _, probed := range []string{poolList, path.Dir(dir)} {
+// checkPoolAnswers fails unless a pool, or the one that contains a subfolder, has answered a probe just now.
+func (h *host) checkPoolAnswers(ctx context.Context, dir string) error {
+	need, top := storageNeed{dir: dir, altersList: true}, dir
+	if hypervisor.IsSubfolder(path.Base(dir)) {
+		top = path.Dir(dir)
+	}
+	for _, probed := range []string{poolList, top} {
 		if err := h.hangs.refusal(need); err != nil {
 			return err
 		}
@@ -116,7 +119,7 @@ func (h *host) checkParentAnswers(ctx context.Context, dir string) error {
 	if err := h.hangs.refusal(need); err != nil {
 		return err
 	}
-	if _, hasAnswered := h.hangs.probed.Load(path.Dir(dir)); !hasAnswered || ctx.Err() != nil {
+	if _, hasAnswered := h.hangs.probed.Load(top); !hasAnswered || ctx.Err() != nil {
 		return &rpcconn.NotSentError{Err: cmp.Or(ctx.Err(), errors.New("a probe of its pool has got no answer"))}
 	}
 	return nil

@@ -141,7 +141,7 @@ func (h *host) sweepSubfolders(ctx context.Context, opened string) {
 		s.sweptAt = time.Now()
 	}
 	s.mu.Unlock()
-	if !isDue || h.checkParentAnswers(ctx, opened) != nil {
+	if !isDue || h.checkPoolAnswers(ctx, opened) != nil {
 		return
 	}
 	all, _ := query(forSearch(ctx), h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
