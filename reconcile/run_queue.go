@@ -17,6 +17,7 @@ type queue struct {
 	urgent     readyHeap                        // ready evacuations; they have workers of their own
 	evacuating int                              // those of running that are evacuations
 	backups    readyHeap                        // ready backups that share the fleet's turns; they have workers too
+	streams    readyHeap                        // as backups, for those that stream to buckets
 	backingUp  map[*item]bool                   // those of running that have such a turn
 	checks     readyHeap                        // ready readiness checks; they only wait, so they have workers too
 	checking   int                              // those of running that are readiness checks
@@ -49,6 +50,7 @@ type item struct {
 	fenced    [2]bool        // whether its source and destination were fenced then
 	refusal   string         // reason for the last refusal
 	cancelled bool           // a scan has seen its CancelReason
+	toBucket  bool           // see state.State.StreamsToBucket
 	// fetched holds the results of its prefetch by image. It is nil before that.
 	fetched map[spec.Address]error
 	images  []*spec.Image // as they were when the prefetch began
@@ -117,7 +119,7 @@ func (q *queue) changedOperations(st state.State) []*state.Operation {
 }
 
 func (q *queue) add(st state.State, op *state.Operation) {
-	it := &item{op: op, resumed: op.Phase != state.Pending}
+	it := &item{op: op, resumed: op.Phase != state.Pending, toBucket: st.StreamsToBucket(op)}
 	it.approval, it.position = state.SplitID(op.ID)
 	if op.Kind.FromDead() && st.Desired != nil && st.Desired.Index.Instances[op.Instance] != nil {
 		it.priority = st.Desired.Index.Instances[op.Instance].Priority
@@ -144,6 +146,8 @@ func (q *queue) makeReady(it *item) {
 		heap.Push(&q.released, it)
 	case it.op.Kind == state.Evacuate:
 		heap.Push(&q.urgent, it)
+	case it.op.SharesFleetsTurns() && it.toBucket:
+		heap.Push(&q.streams, it)
 	case it.op.SharesFleetsTurns():
 		heap.Push(&q.backups, it)
 	case it.op.Action == state.CheckReady:
@@ -154,7 +158,7 @@ func (q *queue) makeReady(it *item) {
 }
 
 func (q *queue) countReady() int {
-	return q.ready.Len() + q.urgent.Len() + q.backups.Len() + q.checks.Len() + q.released.Len()
+	return q.ready.Len() + q.urgent.Len() + q.backups.Len() + q.streams.Len() + q.checks.Len() + q.released.Len()
 }
 
 // maxChecks limits the readiness checks that run at once for each stack, so that no tenant holds up another's.
@@ -173,10 +177,16 @@ func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
 		q.atStage[it.stage]++
 		return it
 	}
-	// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
-	if q.backups.Len() > 0 &&
-		(q.backups[0].resumed || len(q.backingUp) < wanted.Spec.Backup.WithDefaults().ParallelTotal) {
-		if it := q.pop(&q.backups, wanted); it != nil {
+	for _, from := range []*readyHeap{&q.backups, &q.streams} {
+		if from.Len() == 0 {
+			continue
+		}
+		// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
+		first := (*from)[0]
+		if _, total := q.countBackups(first); !first.resumed && total >= wanted.Spec.Backup.WithDefaults().ParallelTotal {
+			continue
+		}
+		if it := q.pop(from, wanted); it != nil {
 			q.backingUp[it] = true
 			return it
 		}
@@ -207,10 +217,11 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 			q.lineUp(it, block)
 			continue
 		}
-		if it.op.SharesFleetsTurns() && !it.resumed && it.op.From != "" &&
-			q.countBackups(it.op.From) >= wanted.Spec.Backup.WithDefaults().ParallelPerHost {
-			q.lineUp(it, it.op.From) // For the same reason: those that have missed a night are to come first.
-			continue
+		if it.op.SharesFleetsTurns() && !it.resumed && it.op.From != "" {
+			if onHost, _ := q.countBackups(it); onHost >= wanted.Spec.Backup.WithDefaults().ParallelPerHost {
+				q.lineUp(it, it.hostLine()) // For the same reason: those that have missed a night are to come first.
+				continue
+			}
 		}
 		it.status, it.wanted = running, wanted
 		q.running++
@@ -227,16 +238,6 @@ func limitOf(op *state.Operation) spec.Address {
 		return spec.Address("checks of " + op.Owner())
 	}
 	return op.Block
-}
-
-// countBackups returns how many scheduled backups are running on a host.
-func (q *queue) countBackups(host spec.Address) (n int) {
-	for it := range q.backingUp {
-		if it.op.From == host {
-			n++
-		}
-	}
-	return n
 }
 
 func (q *queue) lineUp(it *item, at spec.Address) {
@@ -279,7 +280,7 @@ func (q *queue) leaveClass(it *item) {
 		q.evacuating--
 	case it.op.SharesFleetsTurns():
 		delete(q.backingUp, it)
-		q.advanceLine(it.op.From)
+		q.advanceLine(it.hostLine())
 	case it.op.Action == state.CheckReady:
 		q.checking--
 	}
@@ -427,7 +428,7 @@ func (q *queue) drop(id string) {
 		q.release(it)
 	}
 	q.advanceLine(limitOf(it.op))
-	q.advanceLine(it.op.From)
+	q.advanceLine(it.hostLine())
 }
 
 // contentionKeys lists the hosts, block and instance for which an operation may contend with others.

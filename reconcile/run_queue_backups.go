@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // stage says how much a running operation holds. Only backups get beyond the first.
@@ -26,6 +27,27 @@ func stageOf(op *state.Operation) stage {
 		return storing
 	}
 	return holding
+}
+
+// hostLine returns the line in which a backup waits for one of its host's turns.
+func (it *item) hostLine() spec.Address {
+	if it.toBucket {
+		return "streams of " + it.op.From
+	}
+	return it.op.From
+}
+
+// countBackups returns how many of the turns that a backup competes for are taken, on its host and in the fleet.
+func (q *queue) countBackups(it *item) (onHost, total int) {
+	for other := range q.backingUp {
+		if other.toBucket != it.toBucket {
+			continue
+		}
+		if total++; other.op.From == it.op.From {
+			onHost++
+		}
+	}
+	return onHost, total
 }
 
 // advanceStage frees what a running backup no longer holds, and reports whether it has reached a new stage.

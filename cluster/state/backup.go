@@ -35,6 +35,12 @@ func (st State) BackupHost(op *Operation) spec.Address {
 	return op.From
 }
 
+// StreamsToBucket reports whether an operation is a backup that reads its disks only as fast as a bucket takes them.
+// Such backups have turns of their own, on each host and in the fleet, so that a slow uplink holds up no others.
+func (st State) StreamsToBucket(op *Operation) bool {
+	return st.Level >= LevelDrift && op.Kind == Elsewhere && op.Backup != nil && op.Backup.Store.Bucket != ""
+}
+
 // checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
 // but no more, because their temporary files would fill the host.
 func (t *transition) checkBackupLimit(op *Operation) *Refusal {
@@ -48,6 +54,9 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	}
 	running, storing, most := 0, 0, limits.ParallelPerHost
 	for _, other := range t.Running() {
+		if t.StreamsToBucket(other) != t.StreamsToBucket(op) {
+			continue
+		}
 		if other.IsStoring() && other.From == host {
 			storing++
 		}

@@ -24,13 +24,17 @@ func sortByUrgency(due []*backup) {
 // selectStartable returns the backups that can begin at once. The drift controller queues no others, because an
 // instance with a queued backup isn't repaired, and the backup ahead of it may take hours.
 func selectStartable(given *input.Given, due []*backup) (startable []*backup) {
-	t := countTurns(given)
-	if given.State.IsPoolWritingFull(t.limits) {
+	if given.State.IsPoolWritingFull(given.Spec.Backup.WithDefaults()) {
 		due = slices.DeleteFunc(due, func(b *backup) bool { return b.Rules.Pool != "" })
 	}
+	others, streams := countTurns(given, false), countTurns(given, true)
 	picked := map[*backup]bool{}
 	for rank := range lastRank + 1 {
 		for _, b := range due {
+			t := others
+			if b.Rules.Bucket != "" && given.State.Level >= state.LevelDrift {
+				t = streams
+			}
 			if owner := b.Address.Tenant(); !picked[b] && t.isFree(b.host) && t.rank(owner, b.host) <= rank {
 				t.take(owner, b.host)
 				picked[b], startable = true, append(startable, b)
@@ -49,12 +53,16 @@ type turns struct {
 	last             map[spec.Address]*state.Operation // by host, the backup that has begun last
 }
 
-func countTurns(given *input.Given) *turns {
+// countTurns counts either the backups of which State.StreamsToBucket is true, or the others.
+func countTurns(given *input.Given, toBucket bool) *turns {
 	t := &turns{
 		limits: given.Spec.Backup.WithDefaults(), onHost: map[spec.Address]int{}, storing: map[spec.Address]int{},
 		byStack: map[string]int{}, last: map[spec.Address]*state.Operation{},
 	}
 	for _, op := range given.State.Operations.All() {
+		if given.State.StreamsToBucket(op) != toBucket {
+			continue
+		}
 		if shown := op.WithGuest(); shown.ReadsForBackup() &&
 			(t.last[shown.From] == nil || op.Started.After(t.last[shown.From].Started)) {
 			t.last[shown.From] = op
