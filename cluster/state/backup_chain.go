@@ -102,6 +102,9 @@ const (
 	longestChain = 750                   // a month of hourly backups
 	monthDays    = 31                    // so that no month has two full copies
 	quarterDays  = 92
+	// chainFiles limits the manifests and disks of a chain. A guest's chains share a subfolder, of which libvirt lists
+	// at most 16,384 files.
+	chainFiles = 2000
 	// chainCopies limits all files of a chain, in full copies. It matters if some disks were copied in full again.
 	chainCopies = 4
 )
@@ -126,6 +129,8 @@ func (st State) ChainEnd(chain []*Backup, rules *spec.Backup, now time.Time) Ful
 		return FullChain
 	case len(chain) < shortChain || st.Level < LevelDrift:
 		return ""
+	case len(chain)*(len(chain[0].Disks)+1) >= chainFiles:
+		return FullChain
 	}
 	size := measureChain(chain)
 	if why := size.outgrown(chain, now); isOpen && why != "" {

@@ -103,6 +103,14 @@ func TestChainEnd(t *testing.T) {
 	}
 }
 
+func TestChainOfManyDisksEndsByItsFiles(t *testing.T) {
+	g, tenDisks := newBackedUpGuest("u", spec.Backup{Interval: time.Hour}), make([]int64, 10)
+	g.backUp(chainDisk, tenDisks...)
+	if n, why := g.finishChain(chainDisk, tenDisks...); n != 182 || why != FullChain {
+		t.Errorf("the chain ends after %d for %q", n, why)
+	}
+}
+
 func TestFullCopyOfOneDiskBeginsItsCountAnew(t *testing.T) {
 	const changed = chainDisk / 50
 	g := newBackedUpGuest("u", spec.Backup{Interval: 24 * time.Hour})
