@@ -96,6 +96,10 @@ type Backup struct {
 	Copies []BackupStore `json:"copies,omitempty"`
 	// MadeOn is the host that the guest had. It needs LevelRealSize.
 	MadeOn spec.Address `json:"made_on,omitempty"`
+	// Unreadable says why its files couldn't be read at the time Tried, which is after Checked. They may well be sound.
+	// Both need LevelDrift.
+	Unreadable string    `json:"unreadable,omitempty"`
+	Tried      time.Time `json:"tried,omitzero"`
 }
 
 // BackupDisk is one disk in a backup: a compressed qcow2 file.
@@ -167,6 +171,8 @@ type BackupNews struct {
 	Put     []Backup          `json:"put,omitempty"`
 	Checked map[string]string `json:"checked,omitempty"` // the damage by ID; "" for none
 	Drop    []string          `json:"drop,omitempty"`
+	// Unreadable has the error by ID. It needs LevelDrift.
+	Unreadable map[string]string `json:"unreadable,omitempty"`
 }
 
 const backupIDTime = "20060102T150405Z"
@@ -207,6 +213,14 @@ func (t *transition) noteBackups(news *BackupNews) {
 		if old, ok := t.Backups.Get(id); ok {
 			b := *old
 			b.Checked, b.Damage = t.Time, news.Checked[id]
+			b.Tried, b.Unreadable = time.Time{}, ""
+			t.Backups = t.Backups.With(id, &b)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(news.Unreadable)) {
+		if old, ok := t.Backups.Get(id); ok && t.Level >= LevelDrift {
+			b := *old
+			b.Tried, b.Unreadable = t.Time, news.Unreadable[id]
 			t.Backups = t.Backups.With(id, &b)
 		}
 	}

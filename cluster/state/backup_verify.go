@@ -25,8 +25,16 @@ func (b *Backup) StoredBytes() (bytes int64) {
 	return bytes
 }
 
+// lastTurn returns when the backup was last read. A read that failed counts, or the backup would stay first in line.
+func (b *Backup) lastTurn() time.Time {
+	if b.Unreadable != "" {
+		return b.Tried
+	}
+	return b.Checked
+}
+
 // wasReadAgain reports whether the backup was last read long after it was made.
-func (b *Backup) wasReadAgain() bool { return b.Checked.Sub(b.At) >= verifyAfter }
+func (b *Backup) wasReadAgain() bool { return b.lastTurn().Sub(b.At) >= verifyAfter }
 
 // ToVerify returns the older backups whose turn it is to be read after made, those that were read longest ago first.
 // It leaves out those in other stores, because one that is out of reach would keep its turn for ever.
@@ -43,7 +51,9 @@ func (st State) ToVerify(made *Backup, rules *spec.Backup, now time.Time) (due [
 	all := slices.DeleteFunc(st.BackupsOf(made.UUID), func(b *Backup) bool {
 		return b.Instance.Tenant() != made.Instance.Tenant() || !b.Store.Same(made.Store)
 	})
-	slices.SortStableFunc(all, func(a, b *Backup) int { return cmp.Or(a.Checked.Compare(b.Checked), a.At.Compare(b.At)) })
+	slices.SortStableFunc(all, func(a, b *Backup) int {
+		return cmp.Or(a.lastTurn().Compare(b.lastTurn()), a.At.Compare(b.At))
+	})
 	var paidUntil time.Time
 	pay := func(at time.Time, b *Backup) {
 		if paidUntil.Before(at) {
@@ -53,11 +63,11 @@ func (st State) ToVerify(made *Backup, rules *spec.Backup, now time.Time) (due [
 	}
 	for _, b := range all {
 		if b.wasReadAgain() {
-			pay(b.Checked, b)
+			pay(b.lastTurn(), b)
 		}
 	}
 	for _, b := range all {
-		if now.Sub(b.At) < verifyAfter || b.wasReadAgain() && now.Sub(b.Checked) < verifyPeriod {
+		if now.Sub(b.At) < verifyAfter || b.wasReadAgain() && now.Sub(b.lastTurn()) < verifyPeriod {
 			continue
 		}
 		if paidUntil.After(now.Add(rules.Interval)) || cost(b) > verifyAfter && !isNightForLargeFiles(made, rules, now) {

@@ -94,7 +94,7 @@ func (t *transition) clampFutureTimes() {
 	}
 	t.Revisions = rebuildMap(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
 	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
-	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { past(&b.At, &b.Checked); return b.ID })
+	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { past(&b.At, &b.Checked, &b.Tried); return b.ID })
 	t.State = t.Reindex()
 }
 

@@ -83,6 +83,10 @@ func (f *fleet) backUp(nights ...string) {
 		switch night {
 		case "copied":
 			b.Copies = []state.BackupStore{{Bucket: f.spec.Buckets[0].URL()}}
+		case "copied increment":
+			b.Parent, b.Copies = fmt.Sprint(n+1), []state.BackupStore{{Bucket: f.spec.Buckets[0].URL()}}
+		case "unreadable":
+			b.Unreadable = "in folder b: permission denied"
 		case "damaged":
 			b.Damage = "a file is missing"
 		case "sent":
@@ -154,6 +158,9 @@ func TestFind(t *testing.T) {
 		"backup just due":            {func(f *fleet) { f.spec.Instances[0].Backup = &spec.Backup{Interval: 50 * time.Minute} }, ""},
 		"backups copied":             {func(f *fleet) { f.backUp("copied", "copied") }, ""},
 		"backup damaged":             {func(f *fleet) { f.backUp("copied", "damaged") }, "warning backup_damaged instance.db"},
+		"backup unreadable":          {func(f *fleet) { f.backUp("copied", "unreadable") }, "warning backup_unreadable instance.db"},
+		"chain copied":               {func(f *fleet) { f.backUp("copied increment", "copied", "") }, ""},
+		"parent not copied":          {func(f *fleet) { f.backUp("copied increment", "copied increment", "", "copied") }, uncopied},
 		"backup not copied":          {func(f *fleet) { f.backUp("", "copied") }, uncopied},
 		"backup being copied":        {func(f *fleet) { f.backUp("sent", "copied") }, ""},
 		"copies of backups too slow": {func(f *fleet) { f.backUp("sent", "", "", "copied") }, uncopied},

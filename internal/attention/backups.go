@@ -50,8 +50,8 @@ func (f *finder) addBackups() {
 	}
 }
 
-// addKeptBackups lists a guest or volume that has a damaged backup, or lacks its off-site copy. sending says that a
-// backup of it is under way.
+// addKeptBackups lists a guest or volume that has a damaged or unreadable backup, or lacks its off-site copy. sending
+// says that a backup of it is under way.
 func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool) {
 	have, ok := f.State.BackupSubject(a)
 	if !ok || !rules.Elsewhere() {
@@ -63,18 +63,21 @@ func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool
 			"once its files are back, "+advise.Command("backup verify %s", all[at].ID)+" reads them again; otherwise "+
 				advise.Command("backup delete %s", all[at].ID)+" gives it up")
 	}
+	if at := slices.IndexFunc(all, func(b *state.Backup) bool { return b.Unreadable != "" }); at >= 0 {
+		f.add(keyOf(BackupUnreadable, a, ""), fmt.Sprintf("its backup %s couldn't be read %s", all[at].ID, all[at].Unreadable),
+			"once that is mended, "+advise.Command("backup verify %s", all[at].ID)+" reads it again; otherwise "+
+				advise.Command("backup delete %s", all[at].ID)+" gives it up")
+	}
 	bucket := f.State.Desired.Index.Buckets[rules.CopyTo]
 	if bucket == nil || len(all) == 0 {
 		return
 	}
 	there, behind := "no backup", all[0].At.Sub(all[len(all)-1].At)
-	at := slices.IndexFunc(all, func(b *state.Backup) bool {
-		return slices.ContainsFunc(b.Places(), state.BackupStore{Bucket: bucket.URL()}.Same)
-	})
+	at := f.findWholeIn(state.BackupStore{Bucket: bucket.URL()}, all)
 	if at >= 0 {
 		there, behind = "no backup after "+all[at].At.UTC().Format("2006-01-02 15:04 MST"), all[0].At.Sub(all[at].At)
 	}
-	what := fmt.Sprintf("%s of it is in %s", there, bucket.Address)
+	what := fmt.Sprintf("%s of it can be restored from %s", there, bucket.Address)
 	switch {
 	case at == 0:
 	case !sending:
@@ -84,6 +87,23 @@ func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool
 		f.add(keyOf(BackupUncopied, a, ""), what,
 			"a copy is being sent; if copies take this long, raise bandwidth or the interval in its backup block")
 	}
+}
+
+// findWholeIn returns the index of the first of the backups whose whole chain is in a store, or -1.
+func (f *finder) findWholeIn(store state.BackupStore, backups []*state.Backup) int {
+	isAbsent := func(b *state.Backup) bool { return !slices.ContainsFunc(b.Places(), store.Same) }
+	aboveGap := map[*state.Backup]bool{} // so that no chain is walked once for each of its backups
+	return slices.IndexFunc(backups, func(b *state.Backup) bool {
+		if aboveGap[b] || isAbsent(b) {
+			return false
+		}
+		chain, _ := f.State.Chain(b)
+		gap := slices.IndexFunc(chain, isAbsent)
+		for _, link := range chain[:gap+1] {
+			aboveGap[link] = true
+		}
+		return gap < 0
+	})
 }
 
 func adviseBackup(a spec.Address, rules *spec.Backup) string {

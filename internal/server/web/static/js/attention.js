@@ -38,6 +38,7 @@ const titles = {
   disk_lost: '% has lost a disk', guest_down: '% isn’t running', frozen: '% is frozen',
   fence_device: 'A fence device of % fails', backup_failing: 'Backups of % fail', backup_overdue: '% lacks a backup',
   backup_damaged: 'A backup of % is damaged', backup_uncopied: '% lacks an off-site copy',
+  backup_unreadable: 'A backup of % could not be read',
   failover: 'No failover: %', n_plus_one: 'No room to lose a host', member_unhealthy: 'Unhealthy: %',
   certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
   unreached: '% isn’t as the spec says', not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
