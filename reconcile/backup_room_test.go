@@ -68,3 +68,27 @@ func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
 		l.wantLastFailure(state.Rebuild, "copying root takes up to")
 	})
 }
+
+func TestFullStoreIsPrunedByTheLoweredRules(t *testing.T) {
+	withRules(t, spec.Backup{Keep: 3, FullEvery: 1, Pool: "pool.vms"}, func(l *lab) {
+		oldest, kept, newest := l.backUpNow(), l.backUpNow(), l.backUpNow()
+		failWith := func(cause string) string {
+			l.must(l.world.Do("fail * UploadVolume err=" + cause))
+			defer l.world.ClearFaults("")
+			l.do(backUp)
+			return l.lastOperation(state.TakeSnapshot).Error
+		}
+		failWith("nospace")
+		l.wantKept(oldest, true)
+		l.spec.Instances[0].Backup.Keep = 2
+		l.apply()
+		failWith("refused")
+		l.wantKept(oldest, true)
+		if message := failWith("nospace"); !strings.Contains(message, "backup delete") {
+			l.t.Errorf("the backup fails with %q", message)
+		}
+		l.wantKept(oldest, false)
+		l.wantKept(kept, true)
+		l.wantKept(newest, true)
+	})
+}

@@ -57,7 +57,7 @@ func backUp(ctx context.Context, r *Runner) error {
 		return fmt.Errorf("%w: the backup was interrupted after its disks were read; %s makes another",
 			ErrInvalid, advise.Command("backup %s", r.op.BackedUp()))
 	}
-	err := attemptBackup(ctx, r)
+	err := r.pruneIfFull(ctx, attemptBackup(ctx, r))
 	if r.op.IsReleased() && !isAnyOf(err, ErrAborted, ErrLost) { // The step can't be repeated without the guest.
 		return asDefinite(err)
 	}
@@ -124,14 +124,26 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	}
 	r.dropMarks(ctx, failed)
 	for _, id := range failed {
-		err := r.tender().DeleteFiles(ctx, r.journal().StoreOf(id), id, len(r.journal().Subject().BackedUpDisks()))
-		if err != nil {
+		if err := r.deleteUnfinished(ctx, id); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 			continue
 		}
 		r.tender().RemoveSubfolder(ctx, r.journal().StoreOf(id), r.journal().Subject().UUID, id)
 	}
 	return ctx.Err()
+}
+
+// bucketPatience is how long a guest waits for a bucket to delete an unfinished backup. It may be waiting to be started.
+const bucketPatience = 30 * time.Second
+
+func (r *Runner) deleteUnfinished(ctx context.Context, id string) error {
+	where := r.journal().StoreOf(id)
+	if where.Bucket != "" && !r.op.IsReleased() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, bucketPatience)
+		defer cancel()
+	}
+	return r.tender().DeleteFiles(ctx, where, id, len(r.journal().Subject().BackedUpDisks()))
 }
 
 func cleanAfterBackup(ctx context.Context, r *Runner) error {

@@ -117,20 +117,45 @@ func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, holdsGuest bo
 	return s.check()
 }
 
-// watchGuest fails when a failed write pauses a guest, unless done is closed before. A pool's figures don't show every
-// lack of room, and the guest would otherwise stand still for the rest of its backup.
-func watchGuest(ctx context.Context, h hypervisor.Host, uuid string, done <-chan struct{}) error {
+// checkNotStalled fails if a failed write has paused a guest. A pool's figures don't show every lack of room, and the
+// guest would otherwise stand still for the rest of its backup.
+func checkNotStalled(d hypervisor.Domain) error {
+	if d.PauseReason != planner.PausedByIOError {
+		return nil
+	}
+	return fmt.Errorf("%w: a failed write has paused the guest, perhaps for lack of room for the backup's "+
+		"temporary files: %s shows how it goes on", ErrInvalid, advise.Command("plan"))
+}
+
+// watchGuest fails when check does, unless done is closed before.
+func watchGuest(
+	ctx context.Context, h hypervisor.Host, uuid string, check func(hypervisor.Domain) error, done <-chan struct{},
+) error {
 	for {
 		select {
 		case <-done:
 			return nil
 		case <-time.After(stallInterval):
 		}
-		if d, err := h.GetDomain(ctx, uuid); err == nil && d.PauseReason == planner.PausedByIOError {
-			return fmt.Errorf("%w: a failed write has paused the guest, perhaps for lack of room for the backup's "+
-				"temporary files: %s shows how it goes on", ErrInvalid, advise.Command("plan"))
+		if d, err := h.GetDomain(ctx, uuid); err == nil && check(d) != nil {
+			return check(d)
 		}
 	}
+}
+
+// keepsCrashedGuestOff reports whether the operation is a stream that doesn't give way to its guest's restart. It may
+// not notice the crash by itself for hours, because it reads snapshots, or waits for its store.
+func (r *Runner) keepsCrashedGuestOff() bool {
+	j := r.journal()
+	return r.releasesGuest() && r.op.Backup.Asked && !r.op.IsReleased() && j.IsStreamed(j.LastAttempt())
+}
+
+func (r *Runner) checkStillOn(d hypervisor.Domain) error {
+	if d.Power.Active() {
+		return nil
+	}
+	return fmt.Errorf("%w: the guest has stopped during its backup: %s makes another",
+		ErrInvalid, advise.Command("backup %s", r.op.BackedUp()))
 }
 
 // whileRoomLasts runs a copy of the disks, and ends it before one of the pools is full. holdsGuest says that a guest's
@@ -164,7 +189,12 @@ func (r *Runner) whileRoomLasts(
 		watchers.Go(func() { end(room.watch(ctx, h, holdsGuest, working.Done())) })
 	}
 	if holdsGuest {
-		watchers.Go(func() { end(watchGuest(ctx, h, uuid, working.Done())) })
+		watchers.Go(func() { end(watchGuest(ctx, h, uuid, checkNotStalled, working.Done())) })
+	}
+	if r.keepsCrashedGuestOff() {
+		if d, err := h.GetDomain(ctx, uuid); err == nil && d.Power.Active() {
+			watchers.Go(func() { end(watchGuest(ctx, h, uuid, r.checkStillOn, working.Done())) })
+		}
 	}
 	err := work(working)
 	if stop(nil); errors.Is(context.Cause(working), ErrInvalid) {

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"syscall"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 func scanBackupSteps() []Step {
@@ -37,6 +41,29 @@ func pruneBackups(ctx context.Context, r *Runner) error {
 		return r.tender().Prune(ctx, made)
 	}
 	return nil
+}
+
+// pruneIfFull applies the rules to the older backups if a new one has failed for lack of room. A full store would
+// otherwise stay full, however few backups its rules keep. It returns the failure, with advice.
+func (r *Runner) pruneIfFull(ctx context.Context, failure error) error {
+	st := r.env.Record.State()
+	isFull := errors.Is(failure, hypervisor.ErrNoSpace) ||
+		platform.IsErrno(failure, syscall.ENOSPC) || platform.IsErrno(failure, syscall.EDQUOT)
+	if !isFull || st.Level < state.LevelDrift || ctx.Err() != nil {
+		return failure
+	}
+	subject, where := r.journal().Subject(), r.backupStore()
+	// An earlier operation may be uploading the guest's backups. It prunes them afterwards.
+	isTended := slices.ContainsFunc(st.Running(), func(op *state.Operation) bool {
+		return op.IsStored() && op.Backup.Released.UUID() == subject.UUID
+	})
+	if !isTended {
+		if err := r.tender().PruneWithoutNew(ctx, where, subject); err != nil {
+			return errors.Join(failure, err)
+		}
+	}
+	return fmt.Errorf("%w; to make room in %s, keep fewer backups in the backup block, or delete some with %s",
+		failure, where, advise.Command("backup delete ID"))
 }
 
 func hasNothingToVerify(_ context.Context, r *Runner) (bool, error) {

@@ -57,6 +57,20 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 	return ctx.Err()
 }
 
+// PruneWithoutNew is Prune as if the subject's newest sound backup in a store had just been made.
+func (t *Tender) PruneWithoutNew(ctx context.Context, where state.BackupStore, subject *state.Instance) error {
+	st := t.Record.State()
+	for _, b := range st.BackupsOf(subject.UUID) {
+		if !b.Store.Same(where) || b.Instance != subject.Address || st.OriginOf(b) != nil {
+			continue
+		}
+		if _, flaw := st.Chain(b); flaw == "" {
+			return t.Prune(ctx, b)
+		}
+	}
+	return nil
+}
+
 // pruneFiles deletes the files of a backup and of its copies. It fails if the store has none of the files, because the
 // store may be unmounted, unless an earlier call has begun to delete them.
 func (t *Tender) pruneFiles(ctx context.Context, b *state.Backup) error {

@@ -371,3 +371,31 @@ func TestEmptyMountPointIsNoticed(t *testing.T) {
 		t.Errorf("an empty folder gives %v", err)
 	}
 }
+
+func TestUnreadableBackupPassesItsTurnOn(t *testing.T) {
+	s := newSite(t)
+	first, second := s.backUp(nil), s.backUp(nil)
+	isDue := func(b *state.Backup) bool {
+		rules := &spec.Backup{Interval: 30 * 24 * time.Hour, VerifyBudget: 1000}
+		return slices.Contains(ids(s.State().ToVerify(second, rules, time.Now())...), b.ID)
+	}
+	s.openErrs[daily] = os.ErrPermission
+	if err := s.Verify(t.Context(), ids(first)); err == nil || isDue(first) || !isDue(second) {
+		t.Errorf("verifying gives %v; the first is due: %t, the second: %t", err, isDue(first), isDue(second))
+	}
+	if b := s.entry(first); !strings.Contains(b.Unreadable, "permission denied") || b.Damage != "" || !b.Checked.IsZero() {
+		t.Errorf("the record has %+v", b)
+	}
+	clear(s.openErrs)
+	if s.must(s.Verify(t.Context(), ids(first))); s.entry(first).Unreadable != "" {
+		t.Errorf("after it was read, the record has %+v", s.entry(first))
+	}
+}
+
+func TestPruneWithoutNewKeepsWhatTheRulesKeep(t *testing.T) {
+	s := newSite(t)
+	_, older, newer, damaged := s.backUp(nil), s.backUp(nil), s.backUp(nil), s.backUp(nil)
+	s.flipByte(damaged) // The record doesn't know that yet.
+	s.must(s.PruneWithoutNew(t.Context(), daily, &state.Instance{Address: "instance.db", UUID: "u"}))
+	s.wantStored(daily, older, newer, damaged)
+}
