@@ -39,7 +39,8 @@ func TestTurnsAreShared(t *testing.T) {
 		var due []*backup
 		for word := range strings.FieldsSeq(c.due) {
 			host, address, _ := strings.Cut(word, ":")
-			due = append(due, &backup{Turn: Turn{Address: spec.Address(address)}, host: spec.Address(host)})
+			turn := Turn{Address: spec.Address(address), Rules: &spec.Backup{}}
+			due = append(due, &backup{Turn: turn, host: spec.Address(host)})
 		}
 		var got []string
 		for _, b := range selectStartable(given, due) {
