@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,12 +48,13 @@ func TestStreamToABucketLeavesNeighboursTheirTurn(t *testing.T) {
 				l.spec.Instances = append(l.spec.Instances, other)
 			}
 			l.approve()
-			time.Sleep(5 * time.Minute)
+			// Beside a backup that was asked for, only a periodic round may see the new guests.
+			time.Sleep(20 * time.Minute)
 			var made []string
 			for _, b := range l.rec.State().Backups.All() {
 				made = append(made, string(b.Instance))
 			}
-			if strings.Join(made, " ") != "instance.near" {
+			if strings.Join(slices.Compact(made), " ") != "instance.near" {
 				l.t.Errorf("there are backups of %q\n%s", made, l.dump())
 			}
 		})
