@@ -64,7 +64,8 @@ func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool
 				advise.Command("backup delete %s", all[at].ID)+" gives it up")
 	}
 	if at := slices.IndexFunc(all, func(b *state.Backup) bool { return b.Unreadable != "" }); at >= 0 {
-		f.add(keyOf(BackupUnreadable, a, ""), fmt.Sprintf("its backup %s couldn't be read %s", all[at].ID, all[at].Unreadable),
+		f.add(keyOf(BackupUnreadable, a, ""),
+			fmt.Sprintf("its backup %s couldn't be read %s", all[at].ID, all[at].Unreadable),
 			"once that is mended, "+advise.Command("backup verify %s", all[at].ID)+" reads it again; otherwise "+
 				advise.Command("backup delete %s", all[at].ID)+" gives it up")
 	}

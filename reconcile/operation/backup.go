@@ -133,7 +133,7 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	return ctx.Err()
 }
 
-// bucketPatience is how long a guest waits for a bucket to delete an unfinished backup. It may be waiting to be started.
+// bucketPatience is how long a guest waits for a bucket to delete an unfinished backup. It may need a restart.
 const bucketPatience = 30 * time.Second
 
 func (r *Runner) deleteUnfinished(ctx context.Context, id string) error {
