@@ -185,10 +185,8 @@ func (w week) backUp(g weekGuest, night int) {
 		w.edit(g.name+".np.hcl", "# backup", "backup {\ninterval = \"24h\"\nkeep = 7\n"+place+"\n}")
 		w.apply()
 		reason = "first"
-	} else if night == 4 && g.onCeph && g.toPool {
-		reason = "moved"
 	}
-	compared := night == 4 && g.onCeph && !g.toPool
+	compared := night == 4 && g.onCeph
 	if night > 1 || len(w.backupsOf(g)) == 0 {
 		w.run("backup", g.address()).ok()
 	}
@@ -207,13 +205,17 @@ func (w week) backUp(g weekGuest, night int) {
 	if reason != "" {
 		data, most = weekData-1<<20, weekData+weekImage+weekOverhead
 	}
-	mostOnLink := most
+	// The system disk has no room for a copy of what is in Ceph. So that is streamed, even into a pool.
+	staysOnHost, mostOnLink := g.toPool && !g.onCeph, most
+	if g.toPool && !staysOnHost {
+		mostOnLink += 2 * (most - weekOverhead) // It is sent to the pool, and read back.
+	}
 	if compared {
 		mostOnLink += weekData + weekImage
 	}
 	w.t.Logf("night %d, %-7s %6d KiB stored, %6d KiB on the link %s", night, g.name, stored>>10, link>>10, reason)
-	if stored < data || stored > most || link > mostOnLink || g.toPool && link > weekOverhead ||
-		!g.toPool && link < data {
+	if stored < data || stored > most || link > mostOnLink || staysOnHost && link > weekOverhead ||
+		!staysOnHost && link < data {
 		w.t.Errorf("night %d, %s: that is not the cost of %d KiB", night, g.name, data>>10)
 	}
 }

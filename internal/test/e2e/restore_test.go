@@ -104,9 +104,11 @@ func TestRestoresOnTheWorstDay(t *testing.T) {
 		f.disksOf(db)["vda"]); !strings.Contains(chain, "np-image-") || strings.Contains(chain, root) {
 		t.Errorf("its root disk is no copy that stands on the image:\n%s", chain)
 	}
-	f.run("revert", old, "-auto-approve").says("novaplan migrate -to kvm1") // vdb stands on a file there.
-	f.run("migrate", "-to", "kvm1", old).ok()
-	f.run("revert", old, "-auto-approve").ok()
+	f.run("revert", old, "-auto-approve").ok().says("is copied from")
 	f.hasMark(old, "2", "vda", "vdb")
+	// On kvm1, vdb stood on a file whose data its copy must have.
+	f.lab.Exec("kvm1", "cp", "/var/lib/libvirt/c/base", "/srv/shared/base")
+	f.lab.Exec(f.instance(old).HostName, "sh", "-ec", `qemu-img convert -U -O raw "$0" /srv/shared/reverted
+		cmp -n 1M /srv/shared/base /srv/shared/reverted`, f.disksOf(old)["vdb"])
 	f.settled()
 }
