@@ -47,7 +47,7 @@ func (s *simulation) chores() []func() {
 		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
 		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
 		func() { s.tendBackup(planner.AskVerifyBackup) }, func() { s.tendBackup(planner.AskDiscardBackup) },
-		s.backUpOrRestoreVolume, s.backUpOrRestoreVolume,
+		s.backUpOrRestoreVolume, s.backUpOrRestoreVolume, s.backUpAroundMove, s.backUpAroundMove,
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
 		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,

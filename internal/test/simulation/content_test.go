@@ -27,6 +27,7 @@ type contents struct {
 	backups map[string]*state.Backup     // as first seen, by ID
 	trashed map[string]map[sim.Data]bool // the content of the files that an operation put in the trash, by its ID
 	takes   map[string]*state.Operation  // that have taken snapshots with parts, by ID
+	stored  map[string][]sim.Data        // the disks of each backup as its chain has them, by ID; nil if unknown
 	filled  map[string]bool              // the operations that noteFilledVolumes has seen
 }
 
@@ -35,6 +36,7 @@ func newContents() contents {
 		disks: map[diskID]*guestDisk{}, permits: map[string]*permit{}, backups: map[string]*state.Backup{},
 		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{}, committed: map[string]string{},
 		takes: map[string]*state.Operation{}, filled: map[string]bool{}, tpms: map[string]tpmState{},
+		stored: map[string][]sim.Data{},
 	}
 }
 
@@ -124,6 +126,7 @@ func (s *simulation) checkContent(sure bool) {
 	if sure {
 		s.checkIdleGuests(truth, st)
 		s.checkSnapshots(st)
+		s.checkBackups(st)
 	}
 	s.checkCustody(truth, st, sure)
 	s.checkClones()

@@ -33,6 +33,8 @@ type counts struct {
 	Writes     int // of guests to their disks
 	Switches   int // disks that an approved operation gave other data
 	Ambushes   int
+	Hangs      int // of pools and storage drivers
+	Storing    int // faults and commands that met a backup between its release and its storing
 	Outsiders  int // deeds of outsiders
 	Saves      int // edits that were left to the watcher
 	Unreached  int // looks at a mismatch that only the plan's gaps showed
@@ -49,6 +51,7 @@ func (c *counts) add(o counts) {
 		{&c.Ahead, &o.Ahead}, {&c.Repairs, &o.Repairs},
 		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
 		{&c.Outsiders, &o.Outsiders}, {&c.Saves, &o.Saves}, {&c.Unreached, &o.Unreached},
+		{&c.Hangs, &o.Hangs}, {&c.Storing, &o.Storing},
 	} {
 		*f.to += *f.from
 	}
@@ -85,6 +88,7 @@ func (c *counts) shortfall() string {
 	}{
 		{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.PoweredOff},
 		{"automatic repairs", c.Repairs}, {"looks at an unreached guest", c.Unreached},
+		{"hanging pools", c.Hangs}, {"deeds beside a released backup", c.Storing},
 	} {
 		if least := int(c.Hours / rareEventHours); f.got < least {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
@@ -101,11 +105,11 @@ func (c *counts) String() string {
 		"%s operations ended, %d automatic repairs, %d looks at quiet guests, "+
 		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
 		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders; "+
-		"%d edits left to the watcher, %d looks at unreached guests",
+		"%d edits left to the watcher, %d looks at unreached guests; %d hanging pools, %d deeds beside released backups",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
 		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Repairs, c.Quiet, c.Restores,
-		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders, c.Saves, c.Unreached)
+		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders, c.Saves, c.Unreached, c.Hangs, c.Storing)
 }
 
 // tally adds the counts kept by the hosts and gates.

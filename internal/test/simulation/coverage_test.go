@@ -13,16 +13,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// incrementalBackup counts like a kind of operation.
-const incrementalBackup = "incremental backup"
-
 func sequenceName(action state.Action, kind state.Kind) string {
 	return strings.TrimSpace(string(kind) + " " + string(action))
 }
 
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
-	names := []string{incrementalBackup, revertedMigration}
+	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration}
 	sequences := operation.Steps()
 	for _, seq := range sequences {
 		// It takes a second fleet to restore a lost one. The matrix of package reconcile has that.
@@ -41,7 +38,7 @@ func everyOperation() []string {
 // coverage counts the operations that have succeeded, by sequenceName.
 type coverage map[string]int
 
-// noteCoverage counts the operations and incremental backups that are new in the record.
+// noteCoverage counts the operations that are new in the record.
 func (s *simulation) noteCoverage(st state.State) {
 	count := func(id, name string) {
 		if !s.counted[id] {
@@ -54,11 +51,6 @@ func (s *simulation) noteCoverage(st state.State) {
 			count(id, revertedMigration)
 		} else if op.Phase == state.Done {
 			count(id, sequenceName(op.Action, op.Kind))
-		}
-	}
-	for id, b := range st.Backups.All() {
-		if b.Parent != "" {
-			count(id, incrementalBackup)
 		}
 	}
 }

@@ -62,7 +62,7 @@ const longestHold = 16 * time.Minute
 
 // checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
 // events. Each guest must be restarted, or reported as backing off after many recent restarts. On a host that is
-// reported as held, that may take until the hold ends.
+// reported as held, that may take until the hold ends. On half of the hosts, another pool hangs meanwhile.
 func (s *simulation) checkDriftRepair() {
 	_, c := s.pickController()
 	if c == nil {
@@ -71,10 +71,12 @@ func (s *simulation) checkDriftRepair() {
 	time.Sleep(2 * time.Minute) // long enough to observe every host
 	victims := s.cutPower()
 	s.counts.PoweredOff += len(victims)
+	hung := s.hangPoolsBeside(victims)
 	time.Sleep(repairDeadline - time.Minute)
 	_, reports := s.stillOff(c, victims)
 	time.Sleep(time.Minute)
 	off, _ := s.stillOff(c, victims)
+	s.checkHungPools(c, hung)
 	var hold time.Duration
 	for _, d := range off {
 		r, isNoticed := reports[d.Stamp.Address]
@@ -89,6 +91,7 @@ func (s *simulation) checkDriftRepair() {
 	for _, d := range off {
 		s.stuckf("I6: somebody cut the power of %s on %s, and nobody started it after the host's hold", d.Name, d.Host)
 	}
+	s.mendHosts()
 	s.check()
 }
 

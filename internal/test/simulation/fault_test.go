@@ -326,6 +326,6 @@ func (s *simulation) heal() {
 func (s *simulation) cancelTasks() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.tripwires, s.ambush, s.trap = nil, nil, nil, nil
+	s.pending, s.tripwires, s.ambush, s.trap, s.releaseStall = nil, nil, nil, nil, nil
 	clear(s.conditions)
 }

@@ -253,6 +253,7 @@ func (s *simulation) mendHosts() {
 	for i := range hostCount {
 		name := hostName(i)
 		s.mendLease(name)
+		s.mendPools(name)
 		s.world.SetCephCut(name, false)
 		s.world.SetCutClients(name)
 		s.world.SetCondition(name, sim.Up)

@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	background "github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/reconcile"
-	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -94,7 +93,7 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 			return
 		}
 		reconcile.WhileLeading(ctx, lost, m.logger(), func(ctx context.Context) error {
-			w := newWitness(m, node)
+			w := newWitness(ctx, m, node)
 			c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
 			defer c.Close()
 			m.setController(c, term)
@@ -149,7 +148,7 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 		Seal:      sealText,
 		Switches:  switches,
 		Blocklist: s.world,
-		Backups:   backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}, // All members mount it.
+		Backups:   s.backupFolders(),
 		Trace: func(op state.Operation, step string, when operation.TracePoint) {
 			s.noteForgottenDisks(m, op)
 			s.stallIfAmbushed(ctx, m, *op.WithGuest(), step, when)

@@ -77,6 +77,7 @@ type simulation struct {
 	tripwires    []*tripwire
 	ambush       *ambush
 	trap         *trap
+	releaseStall *releaseStall
 	fencings     fencingCounts
 	unanswered   []*sentCall
 	conditions   map[string]sim.Condition // of the last outage, by host
@@ -168,7 +169,7 @@ func (s *simulation) begin() {
 	s.startForeignGuests()
 	s.addFencing()
 	if s.chorePercent > 0 {
-		s.workload.addStorage()
+		s.workload.addStorage([]int{3, 0, 0}[s.seed/4%3])
 		for range legacyGuests {
 			s.defineLegacyGuest()
 		}
@@ -231,6 +232,8 @@ func (s *simulation) step() {
 		s.injectFencingFault()
 		s.reseed(forPools)
 		s.injectPoolFault()
+		s.injectHang()
+		s.injectBackupFault()
 	}
 	s.reseed(forTime)
 	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))

@@ -58,13 +58,13 @@ const legacyFolder = "/srv/vms"
 // pools are those between which disks move.
 var pools = []spec.Address{"pool.local", "pool.fast", "pool.share"}
 
-// addStorage gives the workload volumes, backups and a policy for dead hosts.
-func (w *workload) addStorage() {
+// addStorage gives the workload volumes, backups and a policy for dead hosts. With 0 for fullEvery, chains are open.
+func (w *workload) addStorage(fullEvery int) {
 	web, app, db := w.blocks[0], w.blocks[1], w.blocks[2]
 	web.onHostLoss, db.onHostLoss = spec.LossRebuild, spec.LossRestore
 	app.maxCount, db.maxCount = 4, 3
-	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: 3, Folder: "daily"}
-	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: 3, Pool: w.layout.backupPool()}
+	db.backup = &spec.Backup{Interval: 20 * time.Minute, Keep: 3, FullEvery: fullEvery, Folder: "daily"}
+	web.backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 2, FullEvery: fullEvery, Pool: w.layout.backupPool()}
 	db.backup.CopyTo = "bucket.far"
 	boot := &block{
 		kind: "boot", name: "boot", count: 1, maxCount: 1, pool: "pool.share", flavor: "flavor.small", power: spec.Running,
@@ -247,16 +247,20 @@ func (s *simulation) editHosts() string {
 }
 
 // fenceHost switches a host off for some minutes, and says so in the spec. Half of the time it looks for one with a
-// guest that must be rebuilt elsewhere.
+// guest that must be rebuilt elsewhere. Without faults it always does, and after a success for one to be restored.
 func (s *simulation) fenceHost() string {
 	name, w, st := hostName(s.random.IntN(hostCount)), s.workload, s.newestRecord()
 	if w.fenced != "" {
 		return ""
 	}
+	loss := spec.LossRebuild
+	if s.calm && s.coverage[sequenceName(state.Migrate, state.RebuildElsewhere)] > 0 {
+		loss = spec.LossRestore
+	}
 	if in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
 		want := st.Desired.Index.Instances[in.Address]
-		return want != nil && want.OnHostLoss == spec.LossRebuild && in.HasLocalData()
-	}); in != nil && s.random.IntN(2) == 0 {
+		return want != nil && want.OnHostLoss == loss && in.HasLocalData() && s.isIdle(in)
+	}); in != nil && (s.calm || s.random.IntN(2) == 0) {
 		name = in.Host.Short()
 	}
 	if time.Since(s.unfenced[name]) < hypervisor.SwitchTimeout { // Its power may still come on.

@@ -23,6 +23,8 @@ type witness struct {
 	member *member
 	began  time.Time
 
+	leading context.Context // ends with the leadership
+
 	mu      sync.Mutex
 	hosts   map[string]*hostPast
 	reached map[string]time.Time // when each other member last gave its view
@@ -51,10 +53,10 @@ const (
 	returnTime = 90 * time.Second
 )
 
-func newWitness(m *member, node *cluster.Node) *witness {
+func newWitness(ctx context.Context, m *member, node *cluster.Node) *witness {
 	now := time.Now()
 	w := &witness{
-		Node: node, Switches: m.sim.world, sim: m.sim, member: m, began: now,
+		Node: node, Switches: m.sim.world, sim: m.sim, member: m, began: now, leading: ctx,
 		hosts: map[string]*hostPast{}, reached: map[string]time.Time{},
 	}
 	for i := range hostCount + 1 {
@@ -217,6 +219,8 @@ func (w *witness) ProposeAll(ctx context.Context, commands ...state.Command) ([]
 		case result.Refused != nil:
 		case c.SetFencing != nil && c.SetFencing.Evidence != "":
 			w.noteStep(ctx, c.SetFencing)
+		case c.Step != nil:
+			w.sim.stallIfReleased(w.leading, w.member, w.State(), c.Step)
 		case c.Start != nil:
 			if op, ok := before.Operations.Get(c.Start.Operation); ok && op.Kind.FromDead() && op.Started.IsZero() {
 				w.judgeEvacuation(before, op)

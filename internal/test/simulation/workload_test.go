@@ -254,9 +254,10 @@ func (s *simulation) editWorkload() string {
 }
 
 // toggleDrain toggles the drain mode of a random host. At most two hosts are drained at once.
-func (s *simulation) toggleDrain() string {
+func (s *simulation) toggleDrain() string { return s.toggleDrainOf(s.random.IntN(hostCount)) }
+
+func (s *simulation) toggleDrainOf(i int) string {
 	w := s.workload
-	i := s.random.IntN(hostCount)
 	if w.modes[i] == spec.ModeDrain {
 		w.modes[i] = spec.ModeActive
 		return fmt.Sprintf("%s is not drained any more", hostName(i))

@@ -62,8 +62,8 @@ func (d Data) Encode(head []byte) {
 	copy(head[dataMagicAt:], dataMagic)
 }
 
-// parseData returns the blocks in the head of a file. A file that no simulated guest wrote has none.
-func parseData(head []byte) (d Data) {
+// ParseData returns the blocks in the head of a file. A file that no simulated guest wrote has none.
+func ParseData(head []byte) (d Data) {
 	if len(head) < headSize || string(head[dataMagicAt:headSize]) != dataMagic {
 		return d
 	}

@@ -26,7 +26,7 @@ func (c *conn) LoadCopies(
 			}
 			rest, err := io.Copy(io.Discard, r)
 			header, _ := parseQcow2Header(head)
-			job.data, job.bytes = job.data.Over(parseData(head)), max(job.bytes, min(headSize+rest, header.Bytes))
+			job.data, job.bytes = job.data.Over(ParseData(head)), max(job.bytes, min(headSize+rest, header.Bytes))
 			size = max(size, header.Bytes)
 			return err
 		})

@@ -123,7 +123,7 @@ func (o *openVolume) uploadedData(head []byte) Data {
 	if _, isQcow2 := parseQcow2Header(head); isQcow2 {
 		return filledWith(Garbage)
 	}
-	data := parseData(head)
+	data := ParseData(head)
 	if o.wasStale && o.Size < o.Bytes {
 		data[diskBlocks-1] = Residue
 	}

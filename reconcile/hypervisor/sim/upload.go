@@ -193,7 +193,7 @@ func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
 	} else if h, ok := parseQcow2Header(head); ok {
 		v.Bytes, v.BackingPath, v.Written = h.Bytes, h.BackingPath, writeMark{h.WrittenBy, h.WrittenRun}
 	}
-	t.setData(o.file, parseData(head))
+	t.setData(o.file, ParseData(head))
 }
 
 // DownloadVolume copies a volume's content, if the world has kept it.

@@ -1,0 +1,232 @@
+package simulation
+
+import (
+	"context"
+	"io"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// These count like kinds of operations, once the content of such a backup has been checked.
+const (
+	incrementalBackup = "incremental backup"
+	comparedBackup    = "compared backup"
+	poolBackup        = "backup in a subfolder of a pool"
+	folderBackup      = "backup in a folder"
+)
+
+// backupFolders returns the folders that all members mount.
+func (s *simulation) backupFolders() backup.Folders {
+	return backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}
+}
+
+// checkBackups checks that each new backup, with its chain, holds what its disks held while it was made. Few backups
+// are ever restored, and a wrong one would otherwise pass.
+func (s *simulation) checkBackups(st state.State) {
+	var fresh []*state.Backup
+	for id, b := range st.Backups.All() {
+		if _, known := s.content.stored[id]; !known {
+			fresh = append(fresh, b)
+		}
+	}
+	slices.SortFunc(fresh, func(a, b *state.Backup) int { return a.At.Compare(b.At) })
+	for _, b := range fresh {
+		disks, err := s.readBackup(st, b)
+		if s.content.stored[b.ID] = disks; disks == nil { // It may be half pruned already.
+			s.log("backup %s isn't checked: %v", b.ID, err)
+			continue
+		}
+		for n, d := range b.Disks {
+			id := diskID{b.UUID, d.Name}
+			if d.Volume != "" {
+				id = diskID{d.Volume, string(hypervisor.DiskVolume)}
+			}
+			if disk := s.content.disks[id]; disk != nil && !disk.had(disks[n], b.At, b.Checked) && !s.mayHaveGot(id, disks[n]) {
+				s.failf("I2: backup %s of %s has %s as its %s", b.ID, b.At.Sub(s.began), s.describeData(disks[n]), d.Name)
+			}
+		}
+		s.coverage.noteBackup(b)
+	}
+}
+
+// mayHaveGot reports whether a volume holds data that no guest has seen there, as it does after a restore.
+func (s *simulation) mayHaveGot(id diskID, data sim.Data) bool {
+	for _, v := range s.newestRecord().Volumes.All() {
+		if v.UUID == id.owner && v.Instance == "" {
+			now, err := s.readFile(v.Host.Short(), v.Path)
+			return err == nil && now == data
+		}
+	}
+	return false
+}
+
+func (c coverage) noteBackup(b *state.Backup) {
+	for name, applies := range map[string]bool{
+		incrementalBackup: b.Parent != "",
+		comparedBackup:    slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Compared }),
+		poolBackup:        b.Store.InPool() && b.Store.Dir != "",
+		folderBackup:      b.Store.Folder != "",
+	} {
+		if applies {
+			c[name]++
+		}
+	}
+}
+
+// readBackup returns what a restore of each disk would give, or nil if a file or the parent is unknown.
+func (s *simulation) readBackup(st state.State, b *state.Backup) (disks []sim.Data, err error) {
+	for n, d := range b.Disks {
+		data, err := s.readBackupFile(st, b, n)
+		if err != nil {
+			return nil, err
+		}
+		if d.Incremental {
+			below := s.content.stored[b.Parent]
+			if below == nil {
+				return nil, nil
+			}
+			at := slices.IndexFunc(s.content.backups[b.Parent].Disks, d.Continues)
+			if at < 0 {
+				s.failf("I2: the %s of backup %s adds to no disk of %s", d.Name, b.ID, b.Parent)
+				return nil, nil
+			}
+			data = data.Over(below[at])
+		}
+		disks = append(disks, data)
+	}
+	return disks, nil
+}
+
+// readBackupFile returns the blocks in the file of a backup's n-th disk. It calls no host.
+func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (data sim.Data, err error) {
+	if b.Store.InPool() {
+		if !b.Disks[n].IsPlain() {
+			return data, hypervisor.ErrUnsupported
+		}
+		return s.readFile(b.Store.Host.Short(), path.Join(b.Store.Subpool().Path, backup.FileOf(b, n)))
+	}
+	access := backup.Access{Spec: st.Whole(), Unseal: unseal, Folders: s.backupFolders()}
+	store, err := access.Folders.Open(b.Store.Folder, false)
+	if err != nil {
+		return data, err
+	}
+	store = access.WithKey(backup.Within(store, b.Store.Dir), b.Store.Key)
+	err = backup.LoadDisk(context.Background(), store, backup.FileOf(b, n), b.Disks[n], func(r io.Reader) error {
+		file, err := io.ReadAll(r)
+		data = sim.ParseData(file)
+		return err
+	})
+	return data, err
+}
+
+// backUpAroundMove backs a guest up, moves it as a drain does, and backs it up again. Its disks have lost their
+// bitmaps by then.
+func (s *simulation) backUpAroundMove() {
+	st := s.newestRecord()
+	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
+		want := st.Desired.Index.Instances[in.Address]
+		return want != nil && want.Backup != nil && s.isIdle(in)
+	})
+	if in == nil {
+		return
+	}
+	ask := func(action planner.AskAction) func() {
+		return func() { s.ask(planner.Ask{Action: action, Instance: in.Address}) }
+	}
+	ask(planner.AskBackup)()
+	s.followWith(ask(planner.AskMigrate), 1)
+	s.followWith(ask(planner.AskBackup), 5, 9)
+}
+
+// releaseStall is a fault that waits for a backup to release its guest. That backup stalls before it is stored, and
+// meanwhile something happens to the guest, its host or the leader.
+type releaseStall struct {
+	lasts  time.Duration
+	member *member // whose backup has stalled; nil until then
+	op     state.Operation
+}
+
+// stallIfReleased is called after a step is committed. ctx ends when the member stops leading.
+func (s *simulation) stallIfReleased(ctx context.Context, m *member, st state.State, step *state.Step) {
+	op, ok := st.Operations.Get(step.Operation)
+	if !ok || !op.IsReleased() || !strings.HasPrefix(step.Step, state.StepReadPrefix) {
+		return
+	}
+	s.mu.Lock()
+	stall := s.releaseStall
+	caught := stall != nil && stall.member == nil
+	if caught {
+		stall.member, stall.op = m, *op.WithGuest()
+	}
+	s.mu.Unlock()
+	if caught {
+		s.log("%s stalls in operation %s, which has released %s", m.id, op.ID, op.BackedUp())
+		select {
+		case <-ctx.Done():
+		case <-time.After(stall.lasts):
+		}
+	}
+}
+
+// injectBackupFault acts on a released backup that has stalled, or else sometimes waits for the next one.
+func (s *simulation) injectBackupFault() {
+	s.mu.Lock()
+	stall := s.releaseStall
+	isCaught := stall != nil && stall.member != nil
+	if isCaught {
+		s.releaseStall = nil
+	} else if stall == nil && s.random.IntN(6) == 0 {
+		s.releaseStall = &releaseStall{lasts: s.randomDuration(20*time.Second, maxStall)}
+	}
+	s.mu.Unlock()
+	if !isCaught {
+		return
+	}
+	if now, ok := s.newestRecord().Operations.Get(stall.op.ID); !ok || !now.IsStoring() {
+		return
+	}
+	deeds := s.deedsBesideBackup(stall)
+	name := pick(s, slices.Sorted(maps.Keys(deeds)))
+	s.log("while %s is stored: %s", stall.op.ID, name)
+	s.counts.Storing++
+	deeds[name]()
+}
+
+// deedsBesideBackup returns what may happen while a backup is being stored, by name.
+func (s *simulation) deedsBesideBackup(stall *releaseStall) map[string]func() {
+	host, lasts := stall.op.From.Short(), s.randomDuration(30*time.Second, 4*time.Minute)
+	ask := func(a planner.Ask) func() {
+		a.Instance = stall.op.BackedUp()
+		return func() { s.ask(a) }
+	}
+	return map[string]func(){
+		"its leader is killed":  func() { s.midway = true; s.killMember(stall.member) },
+		"its leader is paused":  func() { s.midway = true; s.pause(stall.member) },
+		"its host dies":         func() { s.startOutage(host, sim.Down, lasts) },
+		"its pool hangs":        func() { s.hangPool(host, sharedFolder, lasts) },
+		"its guest moves":       ask(planner.Ask{Action: planner.AskMigrate}),
+		"its guest is rebuilt":  ask(planner.Ask{Action: planner.AskRebuild}),
+		"its guest is restored": ask(planner.Ask{Action: planner.AskRestore}),
+		"its guest is reset":    ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
+		"another is asked for":  ask(planner.Ask{Action: planner.AskBackup}),
+		"its host is drained": func() {
+			for i, mode := range s.workload.modes {
+				if hostName(i) == host && mode != spec.ModeDrain {
+					s.log("wanted: %s", s.toggleDrainOf(i))
+					s.apply(10*time.Second, planner.Options{AllowPartial: true})
+				}
+			}
+		},
+	}
+}
