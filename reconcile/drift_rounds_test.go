@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -174,6 +175,34 @@ func (l *lab) withdrawn() {
 	}
 	l.kill()
 	l.startController()
+}
+
+// The pause after a round grows with its planning time. A host that keeps the plan waiting must not lengthen it.
+func TestSlowHostDelaysNoRestartElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3, true)
+		l.startController()
+		defer func() { l.kill() }()
+		l.wantInstances(2)
+		l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
+		l.apply()
+		l.spec.Instances[0].Host = ""
+		l.apply()
+		l.setMode(1, spec.ModeDrain)
+		l.withdrawn() // Each plan now asks kvm1 about the guest that should leave it.
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "InspectDisks", After: 25 * time.Second, Times: 1})
+		defer l.startDriftController(driftcontrol.Options{})()
+		time.Sleep(30 * time.Second)
+		if l.world.TriggeredFaults()[sim.Delay] == 0 {
+			t.Fatal("no plan has waited for kvm1")
+		}
+		in, host := l.vm(1)
+		l.must(l.openHost(host).DestroyDomain(t.Context(), in.UUID))
+		time.Sleep(30 * time.Second)
+		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("a guest elsewhere isn't started:\n%s", l.dump())
+		}
+	})
 }
 
 // Withdrawn work isn't retried and blocks nothing else. The cases are stopping and moving a guest, and releasing a

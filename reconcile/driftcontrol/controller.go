@@ -102,6 +102,7 @@ const (
 	restFactor     = 10                     // the pause after a round, as a multiple of its planning time
 	mergePerHost   = 50 * time.Microsecond  // a merge copies the table of all hosts, so a large fleet collects longer
 	minRest        = time.Second
+	maxRest        = time.Minute // planning may have waited for an external scheduler
 )
 
 func (c *driftController) run(ctx context.Context) error {

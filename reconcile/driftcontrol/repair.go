@@ -36,6 +36,7 @@ type repairRound struct {
 	notes          []commit.Note
 	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
 	answers        external.Answers  // of the external scheduler, so that all plans of the round agree
+	computing      time.Duration     // see repairResult
 
 	startBy map[spec.Address]time.Time // see roundState
 }
@@ -44,7 +45,7 @@ type repairRound struct {
 type repairResult struct {
 	waits          []string // reasons why repairs are postponed, for the status
 	tries          drift.AllTries
-	computing      time.Duration // time spent planning
+	computing      time.Duration // time spent planning, without that of waiting for hosts
 	next           time.Time     // when postponed work becomes due
 	approved       map[drift.Kind]int
 	gaps           []drift.Gap    // what stays unreached after the round
@@ -166,8 +167,9 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 	}
 	return portability.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
 		opts.Answers = r.answers
+		begun := time.Now()
 		plan := extscheduler.Plan(ctx, st, seen, now, opts)
-		r.answers = plan.Answers
+		r.answers, r.computing = plan.Answers, r.computing+time.Since(begun)
 		return plan
 	})
 }
@@ -197,9 +199,8 @@ func (r *repairRound) planAllowedChanges(
 ) (plan *planner.Plan, converged bool) {
 	begun := time.Now()
 	defer func() {
-		took := time.Since(begun)
-		out.computing += took
-		r.meter.Planned(ForDrift, took, nil)
+		out.computing += r.computing
+		r.meter.Planned(ForDrift, time.Since(begun), nil)
 	}()
 	held := map[spec.Address]bool{}
 	plan = r.findGaps(ctx, st, *opts, out)

@@ -236,7 +236,7 @@ func (c *driftController) finishRound(done roundResult) {
 	for _, address := range result.changed {
 		c.observeSoon(address)
 	}
-	c.notBefore = now.Add(max(minRest, restFactor*result.computing))
+	c.notBefore = now.Add(min(max(minRest, restFactor*result.computing), maxRest))
 	if done.err != nil {
 		c.env.Log.Warn("drift control failed", "error", done.err)
 		c.needsRound = true
