@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -50,6 +51,28 @@ func TestNASHangsWhileABackupIsCompressed(t *testing.T) {
 			if strings.Contains(d.Name, "-scratch-") {
 				l.t.Errorf("%s is left beside the guest's disk", d.Path)
 			}
+		}
+	})
+}
+
+// The host may still be writing a file whose copy can't be ended.
+func TestFailedBackupLeavesItsTrashAlone(t *testing.T) {
+	withNAS(t, func(l *lab) {
+		l.beginStoring()
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy"})
+		l.cancelOpen()
+		time.Sleep(5 * time.Minute)
+		inStore := 0
+		for _, trash := range l.rec.State().Trash.All() {
+			for _, d := range trash.Disks {
+				inStore += strings.Count(d.Path, "/srv/other/")
+				if _, err := l.world.ReadFile("kvm1", d.Path); err != nil {
+					l.t.Errorf("a file of the trash is deleted: %v", err)
+				}
+			}
+		}
+		if inStore == 0 || l.rec.State().OpenOperations() > 0 {
+			l.t.Errorf("the backup goes on, or has trashed nothing in its store\n%s", l.dump())
 		}
 	})
 }

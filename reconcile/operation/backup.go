@@ -3,12 +3,14 @@ package operation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // backupSteps copy all disks of an instance to a store.
@@ -123,7 +125,7 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 		}
 	}
 	r.dropMarks(ctx, failed)
-	for _, id := range failed {
+	for _, id := range slices.DeleteFunc(failed, r.hasTrashedFile) {
 		if err := r.deleteUnfinished(ctx, id); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 			continue
@@ -144,6 +146,20 @@ func (r *Runner) deleteUnfinished(ctx context.Context, id string) error {
 		defer cancel()
 	}
 	return r.tender().DeleteFiles(ctx, where, id, len(r.journal().Subject().BackedUpDisks()))
+}
+
+// hasTrashedFile reports whether the trash has a file that a host was compressing for a backup. The host may still be
+// writing it, and such a backup has no other files in its store.
+func (r *Runner) hasTrashedFile(id string) bool {
+	if !r.isCommitted(journal.StepPacking + id) {
+		return false
+	}
+	for n := range r.journal().Subject().BackedUpDisks() {
+		if at := r.journal().PlainRef(id, n); r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
+			return true
+		}
+	}
+	return false
 }
 
 func cleanAfterBackup(ctx context.Context, r *Runner) error {
