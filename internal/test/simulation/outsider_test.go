@@ -337,7 +337,7 @@ func (s *simulation) wasDeletionSent(file string, before time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
-		return call.subject == file && call.at.Before(before) && s.isOnItsWay(call)
+		return call.subject == file && !call.at.After(before) && s.isOnItsWay(call)
 	})
 }
 
