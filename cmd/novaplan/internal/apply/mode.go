@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,21 @@ func Mode(
 		return err
 	}
 	targeted.drains = goal == spec.ModeDrain
-	return editAndApply(ctx, c, dir, &targeted, command)
+	for range maxAttempts {
+		if err := editAndApply(ctx, c, dir, &targeted, command); err != nil || !targeted.foundBusy {
+			return err
+		}
+		c.Notef("\nGuests that were busy couldn't be moved by that plan. This is what is left:\n")
+		targeted.Edits, targeted.foundBusy = &specdir.Edits{}, false
+	}
+	return errors.New("guests stay busy, so the drain isn't finished; `novaplan status` shows them")
+}
+
+// hasBusyGuests reports whether a plan waits for work after which a guest may be on one of the hosts.
+func hasBusyGuests(plan *wire.Plan, hosts []string) bool {
+	return slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
+		return ch.Action == string(planner.ActContinue) && slices.Contains(hosts, cmp.Or(ch.To, ch.From))
+	})
 }
 
 // findHosts returns the addresses of the hosts that words name. It refuses one that is declared to be off, because

@@ -29,6 +29,7 @@ type Options struct {
 	Edits     *specdir.Edits // are written once the plan is approved; may be nil
 	editOnly  bool           // the plan is that of a start, stop or drain; see checkEditOnly
 	drains    bool           // the targets are hosts that are to be emptied
+	foundBusy bool           // the drain's last plan had to leave guests on them, and waited for their operations
 	obstacles []wire.Message // why guests can be neither started nor stopped under the spec in force
 }
 
