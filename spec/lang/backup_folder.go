@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"fmt"
 	"regexp"
 	"runtime"
 	"strings"
@@ -35,16 +36,24 @@ func checkBackupFolder(a *arg, b *backupBlock) {
 	if a.ev.replay != nil { // A spec that an earlier release has accepted stays in force.
 		return
 	}
+	if err := CheckFolderMeant(b.Folder); err != nil {
+		a.invalid("%s.", err)
+	}
+}
+
+// CheckFolderMeant returns an error if the name of a folder for backups looks like that of another kind of place.
+func CheckFolderMeant(folder string) error {
 	for _, place := range otherPlaces {
-		if !place.pattern.MatchString(b.Folder) {
+		if !place.pattern.MatchString(folder) {
 			continue
 		}
-		if !place.pathOnWindows || runtime.GOOS != "windows" {
-			a.invalid("%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q.",
-				b.Folder, place.advice, plainFolder(b.Folder))
+		if place.pathOnWindows && runtime.GOOS == "windows" {
+			return nil
 		}
-		return
+		return fmt.Errorf("%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q",
+			folder, place.advice, plainFolder(folder))
 	}
+	return nil
 }
 
 // plainFolder returns a name of the same folder that has no other meaning.
