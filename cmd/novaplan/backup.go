@@ -273,6 +273,9 @@ func (b *backupCommand) tend(action planner.AskAction, names []string) error {
 }
 
 func (b *backupCommand) scan(place string) error {
+	if err := checkPlace(place); err != nil {
+		return err
+	}
 	ask := wire.Ask{Action: string(planner.AskScanBackups), Instance: string(planner.ScannedFolder), Name: place}
 	if a, err := spec.ParseAddress(place); err == nil && a.Kind() == "pool" {
 		ask.Instance, ask.Name, ask.Host = string(a), "", b.host

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,9 +46,10 @@ If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
 guest whose host is fenced is restored on another host.
 
-After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans the
-place that -from names, and brings back every guest and volume that has a backup, with its UUID and
-addresses. It asks for your word that the originals are off. Run it again to go on after a failure.
+After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans
+every place that the backup blocks name, or only that of -from, and brings back every guest and volume
+from its newest backup, with its UUID and addresses. It asks for your word that the originals are off.
+Run it again to go on after a failure.
 
 Use restore for lost or damaged data. Use revert to undo a restore, rebuild or resize, undelete to bring
 back a terminated guest from the trash, and rollback for a bad edit of the spec.` + undoHelp + nameHelp,
@@ -57,6 +59,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -from /mnt/backups
+  novaplan restore -all
   novaplan restore -all -from bucket.offsite`,
 	}
 	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
@@ -76,7 +79,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		"if restore creates the instance, connect it to the network with this `NAME`")
 	r.addSiteFlags()
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
-		switch err = r.checkSiteFlags(args); {
+		switch err = cmp.Or(r.checkSiteFlags(args), checkPlace(ask.From)); {
 		case err != nil:
 			return err
 		case r.site.all:

@@ -60,7 +60,7 @@ func (r *restoreCommand) restoreAll() error {
 			state.LevelDrift, r.level)
 	}
 	switch {
-	case request.From == "":
+	case r.at.Spec.Tenant && request.From == "":
 	case r.at.Spec.Tenant:
 		r.c.Notef("-from has no effect in this stack: it gets the backups that the host stack has found.")
 		request.From, request.Host = "", ""
@@ -79,9 +79,16 @@ func isRevival(p wire.Pending) bool {
 	return op.Revives()
 }
 
-// findBackups applies the blocks that it takes to read the backups, and no guest or volume. Then it scans the place.
+// findBackups applies the blocks that it takes to read the backups, and no guest or volume. Then it scans the place
+// of -from, or else those of the backup blocks.
 func (r *restoreCommand) findBackups(status *wire.Status) error {
-	flags, s := r.flags, r.at.Spec
+	flags, s, places := r.flags, r.at.Spec, listPlaces(r.at.Spec)
+	if r.request.From == "" && len(places) == 0 {
+		if len(status.Hosts) > 0 { // An earlier scan may have found backups.
+			return nil
+		}
+		return errors.New("no backup block of these files names a place: say with -from where the backups are")
+	}
 	flags.Target = slices.Concat(
 		blocksOf(s.Hosts, func(b spec.Host) spec.Address { return b.Address }),
 		blocksOf(s.Pools, func(b spec.Pool) spec.Address { return b.Address }),
@@ -102,9 +109,10 @@ func (r *restoreCommand) findBackups(status *wire.Status) error {
 		r.c.Notef("\nNo guest was restored. Mend or remove the blocks that have failed, and run the command again.")
 		return err
 	}
-	scanner := *r.backupCommand
-	scanner.flags.Exclude = nil
-	return scanner.scan(r.request.From)
+	if r.request.From != "" {
+		return r.scanPlace(backupPlace{r.request.From, spec.Address(r.host)})
+	}
+	return r.scanAll(places)
 }
 
 // blocksOf returns the addresses of the blocks that some objects belong to.

@@ -177,13 +177,64 @@ func ReportUnrevived(given *input.Given, holds input.Holds, out *draft.Draft) {
 	if len(without) > 0 {
 		out.WarnUnreached(plan.Message{Code: plan.CodeNotRestored,
 			Summary: "without a backup, and not created: " + phrase.List(without, len(without)),
-			Detail:  []string{"If another place has their backups, restore from that too. Otherwise apply."}})
+			Detail:  adviseOtherPlaces(given, without)})
 	}
+	warnOfUnread(given, out)
 	if len(undeclared) > 0 {
 		out.Warn(plan.Message{Code: plan.CodeNotRestored,
 			Summary: "backed up, but not in these files, and not restored: " + phrase.List(undeclared, 20),
 			Detail:  []string{"If they were not deleted on purpose, put their blocks back and run the command again."}})
 	}
+}
+
+// adviseOtherPlaces says where the instances and volumes without a backup may have one.
+func adviseOtherPlaces(given *input.Given, without []spec.Address) []string {
+	const blank = "An apply would create them empty."
+	if other := joinPlaces(without, given.OtherPlaces); given.Options.RestoreAll.From != "" && other != "" {
+		return []string{"Their blocks also name " + other + ".",
+			advise.Command("restore -all") + ", without -from, reads every place. " + blank}
+	}
+	if unread := joinPlaces(without, given.UnreadPlaces); unread != "" {
+		return []string{"Their blocks name what is empty or was not read: " + unread + ".",
+			"If that is only out of reach, " + adviseReading(given) + " " + blank}
+	}
+	return []string{"If another place has their backups, restore from that too. Otherwise apply."}
+}
+
+// warnOfUnread warns that what comes back may have newer backups in places that were not read.
+func warnOfUnread(given *input.Given, out *draft.Draft) {
+	var doubtful []spec.Address
+	for _, j := range out.Jobs {
+		if a := j.Op.Subject(); j.Op.Revives() && len(given.UnreadPlaces(a)) > 0 {
+			doubtful = append(doubtful, a)
+		}
+	}
+	if len(doubtful) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeNotRestored,
+			Summary: "may come back with older data than was backed up: " + phrase.List(doubtful, 20),
+			Detail: []string{
+				"Their blocks name what is empty or was not read: " + joinPlaces(doubtful, given.UnreadPlaces) + ".",
+				"If that is lost, go on. If it is only out of reach, stop here, " + adviseReading(given),
+			}})
+	}
+}
+
+// adviseReading ends a sentence with the way to read a place that was out of reach.
+func adviseReading(given *input.Given) string {
+	if given.IsTenant() {
+		return "have the host stack scan it, and run the command again."
+	}
+	return "mend it, and run " + advise.Command("restore -all") + "."
+}
+
+// joinPlaces names once each place that some instances and volumes have.
+func joinPlaces(all []spec.Address, placesOf func(spec.Address) []string) string {
+	var places []string
+	for _, a := range all {
+		places = append(places, placesOf(a)...)
+	}
+	slices.Sort(places)
+	return strings.Join(slices.Compact(places), ", ")
 }
 
 // refuseUnknownFleet blocks a plan that can't tell which fleet to restore, or whose record can't hold the result.

@@ -35,6 +35,11 @@ type lostFleet struct {
 	followed  map[succession]bool
 	revived   bool // see state.State.HasRevived
 	err       *state.ChoiceError
+
+	// These are set only for a plan that restores all.
+	rules  map[spec.Address]*spec.Backup // the backup blocks of the instances and volumes
+	found  []state.BackupStore           // the stores that have backups of other fleets
+	failed []state.BackupStore           // the stores whose last scan has not succeeded
 }
 
 // succession says that a stack has brought back guests or volumes of a cluster.
@@ -96,6 +101,7 @@ func (g *Given) lostFleet() *lostFleet {
 	slices.SortFunc(foreign, newestFirst)
 	l.noteRecorded(g.State, foreign)
 	if g.Options.RestoreAll != nil {
+		g.indexPlaces(l, foreign)
 		var cluster string
 		cluster, l.err = g.chooseLostFleet(foreign)
 		foreign = slices.DeleteFunc(foreign, func(b *state.Backup) bool {
@@ -270,6 +276,10 @@ func (g *Given) chooseLostFleet(foreign []*state.Backup) (string, *state.ChoiceE
 			"The host stack must scan their place first. If the fleet has no name, add -of with the lost one's",
 			"cluster ID, which `novaplan backup list` shows in the host stack.",
 		}}
+	case g.State.Backups.Len() == 0:
+		return "", &state.ChoiceError{Why: "no backups have been found", Choices: []string{
+			"Make their places reachable and run the command again, or name another place with -from.",
+		}}
 	case len(clusters) == 0:
 		return "", &state.ChoiceError{Why: "the record has no such backups of another fleet",
 			Choices: []string{"`novaplan backup list` shows what there is. Restore this fleet's own guests by name."}}
@@ -329,6 +339,9 @@ func (g *Given) Revive(f *Former) (*Revival, error) {
 		details := []string{fmt.Sprintf("from %s, %s old", b.ID, phrase.Age(g.Now.Sub(b.At)))}
 		if len(flaws) > 0 {
 			details = append(details, "NOT ITS NEWEST BACKUP: "+flaws[0])
+		}
+		if unread := g.UnreadPlaces(f.Address); len(unread) > 0 {
+			details = append(details, "A NEWER ONE MAY BE IN "+strings.Join(unread, " or "))
 		}
 		return &Revival{f, b, &state.BackupJob{IDs: []string{b.ID}, Store: store}, details}, nil
 	}
