@@ -50,7 +50,8 @@ func CheckFolderMeant(folder string) error {
 		if place.pathOnWindows && runtime.GOOS == "windows" {
 			return nil
 		}
-		return fmt.Errorf("%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q",
+		return fmt.Errorf(
+			"%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q",
 			folder, place.advice, plainFolder(folder))
 	}
 	return nil
