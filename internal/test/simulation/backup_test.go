@@ -43,7 +43,8 @@ func (s *simulation) checkBackups(st state.State) {
 	slices.SortFunc(fresh, func(a, b *state.Backup) int { return a.At.Compare(b.At) })
 	for _, b := range fresh {
 		disks, err := s.readBackup(st, b)
-		if s.content.stored[b.ID] = disks; disks == nil { // It may be half pruned already.
+		s.content.stored[b.ID] = disks
+		if disks == nil { // It may be half pruned already.
 			s.log("backup %s isn't checked: %v", b.ID, err)
 			continue
 		}

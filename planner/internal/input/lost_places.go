@@ -77,8 +77,8 @@ func (g *Given) indexPlaces(l *lostFleet, foreign []*state.Backup) {
 			lastScans[op.Backup.Store.String()] = op
 		}
 	}
-	for op := range maps.Values(lastScans) {
-		if op.Phase != state.Done {
+	for _, store := range slices.Sorted(maps.Keys(lastScans)) {
+		if op := lastScans[store]; op.Phase != state.Done {
 			l.failed = append(l.failed, op.Backup.Store)
 		}
 	}
