@@ -29,6 +29,7 @@ type contents struct {
 	takes   map[string]*state.Operation  // that have taken snapshots with parts, by ID
 	stored  map[string][]sim.Data        // the disks of each backup as its chain has them, by ID; nil if unknown
 	filled  map[string]bool              // the operations that noteFilledVolumes has seen
+	guests  state.Map[*state.Instance]   // at the last check
 }
 
 func newContents() contents {
@@ -116,6 +117,7 @@ func (s *simulation) checkContent(sure bool) {
 	s.notePermits(st)
 	s.noteFilledVolumes(st)
 	s.followDetachedVolumes(st)
+	s.followTerminatedGuests(st)
 	s.noteTrash(st)
 	for _, d := range truth.Domains {
 		if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {

@@ -41,6 +41,9 @@ func (s *simulation) notePermits(st state.State) {
 			continue
 		}
 		in, ok := st.Instances.Get(string(op.Instance))
+		if !ok && hasRestored(op) && op.Started.After(c.checked) {
+			in, ok = c.guests.Get(string(op.Instance))
+		}
 		if !ok || op.Started.IsZero() || op.Phase.Final() && op.Ended.Before(c.checked.Add(-quietPeriod)) {
 			continue
 		}
@@ -51,6 +54,11 @@ func (s *simulation) notePermits(st state.State) {
 		p.source = s.findTakenBack(p)
 		c.permits[id] = p
 	}
+	c.guests = st.Instances
+}
+
+func hasRestored(op *state.Operation) bool {
+	return op.Phase == state.Done && (op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere)
 }
 
 // findTakenBack returns the operation that a revert takes back: the one that filled its trash entry, or the guest's
@@ -245,6 +253,35 @@ func (s *simulation) followDetachedVolumes(st state.State) {
 			s.followPermits(p.guest, id, data) {
 			s.content.disks[id].note()
 		}
+	}
+}
+
+// followTerminatedGuests follows the disks of the guests that were restored, and terminated before any check saw that.
+// It ends those permits, so that they excuse nothing that happens to a volume later.
+func (s *simulation) followTerminatedGuests(st state.State) {
+	for _, id := range slices.SortedFunc(maps.Keys(s.content.permits), state.CompareIDs) {
+		p := s.content.permits[id]
+		if p.closed || !hasRestored(p.op) || isRecordedOwner(st, p.guest) {
+			continue
+		}
+		var views []sim.DiskView
+		if trash, ok := st.Trash.Get(p.guest); ok {
+			views = s.viewRecordedDisks(&state.Instance{Host: trash.Host, Disks: trash.Disks})
+		}
+		for _, v := range st.Volumes.All() {
+			if slices.ContainsFunc(p.disks, func(d state.Disk) bool { return d.Volume.UUID == v.UUID }) {
+				data, err := s.readFile(v.Host.Short(), v.Path)
+				views = append(views, sim.DiskView{
+					Disk: hypervisor.Disk{Path: v.Path, Role: hypervisor.DiskVolume}, Data: data, Broken: err != nil,
+				})
+			}
+		}
+		for n, disk := range identify(p.guest, views) {
+			if s.content.disks[disk] != nil && !views[n].Broken && s.followPermits(p.guest, disk, views[n].Data) {
+				s.content.disks[disk].note()
+			}
+		}
+		p.closed = true
 	}
 }
 
