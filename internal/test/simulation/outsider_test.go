@@ -50,11 +50,11 @@ func (s *simulation) startByHand() {
 
 // mayStartByHand reports whether a careful operator would start a domain. Nothing can protect a guest from one who
 // starts it a second time, on a definition that a late call or an unfinished operation has left outdated, or while a
-// rewire writes its config drive.
+// rewire writes its config drive or its image is put back.
 func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool {
 	op := s.newestRecord().Busy(in.Address)
 	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
-		!in.StaleDrive &&
+		!in.StaleDrive && !s.standsOnPartialImage(d) &&
 		(op == nil || !op.Kind.FromDead() && op.Action != state.Create && op.Action != state.Rewire) &&
 		(s.isCurrent(d.UUID, d.Sees) || op != nil && op.Action.ExchangesDisks()) && !hasDetachedVolume(in, d)
 }

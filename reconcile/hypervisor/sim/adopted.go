@@ -146,7 +146,7 @@ func (c *conn) TryStart(ctx context.Context, uuid string) error {
 			}
 		}
 		t.replyDelay = t.w.memoryTime(d.Def.MemoryMiB)
-		return t.w.checkBootable(t, c.host, &d.Def)
+		return t.w.checkBootable(t, c.host, &d.Def, false)
 	})
 }
 

@@ -29,7 +29,7 @@ func (c *conn) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk
 				hypervisor.ErrRefused)
 		}
 		one := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{disk}}
-		if err := t.w.checkBootable(t, c.host, &one); err != nil {
+		if err := t.w.checkBootable(t, c.host, &one, true); err != nil {
 			return err
 		}
 		if err := t.w.lockDisks(t, c.host, &one); err != nil {

@@ -30,7 +30,7 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		if err := cmp.Or(c.host.requireLease(), c.host.reachDisks(&d.Def)); err != nil {
 			return err
 		}
-		if err := t.w.checkBootable(t, c.host, &d.Def); err != nil {
+		if err := t.w.checkBootable(t, c.host, &d.Def, true); err != nil {
 			return err
 		}
 		if err := t.w.lockDisks(t, c.host, &d.Def); err != nil {
@@ -56,8 +56,9 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 	})
 }
 
-// checkBootable makes the checks that QEMU would: files, their formats, the CPU and the networks.
-func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error {
+// checkBootable makes the checks that QEMU would: files, their formats, the CPU and the networks. Unless the
+// guest runs, nothing reads the data of a backing file, which may then be incomplete.
+func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition, runs bool) error {
 	for _, disk := range def.Disks {
 		if err := w.connectDisks(h, disk.Path); err != nil {
 			return err
@@ -73,6 +74,7 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 		if disk.Format == "qcow2" && v.Format != "qcow2" {
 			return fmt.Errorf("%w: disk %s is not qcow2", hypervisor.ErrRefused, disk.Path)
 		}
+		hasBacking := v.BackingPath != ""
 		for v.BackingPath != "" {
 			file := v.BackingPath
 			if _, v = w.findDisk(h, file); v == nil {
@@ -80,7 +82,7 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 			}
 		}
 		t.checkContent(h, def.UUID, disk)
-		if v.Incomplete {
+		if v.Incomplete && (runs || !hasBacking) {
 			t.addViolation(Violation{
 				Kind: IncompleteDisk, UUID: def.UUID, Hosts: []string{h.name},
 				Path: path.Join(p.path, path.Base(disk.Path)),
