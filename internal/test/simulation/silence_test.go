@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -112,9 +113,25 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 			s.counts.Unreached++
 		}
 		object, isOwnedByAPI := st.Objects.Get(string(a))
-		return len(shown) > 0 || st.Busy(a) != nil || isOwnedByAPI && object.Change != nil
+		return len(shown) > 0 || st.Busy(a) != nil || isNextInLine(st, a) || isOwnedByAPI && object.Change != nil
 	})
 	return mismatches
+}
+
+// isNextInLine reports whether an approved operation of a guest comes after one that is being carried out. One that is
+// pending for no such reason doesn't count as under way.
+func isNextInLine(st state.State, a spec.Address) bool {
+	var waits func(id string) bool
+	waits = func(id string) bool {
+		op, ok := st.Operations.Get(id)
+		return ok && !op.Phase.Final() && (op.Phase != state.Pending || slices.ContainsFunc(op.After, waits))
+	}
+	for _, op := range st.Operations.All() {
+		if op.Instance == a && op.Phase == state.Pending && waits(op.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // findMismatches compares the true state of the hosts with the spec in force, without the planner's help.
@@ -195,4 +212,20 @@ func (s *simulation) leaveAlone() {
 	s.log("wanted: all hosts but one are drained")
 	s.cancelAfter(func() { s.publish(2 * time.Second) })()
 	wait()
+}
+
+func TestOnlyWorkBehindRunningWorkIsUnderWay(t *testing.T) {
+	for first, want := range map[state.Phase]bool{state.Running: true, state.Pending: false, state.Done: false} {
+		var st state.State
+		for _, op := range []*state.Operation{
+			{ID: "1-1", Instance: "instance.b", Phase: first},
+			{ID: "1-2", Instance: "instance.c", Phase: state.Pending, After: []string{"1-1"}},
+			{ID: "1-3", Instance: "instance.a", Phase: state.Pending, After: []string{"1-2"}},
+		} {
+			st.Operations = st.Operations.With(op.ID, op)
+		}
+		if got := isNextInLine(st, "instance.a"); got != want || isNextInLine(st, "instance.d") {
+			t.Errorf("behind an operation that is %s, it is next in line: %t", first, got)
+		}
+	}
 }
