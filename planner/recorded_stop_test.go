@@ -110,6 +110,30 @@ func TestRefusedStartKeepsTheStop(t *testing.T) {
 	}
 }
 
+// No apply ends a rescue during a recorded stop, so a refusal that the rescue causes has to name the start.
+func TestRecordedStopOfRescuedGuestHasAWayOut(t *testing.T) {
+	w, s, _, _ := singleInstance(t)
+	w.converge(withRescue(s, spec.Rescued))
+	w.approve(withRescue(s, spec.Rescued), recordedStopOf("instance.a"))
+	w.run()
+	s = withRescue(s, spec.Running, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" })
+	p := w.approve(s, Options{AllowPartial: true})
+	if len(p.Operations) > 0 || len(p.Errors) != 1 ||
+		!strings.Contains(strings.Join(p.Errors[0].Detail, " "), "`novaplan start instance.a`") {
+		t.Fatalf("operations %v, errors %+v", p.Operations, p.Errors)
+	}
+	if p = w.approve(s, Options{Asks: []Ask{{Action: AskStart, Instance: "instance.a"}}}); len(p.Errors) > 0 {
+		t.Fatalf("the start has the errors %+v", p.Errors)
+	}
+	w.run()
+	w.approve(s, Options{AllowPartial: true}) // This ends the rescue.
+	w.run()
+	w.converge(s)
+	if in, _ := w.st.Instances.Get("instance.a"); in.Rescued() || in.RecordedStop != nil || in.Flavor != "flavor.two" {
+		t.Errorf("it ends as %+v", in)
+	}
+}
+
 func TestNoPlanStartsAGuestWithARecordedStop(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(r *rapid.T) {

@@ -150,3 +150,12 @@ func isAttached(st state.State, file string) bool {
 	}
 	return false
 }
+
+// endStopsInRescue starts the guests that a recorded stop keeps in their rescue, as the refusals of their edits advise.
+func (s *simulation) endStopsInRescue() {
+	for _, in := range s.newestRecord().Instances.All() {
+		if in.Rescued() && hasRecordedStop(in) {
+			s.ask(planner.Ask{Action: planner.AskStart, Instance: in.Address})
+		}
+	}
+}

@@ -304,6 +304,7 @@ func (s *simulation) converge() {
 		s.deleteServers()
 		s.dismissOutsiders()
 		s.confirmResizes()
+		s.endStopsInRescue()
 		s.resolveWhere(s.hasFormerDisk)
 		s.applyAndWait()
 		if round >= 3 {

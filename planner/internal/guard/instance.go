@@ -123,9 +123,13 @@ func RefuseRescued(out *draft.Draft, inst *fleet.Instance, action string) bool {
 	default:
 		return false
 	}
+	advice := []string{`It must run from its own root disk for that. Apply state = "running" first.`}
+	if inst.Have.RecordedStop != nil {
+		advice = append(advice,
+			"Its recorded stop keeps it in the rescue until "+advise.Command("start %s", inst.Address())+" ends the stop.")
+	}
 	out.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s can't %s: it is %s", inst.Address(), action, is),
-		Detail:  []string{`It must run from its own root disk for that. Apply state = "running" first.`}})
+		Summary: fmt.Sprintf("%s can't %s: it is %s", inst.Address(), action, is), Detail: advice})
 	return true
 }
 
