@@ -71,6 +71,7 @@ func TestFullCopiesAreSpreadOverTheNights(t *testing.T) {
 				}
 				newest[a], w.st.Backups = b, w.st.Backups.With(b.ID, b)
 			}
+			w.st = w.st.Reindex()
 			w.passed += 2 * time.Hour
 		}
 		if night > 0 && (copied > total/6 || copied < total/9) {

@@ -84,7 +84,7 @@ func TestFullStoreIsPrunedByTheLoweredRules(t *testing.T) {
 		l.apply()
 		failWith("refused")
 		l.wantKept(oldest, true)
-		if message := failWith("nospace"); !strings.Contains(message, "backup delete") {
+		if message := failWith("nospace"); !strings.Contains(message, "or delete some") {
 			l.t.Errorf("the backup fails with %q", message)
 		}
 		l.wantKept(oldest, false)

@@ -62,8 +62,8 @@ func (r *Runner) pruneIfFull(ctx context.Context, failure error) error {
 			return errors.Join(failure, err)
 		}
 	}
-	return fmt.Errorf("%w; to make room in %s, keep fewer backups in the backup block, or delete some with %s",
-		failure, where, advise.Command("backup delete ID"))
+	return fmt.Errorf("%w; to make room in %s, keep fewer backups in the backup block, or delete some: %s lists them",
+		failure, where, advise.Command("backup list %s", r.op.BackedUp()))
 }
 
 func hasNothingToVerify(_ context.Context, r *Runner) (bool, error) {
