@@ -197,5 +197,7 @@ usermod -p '*' root; /usr/sbin/sshd -f /dev/null -p 2222 -E /run/sshd.log`, "")
 		m.await(logIn)
 	}
 	desk.await(authorize + " -forget")
-	servers[2].await("! " + logIn)
+	// An ssh that is logging in while the key is taken away would learn it again from the host.
+	servers[2].await("! grep -q ssh-ed25519 ~novaplan/.ssh/known_hosts2")
+	servers[2].run("! "+logIn, "Host key verification failed")
 }

@@ -90,7 +90,7 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 	st := s.newestRecord()
 	in, _ := st.Instances.Get(string(address))
 	want := st.Desired.Index.Instances[address]
-	if in == nil || want == nil || in.Stopped || want.Group == "group.pair" ||
+	if in == nil || want == nil || in.Stopped || hasRecordedStop(in) || want.Group == "group.pair" ||
 		st.HasUnsavedTPM(in) && !in.HasLocalData() ||
 		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) || in.Assignment != nil {
 		return false
