@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	libvirtdial "github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
@@ -37,6 +38,26 @@ func TestLanguageAndDriverAgreeOnURIs(t *testing.T) {
 		_, err := libvirtdial.ParseURI(uri)
 		if (err != nil) != diags.HasErrors() {
 			t.Errorf("%q: the language says %v, the driver %v", uri, diags, err)
+		}
+	}
+}
+
+func TestOtherHypervisorsAreShownTheWayIn(t *testing.T) {
+	for _, uri := range []string{
+		"xen:///system", "xen+ssh://root@h/system", "esx://h/?no_verify=1", "vpx://h/dc/cluster/esx1", "hyperv://h",
+		"vbox:///session",
+	} {
+		dir := t.TempDir()
+		src := fmt.Sprintf("host \"h\" { uri = %q }\n", uri)
+		if err := os.WriteFile(filepath.Join(dir, "a.np.hcl"), []byte(src), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, diags := lang.Load(t.Context(), dir, lang.Options{})
+		_, err := libvirtdial.ParseURI(uri)
+		for _, said := range []string{fmt.Sprint(diags), fmt.Sprint(err)} {
+			if !strings.Contains(said, "novaplan adopt FILE.ova") {
+				t.Errorf("%s is refused with %s", uri, said)
+			}
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // uriParameters lists the query parameters that each URI scheme accepts. A misspelt parameter would otherwise be
@@ -26,6 +28,9 @@ func (a *arg) checkURI(s string) {
 		return
 	case err != nil || u.Scheme == "":
 		a.invalid("%q isn't a URI such as \"qemu+ssh://root@kvm1/system\".", s)
+		return
+	case spec.OtherHypervisor(u.Scheme) != "":
+		a.invalid("The scheme %q is that of another hypervisor: %s.", u.Scheme, spec.OtherHypervisor(u.Scheme))
 		return
 	case !slices.Contains(uriSchemes, u.Scheme):
 		a.invalid("%q has an unknown scheme: it is %s.%s", s, joinOr(uriSchemes), didYouMean(u.Scheme, uriSchemes))

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Transport is how a libvirtd is reached.
@@ -49,6 +51,9 @@ func ParseURI(text string) (Endpoint, error) {
 	uri, err := url.Parse(text)
 	if err != nil {
 		return Endpoint{}, fmt.Errorf("libvirt URI %q: %w", text, err)
+	}
+	if advice := spec.OtherHypervisor(uri.Scheme); advice != "" {
+		return Endpoint{}, fmt.Errorf("scheme %q: %s", uri.Scheme, advice)
 	}
 	driver, transport, hasTransport := strings.Cut(uri.Scheme, "+")
 	if driver != "qemu" {
