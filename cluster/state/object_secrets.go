@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"iter"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -19,27 +20,28 @@ type Resealed struct {
 	Now spec.Secret `json:"now"`
 }
 
-// secret returns the secret of an object's block, if any. o may be nil.
-func (o *Object) secret() spec.Secret {
+// secrets returns the places of the secrets of an object's block, which may be zero. o may be nil.
+func (o *Object) secrets() []*spec.Secret {
 	switch {
 	case o != nil && o.Block.Instance != nil:
-		return o.Block.Instance.UserData
+		return []*spec.Secret{&o.Block.Instance.UserData, &o.Block.Instance.AdminPass}
 	case o != nil && o.Block.Image != nil:
-		return o.Block.Image.SecretURL
+		return []*spec.Secret{&o.Block.Image.SecretURL}
 	}
-	return spec.Secret{}
+	return nil
 }
 
 // ObjectSecrets yields the secrets of all objects, including those that can be restored from the trash.
 func (st State) ObjectSecrets() iter.Seq[spec.Secret] {
 	return func(yield func(spec.Secret) bool) {
+		stops := func(s *spec.Secret) bool { return !s.IsZero() && !yield(*s) }
 		for _, o := range st.Objects.All() {
-			if s := o.secret(); !s.IsZero() && !yield(s) {
+			if slices.ContainsFunc(o.secrets(), stops) {
 				return
 			}
 		}
 		for _, trash := range st.Trash.All() {
-			if s := trash.Object.secret(); !s.IsZero() && !yield(s) {
+			if slices.ContainsFunc(trash.Object.secrets(), stops) {
 				return
 			}
 		}
@@ -77,19 +79,25 @@ func (t *transition) reseal(c *Reseal) *Refusal {
 	return nil
 }
 
-// resealed returns a copy of o with the secret that replaces its own, or o itself, which may be nil.
+// resealed returns a copy of o with the secrets that replace its own, or o itself, which may be nil.
 func (o *Object) resealed(byHMAC map[string]spec.Secret) *Object {
-	now, ok := byHMAC[string(o.secret().HMAC)]
-	if !ok || bytes.Equal(now.Sealed, o.secret().Sealed) {
+	isReplaced := func(s *spec.Secret) bool {
+		now, ok := byHMAC[string(s.HMAC)]
+		return ok && !bytes.Equal(now.Sealed, s.Sealed)
+	}
+	if !slices.ContainsFunc(o.secrets(), isReplaced) {
 		return o
 	}
 	next := *o
 	if b := &next.Block; b.Instance != nil {
 		b.Instance = new(*b.Instance)
-		b.Instance.UserData = now
 	} else {
 		b.Image = new(*b.Image)
-		b.Image.SecretURL = now
+	}
+	for _, s := range next.secrets() {
+		if isReplaced(s) {
+			*s = byHMAC[string(s.HMAC)]
+		}
 	}
 	return &next
 }

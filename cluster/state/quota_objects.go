@@ -52,7 +52,10 @@ func (o *Object) variableBytes() int {
 	if o == nil {
 		return 0
 	}
-	n := len(o.Name) + textBytes(o.Attributes) + len(o.secret().Sealed)
+	n := len(o.Name) + textBytes(o.Attributes)
+	for _, secret := range o.secrets() {
+		n += len(secret.Sealed)
+	}
 	switch b := o.Block; {
 	case b.Instance != nil:
 		n += textBytes(b.Instance.Metadata) + textBytes(b.Instance.Properties) +

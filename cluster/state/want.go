@@ -218,6 +218,9 @@ func checkPut(tenant string, p Put) *Refusal {
 	if in := p.Block.Instance; in != nil && !in.UserData.IsZero() && len(in.UserData.Sealed) == 0 {
 		return refuse(Invalid, "%s: user data was not sealed", p.Address)
 	}
+	if in := p.Block.Instance; in != nil && !in.AdminPass.IsZero() && len(in.AdminPass.Sealed) == 0 {
+		return refuse(Invalid, "%s: the password was not sealed", p.Address)
+	}
 	size := len(p.Name)
 	for key, value := range p.Attributes {
 		size += len(key) + len(value)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // openStackDir is the folder that guests read if they find no dated version of OpenStack's files that they support.
@@ -63,6 +65,7 @@ type openStackMeta struct {
 	PublicKeys map[string]string `json:"public_keys,omitempty"` // by name
 	Keys       []openStackKey    `json:"keys,omitempty"`        // the same keys as a list
 	Meta       map[string]string `json:"meta,omitempty"`
+	AdminPass  string            `json:"admin_pass,omitempty"`
 	Zone       string            `json:"availability_zone,omitempty"`
 	ProjectID  string            `json:"project_id,omitempty"`
 	Devices    []Device          `json:"devices"` // those with tags
@@ -79,6 +82,7 @@ func (c ConfigDrive) openStackMeta() openStackMeta {
 	m := openStackMeta{
 		UUID: c.InstanceID, Hostname: c.Hostname, Name: cmp.Or(c.Server.Name, c.Hostname), Meta: c.Metadata,
 		Launch: c.Server.LaunchIndex, Zone: c.Server.Zone, ProjectID: c.Server.ProjectID,
+		AdminPass: c.Metadata[spec.AdminPassKey],
 		Devices:   append([]Device{}, c.Server.Devices...),
 		Dedicated: append([]int{}, c.Server.DedicatedVCPUs...),
 	}

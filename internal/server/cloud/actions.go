@@ -218,6 +218,7 @@ func (v *View) Rescue(ctx context.Context, id, image string) error {
 // Rebuild is a request for a new root disk. Nil fields keep the server's current values.
 type Rebuild struct {
 	Image             string
+	Password          Password // always replaces the old one
 	Name, Hostname    *string
 	Keypair, UserData *string
 	Metadata          map[string]string
@@ -247,6 +248,11 @@ func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 		}
 		for key, value := range r.Attributes {
 			SetAttribute(p, key, value)
+		}
+		SetAttribute(p, AttrPasswordCleared, "")
+		in.AdminPass, err = v.sealPassword(r.Password, in.IsWindows(image.Block))
+		if err != nil {
+			return err
 		}
 		if r.Keypair != nil {
 			in.Keypair, err = v.keypairNamed(*r.Keypair)

@@ -45,6 +45,7 @@ type Launch struct {
 	DifferentHost  []string
 	Volumes        []Attachment // it has them from its first boot
 
+	Password   Password
 	UserData   string
 	Metadata   map[string]string
 	Attributes map[string]string
@@ -108,6 +109,7 @@ func (v *View) Launch(ctx context.Context, l Launch) ([]*Server, error) {
 // putsFor returns n servers with the block, and their addresses.
 func (v *View) putsFor(l *Launch, block *spec.Instance, n int) (made []spec.Address, puts []state.Put, err error) {
 	reservation := "r-" + strings.ToLower(rand.Text()[:8])
+	isWindows := v.bootsWindows(l, block)
 	for i := range n {
 		name := l.Name
 		if n > 1 {
@@ -115,6 +117,9 @@ func (v *View) putsFor(l *Launch, block *spec.Instance, n int) (made []spec.Addr
 		}
 		p, in := v.NewObject("instance", name), *block
 		in.Address, in.Name = p.Address, HostName(cmp.Or(l.Hostname, name))
+		if isWindows && l.Hostname == "" {
+			in.Name = spec.ComputerName(in.Name)
+		}
 		p.Block.Instance, p.Task, p.Attributes = &in, string(TaskSchedule), l.Attributes
 		SetAttribute(&p, AttrReservation, reservation)
 		SetAttribute(&p, AttrLaunchIndex, strconv.Itoa(i))
@@ -296,9 +301,13 @@ func (v *View) setNICs(l *Launch, in *spec.Instance) error {
 	return nil
 }
 
-// setAccess sets the key pair and the user data.
+// setAccess sets the key pair, the password and the user data.
 func (v *View) setAccess(l *Launch, in *spec.Instance) (err error) {
 	in.Keypair, err = v.keypairNamed(l.Keypair)
+	if err != nil {
+		return err
+	}
+	in.AdminPass, err = v.sealPassword(l.Password, v.bootsWindows(l, in))
 	if err != nil {
 		return err
 	}

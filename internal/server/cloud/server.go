@@ -33,7 +33,7 @@ type Server struct {
 // Metadata returns the server's metadata for the caller. Only those who may set its admin_pass through this API can
 // read that back. The caller must not modify the map.
 func (s *Server) Metadata() map[string]string {
-	if s.showsPassword {
+	if s.showsPassword || s.Object != nil && s.Block().Metadata[spec.AdminPassKey] == "" { // An adminPass is no item.
 		return s.Block().Metadata
 	}
 	return s.Block().ShownMetadata()

@@ -164,7 +164,10 @@ func (f *Folder) adaptInstance(in *spec.Instance) error {
 	}
 	in.Locked, in.Metadata = normalText(in.Locked), normalMap(in.Metadata)
 	if !in.Password().IsZero() {
-		f.warn(in.Address, "Move the admin_pass of its metadata into a sensitive variable before you commit it.")
+		in.Metadata, in.AdminPass = maps.Clone(in.Metadata), spec.Secret{}
+		delete(in.Metadata, spec.AdminPassKey)
+		f.warn(in.Address, "Its password is left out, and the guest keeps it. Before a rebuild, give its metadata "+
+			"an admin_pass from a sensitive variable.")
 	}
 	return f.writeUserData(in)
 }

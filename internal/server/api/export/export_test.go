@@ -307,3 +307,17 @@ func TestDeletedServerIsResealedAndRestored(t *testing.T) {
 		}
 	})
 }
+
+func TestPasswordsAreLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		sealed, item := f.server("sealed"), f.server("item")
+		sealed.Block.Instance.AdminPass = f.key.Seal("hunter2")
+		item.Block.Instance.Metadata = map[string]string{spec.AdminPassKey: "hunter2"}
+		f.want(sealed, item)
+		folder, _ := f.handOver()
+		if all := text(folder.Files); strings.Contains(all, "hunter2") || strings.Contains(all, "(sensitive)") {
+			t.Errorf("the files have a password or its placeholder:\n%s", all)
+		}
+	})
+}

@@ -66,33 +66,16 @@ func (f *Folder) Means(read *spec.Spec) bool {
 	for _, blocks := range f.texts(f.Spec) {
 		own = append(own, blocks...)
 	}
-	for _, blocks := range f.texts(f.withPlainPasswords(read)) {
+	for _, blocks := range f.texts(read) {
 		other = append(other, blocks...)
 	}
 	sameSecret := func(a, b spec.Instance) bool {
 		return bytes.Equal(a.UserData.HMAC, b.UserData.HMAC) && bytes.Equal(a.UserData.Sealed, b.UserData.Sealed)
 	}
-	return read.TenantName() == f.tenant && len(read.Removed) == 0 && !read.HasLogins() &&
-		!f.withPlainPasswords(read).HasPasswords() &&
+	return read.TenantName() == f.tenant && len(read.Removed) == 0 && !read.HasLogins() && !read.HasPasswords() &&
 		!slices.ContainsFunc(read.Moved, func(m spec.Moved) bool { return m.Shift != "" }) &&
 		slices.Equal(own, other) && slices.EqualFunc(f.Spec.Instances, read.Instances, sameSecret) &&
 		slices.Equal(referencesOf(f.Spec), referencesOf(read))
-}
-
-// withPlainPasswords returns a spec with its passwords in the metadata, where clients have put them. One that can't be
-// opened, or that the record's level doesn't allow to be sealed, stays as it is.
-func (f *Folder) withPlainPasswords(s *spec.Spec) *spec.Spec {
-	plain := *s
-	plain.Instances = slices.Clone(s.Instances)
-	for i := range plain.Instances {
-		if in := &plain.Instances[i]; len(in.AdminPass.Sealed) > 0 && f.st.Level >= state.LevelDrift {
-			if text, err := f.secrets.Open(in.AdminPass); err == nil {
-				in.AdminPass = spec.NewSecret(text)
-			}
-		}
-	}
-	plain.InlinePasswords()
-	return &plain
 }
 
 // referencesOf returns the full addresses that blocks refer to. Their text doesn't say which stack has a block.

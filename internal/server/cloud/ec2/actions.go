@@ -70,6 +70,7 @@ func (all actions) addInstances() {
 	add("StopInstances", (*request).stopInstances, "InstanceId.N Force? Hibernate=false SkipOsShutdown=false")
 	add("RebootInstances", (*request).rebootInstances, "InstanceId.N")
 	add("TerminateInstances", (*request).terminateInstances, "InstanceId.N Force? SkipOsShutdown=false")
+	add("GetPasswordData", (*request).getPasswordData, "InstanceId")
 	add("GetConsoleOutput", (*request).getConsoleOutput, "InstanceId Latest?")
 }
 
@@ -131,7 +132,7 @@ var lacking = []struct{ words, why string }{
 	{"Vpc Subnet Gateway Route NetworkAcl DhcpOptions Vpn NetworkInterface",
 		"Networks are written in a folder, as network blocks, and an instance gets its interfaces at launch."},
 	{"Snapshot", "Snapshots of volumes can be created, described and deleted, but not copied or shared."},
-	{"Spot Reserved Capacity Fleet LaunchTemplate Credit Host Iam Monitor PlacementGroup Password Metadata Screenshot",
+	{"Spot Reserved Capacity Fleet LaunchTemplate Credit Host Iam Monitor PlacementGroup Metadata Screenshot",
 		"novaplan has no such thing."},
 	{"Instance Image Volume SecurityGroup", "The page on EC2 in novaplan's documentation lists the actions."},
 }

@@ -203,3 +203,18 @@ func (r *request) getConsoleOutput(ctx context.Context) (fields, error) {
 		"instanceId", in.id, "timestamp", time.Now(), "output", base64.StdEncoding.EncodeToString(output),
 	}, err
 }
+
+func (r *request) getPasswordData(context.Context) (fields, error) {
+	if err := r.need("InstanceId"); err != nil {
+		return nil, err
+	}
+	in, err := r.instance(r.get("InstanceId"))
+	if err != nil {
+		return nil, err
+	}
+	var encrypted string
+	if in.server != nil {
+		encrypted, err = r.EncryptedPassword(in.server)
+	}
+	return fields{"instanceId", in.id, "timestamp", time.Now(), "passwordData", encrypted}, err
+}

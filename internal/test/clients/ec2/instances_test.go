@@ -76,6 +76,26 @@ func withoutToken(in *sdk.RunInstancesInput) *sdk.RunInstancesInput {
 	return &again
 }
 
+func TestPasswordData(t *testing.T) {
+	t.Parallel()
+	c := cloudtest.Start(t, cloudtest.Fleet+`
+image "windows" {
+  source     = "https://images.example.org/windows.qcow2"
+  properties = { os_type = "windows" }
+  checksum   = "sha256:3333333333333333333333333333333333333333333333333333333333333333"
+}`)
+	a := accountOf(t, c.NewUser(t, "office"))
+	must(t, a.CreateKeyPair, &sdk.CreateKeyPairInput{KeyName: new("k")})
+	for image, hasPassword := range map[string]bool{"windows": true, "deb*": false} {
+		in := a.launch(1)
+		in.KeyName = new("k")
+		named := &sdk.DescribeImagesInput{Filters: filter("name", image)}
+		in.ImageId = must(t, a.DescribeImages, named).Images[0].ImageId
+		data := must(t, a.GetPasswordData, &sdk.GetPasswordDataInput{InstanceId: &a.run(in)[0]}).PasswordData
+		equal(t, "a password for "+image, data != nil && *data != "", hasPassword)
+	}
+}
+
 func TestClientToken(t *testing.T) {
 	a := newAccount(t, "tokens")
 	in := a.launch(2)

@@ -126,7 +126,7 @@ func rescue(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 	if err := r.View.Rescue(r.Context(), s.ID, idOfRef(body.Image)); err != nil {
 		return err
 	}
-	return r.OK(rest.Object{"adminPass": (&firstBoot{AdminPass: body.AdminPass}).password()})
+	return r.OK(rest.Object{"adminPass": cloud.NewPassword(body.AdminPass).Text})
 }
 
 // lockedWithoutReason is the reason of a lock that a client gave none for.
@@ -183,9 +183,10 @@ func rebuild(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 		requireVersion(r, "user_data", 57, body.UserData.Value != nil)); err != nil {
 		return err
 	}
+	password := cloud.NewPassword(body.AdminPass)
 	if err := r.View.Rebuild(r.Context(), s.ID, cloud.Rebuild{
 		Image: idOfRef(body.ImageRef), Name: body.Name, Hostname: body.Hostname, Keypair: body.KeyName.Value,
-		UserData: body.UserData.Value, Metadata: body.Metadata, Attributes: attributes,
+		UserData: body.UserData.Value, Metadata: body.Metadata, Attributes: attributes, Password: password,
 	}); err != nil {
 		return err
 	}
@@ -193,7 +194,7 @@ func rebuild(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {
 		return err
 	}
 	shown := showEditedServer(r, s)
-	shown["adminPass"] = body.password()
+	shown["adminPass"] = password.Text
 	addSince(r, shown, 54, "key_name", rest.OrNull(r.View.NameOf(s.Block().Keypair)))
 	addSince(r, shown, 57, "user_data", rest.OrNull(userDataAsSent))
 	r.W.Header().Set("Location", r.Link("/v2.1/servers/"+s.ID))

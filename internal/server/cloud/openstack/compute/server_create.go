@@ -2,7 +2,6 @@ package compute
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -77,9 +76,6 @@ func (b *firstBoot) check(r *rest.Request) error {
 	return nil
 }
 
-// password returns the adminPass of Nova's response. Like a Nova without inject_password, novaplan sets none.
-func (b *firstBoot) password() string { return cmp.Or(b.AdminPass, rand.Text()[:12]) }
-
 // schedulerHints are the hints that have a filter here.
 type schedulerHints struct {
 	Group         string `json:"group"`
@@ -127,7 +123,7 @@ func createServer(r *rest.Request) error {
 	}
 	r.W.Header().Set("Location", r.Link("/v2.1/servers/"+s.ID))
 	return r.Reply(http.StatusAccepted, rest.Object{"server": rest.Object{
-		"id": s.ID, "links": links(r, "servers", s.ID), "adminPass": body.Server.password(),
+		"id": s.ID, "links": links(r, "servers", s.ID), "adminPass": launch.Password.Text,
 		"OS-DCF:diskConfig": cmp.Or(s.Attribute(attrDiskConfig), "MANUAL"),
 		"security_groups": rest.Map(s.Block().SecurityGroups, func(a spec.Address) rest.Object {
 			return rest.Object{"name": r.View.NameOf(a)}
@@ -148,6 +144,7 @@ func (body *createRequest) launch(r *rest.Request) (l cloud.Launch, err error) {
 		Flavor: idOfRef(string(s.FlavorRef)), Image: idOfRef(s.ImageRef),
 		Keypair: text(s.KeyName.Value), UserData: text(s.UserData.Value), Metadata: s.Metadata,
 		Group: hints.Group, SameHost: hints.SameHost, DifferentHost: hints.DifferentHost,
+		Password: cloud.NewPassword(s.AdminPass),
 	}
 	place := append(strings.SplitN(s.Zone, ":", 3), "", "") // ZONE:HOST:NODE
 	l.Zone, l.Host = place[0], cmp.Or(s.Host, s.HypervisorHostname, place[1], place[2])

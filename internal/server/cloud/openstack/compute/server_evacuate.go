@@ -52,7 +52,7 @@ func evacuate(r *rest.Request, s *cloud.Server, argument json.RawMessage) error 
 	case body.expectsItsDisks():
 		return r.OK(rest.Object{"adminPass": nil})
 	}
-	return r.OK(rest.Object{"adminPass": (&firstBoot{AdminPass: body.AdminPass}).password()})
+	return r.OK(rest.Object{"adminPass": cloud.NewPassword(body.AdminPass).Text})
 }
 
 func resetState(r *rest.Request, s *cloud.Server, argument json.RawMessage) error {

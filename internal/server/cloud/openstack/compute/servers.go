@@ -29,15 +29,8 @@ func addServerRoutes(s *rest.Service) {
 	}))
 	s.Handle("GET /v2.1/servers/{id}/ips/{network}", withServer(showNetworkAddresses))
 	s.Handle("POST /v2.1/servers/{id}/remote-consoles", since(6, withServer(createRemoteConsole)))
-	s.Handle("GET /v2.1/servers/{id}/os-server-password", withServer(func(r *rest.Request, _ *cloud.Server) error {
-		return r.OK(rest.Object{"password": ""}) // A guest posts it to the metadata service, and there is none.
-	}))
-	s.Handle("DELETE /v2.1/servers/{id}/os-server-password", withServer(func(r *rest.Request, _ *cloud.Server) error {
-		if err := r.View.RequireOperator(); err != nil {
-			return err
-		}
-		return r.Reply(http.StatusNoContent, nil)
-	}))
+	s.Handle("GET /v2.1/servers/{id}/os-server-password", withServer(showPassword))
+	s.Handle("DELETE /v2.1/servers/{id}/os-server-password", withServer(clearPassword))
 	s.Handle("GET /v2.1/servers/{id}/diagnostics", withServer(showDiagnostics))
 	s.Handle("GET /v2.1/servers/{id}/topology", since(78, withServer(showTopology)))
 	addMetadataRoutes(s)
