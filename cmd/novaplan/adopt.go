@@ -44,7 +44,7 @@ func newAdopt(c *cli.Context) *cobra.Command {
 	cmd.Flags().BoolVar(&all, "all", false, "adopt the guests of every host")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the blocks instead of writing a file")
 	cmd.Flags().BoolVar(&o.NovaComputeOff, "nova-compute-off", false,
-		"confirm that nova-compute is off for good on these hosts, so that Nova's guests can be adopted")
+		"confirm that nova-compute is off for good on these hosts and shown as down, to adopt Nova's guests")
 	cmd.Flags().BoolVar(&toProjects, "to-projects", false,
 		"hand guests that were adopted from Nova to the stacks of their projects")
 	return cmd

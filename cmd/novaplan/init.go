@@ -44,7 +44,7 @@ func newInit(c *cli.Context) *cobra.Command {
 	flags.StringArrayVar(&o.Networks, "network", nil,
 		"write a network, given as `BRIDGE=CIDR`, for Nova's guests with addresses in it; repeatable")
 	flags.BoolVar(&o.NovaComputeOff, "nova-compute-off", false,
-		"confirm that nova-compute is off for good on these hosts, so that Nova's guests can be adopted")
+		"confirm that nova-compute is off for good on these hosts and shown as down, to adopt Nova's guests")
 	flags.BoolVar(&o.Simulate, "simulate", false, "write a spec with simulated hosts, and touch nothing real")
 	flags.BoolVar(&o.NoDoctor, "no-doctor", false, "don't check the hosts afterwards")
 	return cmd

@@ -13,8 +13,9 @@ import (
 
 var nova = hypervisor.Manager{
 	Name: spec.Nova, Forbids: true,
-	Advice: "once nova-compute is off on its host for good, say so with nova_compute_off = true in the host's block, " +
-		"or give init or adopt -nova-compute-off",
+	Advice: "switch off nova-compute on its host for good (RHEL calls it openstack-nova-compute, and Kolla " +
+		"nova_compute), and wait until `openstack compute service list` shows it as down; then say so with " +
+		"nova_compute_off = true in the host's block, or give init or adopt -nova-compute-off",
 }
 
 // describeNova returns what Nova has noted in a domain, or nil if the domain isn't Nova's.
