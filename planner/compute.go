@@ -27,6 +27,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/internal/tenancy"
 	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/internal/windows"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -134,6 +135,8 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	// Order the jobs and complete the plan.
 	withheld := orderJobs(given, hosts, picker, volumes, out)
 	relocate.WarnPaused(out, found)
+	port.WarnMTUs(given, out)
+	windows.Warn(given, out)
 	images.ShowUploads(given, hosts, out)
 	reviewStack(given, out)
 	p := finishPlan(given, hosts, picker, future, out)

@@ -197,3 +197,18 @@ func TestGatewayIsNobodysAddress(t *testing.T) {
 		t.Errorf("%+v", p.Errors)
 	}
 }
+
+func TestANetworkWithAnotherMTUThanItsBridge(t *testing.T) {
+	for _, c := range []struct {
+		network, bridge int
+		says            string
+	}{{1400, 1500, "lowers it"}, {9000, 1500, "Larger packets"}, {9000, 9000, ""}, {0, 9000, ""}, {1400, 0, ""}} {
+		s := onNetwork(fleetSpec(1, inst("a", "small"), inst("b", "small")), func(n *spec.Network) { n.MTU = c.network })
+		w := newTestFleet(t, s)
+		w.obs.Hosts["host.h1"].MTUs = map[string]int{"br0": c.bridge}
+		if got := messageText(w.plan(s, Options{}).Warnings, CodeMTU); !strings.Contains(got, c.says) ||
+			c.says == "" && got != "" {
+			t.Errorf("%d on a bridge with %d: the plan says %q", c.network, c.bridge, got)
+		}
+	}
+}

@@ -285,6 +285,8 @@ const (
 	CodePausedRuns      = plan.CodePausedRuns
 	CodeWhichNIC        = plan.CodeWhichNIC
 	CodeFilter          = plan.CodeFilter
+	CodeMTU             = plan.CodeMTU
+	CodeWindows         = plan.CodeWindows
 	CodeNextStart       = plan.CodeNextStart
 	CodeNoAutostart     = plan.CodeNoAutostart
 	CodePoolIdle        = plan.CodePoolIdle

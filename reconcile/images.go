@@ -42,8 +42,9 @@ func (i Images) ConfigDrive(
 		return nil, fmt.Errorf("metadata.admin_pass of %s: %w", inst.Address, err)
 	}
 	drive := disk.ConfigDrive{
-		ConfigDrive: kind, InstanceID: inst.UUID, Hostname: spec.ValidGuestName(inst.Name),
-		UserData: []byte(userData), Metadata: want.MetadataWith(password), Server: server,
+		ConfigDrive: kind, InstanceID: inst.UUID, Hostname: inst.Hostname(),
+		UserData: []byte(userData), Server: server,
+		Metadata: want.MetadataWith(cmp.Or(want.Metadata[spec.AdminPassKey], password)), // A client may give both.
 	}
 	if key := desired.Index.Keypairs[want.Keypair]; key != nil && key.Certificate() != nil {
 		drive.Certificate, drive.KeyName = key.Certificate(), key.Name

@@ -52,4 +52,24 @@ func TestThePasswordReachesTheConfigDrive(t *testing.T) {
 	if !bytes.Contains(drives[1], []byte("hunter2")) || !bytes.Equal(drives[0], drives[1]) {
 		t.Error("the drive lacks the sealed password, or differs from that with the plain one")
 	}
+	if !bytes.Contains(drives[1], []byte("\n  \"admin_pass\": \"hunter2\"")) {
+		t.Error("meta_data.json lacks the password where Nova writes it")
+	}
+}
+
+func TestOnlyARecordedComputerNameReplacesTheHostName(t *testing.T) {
+	desired := &state.Desired{Index: &spec.Index{Instances: map[spec.Address]*spec.Instance{
+		"instance.a": {Properties: map[string]string{"os_type": "windows"}},
+	}}}
+	for recorded, want := range map[string]string{"": "terminal-server-0", "short-0": "short-0"} {
+		in := &state.Instance{Address: "instance.a", Name: "terminal-server-0", ComputerName: recorded}
+		drive, err := Images{Images: &disk.Images{}}.ConfigDrive(desired, in,
+			spec.ConfigDrive{Type: spec.ConfigDrive2}.Explicit(), disk.Server{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if content, _ := io.ReadAll(drive); !bytes.Contains(content, []byte(`"hostname": "`+want+`"`)) {
+			t.Errorf("with %q recorded, the drive lacks the host name %s", recorded, want)
+		}
+	}
 }

@@ -272,6 +272,8 @@ type Instance struct {
 	Setback *Setback `json:"setback,omitempty"`
 	// HardwareVersion never changes. It needs LevelRealSize.
 	HardwareVersion HardwareVersion `json:"hardware_version,omitempty"`
+	// ComputerName is the host name that a Windows guest is told in place of Name, or "". It needs LevelDrift.
+	ComputerName string `json:"computer_name,omitempty"`
 	// RestoredIn is the cluster that has created it from another fleet's backup, or "". It needs LevelDrift.
 	RestoredIn string `json:"restored_in,omitempty"`
 	// PCI has the addresses of its devices as a driver has reported them, or nil. Only NotePCI changes it.

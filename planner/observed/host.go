@@ -67,6 +67,8 @@ type Host struct {
 	Devices []string
 	// Links lists the devices with a libvirt network or a known address. They are never recorded.
 	Links []Link
+	// MTUs holds the MTUs of the devices that tell theirs, by name. They are never recorded.
+	MTUs map[string]int
 	// ClaimEpoch is the raft term that wrote our claim.
 	ClaimEpoch uint64
 	Domains    []Domain // all of them, in order of name

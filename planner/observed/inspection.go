@@ -15,6 +15,7 @@ type Inspection struct {
 	Missing                      []string          // paths of disks that aren't there
 	Models                       map[string]string // of its NICs, by MAC
 	VLANs                        map[string]int    // the tag of each NIC, by MAC
+	MTUs                         map[string]int    // of the NICs that state one, by MAC
 	Managers                     []Manager
 }
 

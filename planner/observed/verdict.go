@@ -17,4 +17,6 @@ type Verdict struct {
 	Allocated map[string][]int64
 	// Preallocated lists the paths of the disks whose whole virtual size a live migration sends.
 	Preallocated []string
+	// MTUs holds the MTUs that an adopted guest gives its taps, by MAC.
+	MTUs map[string]int
 }

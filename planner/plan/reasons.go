@@ -154,6 +154,8 @@ const (
 	CodePausedRuns      = "paused-runs"       // a paused guest runs for an instant
 	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
+	CodeMTU             = "mtu"               // a guest's MTU isn't that of its bridge
+	CodeWindows         = "windows"           // a Windows guest gets no known password, or another's computer name
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodeNoAutostart     = "no-autostart"      // a network or pool of guests won't return after its host's reboot
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable

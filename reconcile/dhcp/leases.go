@@ -5,6 +5,7 @@
 package dhcp
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -56,7 +57,7 @@ func (l *leases) addGuest(in *state.Instance, nics []state.NIC) {
 	})
 	for i, nic := range nics {
 		if n := l.st.Desired.Index.Networks[nic.Network]; n != nil && n.DHCP == l.server {
-			name := spec.ValidGuestName(spec.GuestName(in.Name))
+			name := cmp.Or(in.ComputerName, spec.ValidGuestName(spec.GuestName(in.Name)))
 			l.add(n, lease{mac: nic.MAC, ip: nic.IP, name: name, owner: in.Address, routed: i == routed})
 		}
 	}

@@ -83,6 +83,9 @@ type Found struct {
 	Managers  []Manager   `json:"managers,omitempty"`
 	Obstacles []Obstacle  `json:"obstacles,omitempty"`
 
+	// MTUs holds, by MAC, the MTUs that the domain gives its taps: those of the running guest, or else as defined.
+	MTUs map[string]int `json:"-"`
+
 	// Nova is set if OpenStack Nova made the domain. What its first move rewrites isn't among Obstacles.
 	Nova *NovaServer `json:"nova,omitempty"`
 }

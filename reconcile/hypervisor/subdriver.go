@@ -62,6 +62,8 @@ type NetworkSurvey struct {
 	Devices []string
 	// Links lists the devices with an active libvirt network or a known address.
 	Links []Link
+	// MTUs holds the MTUs of the devices that tell theirs, by name.
+	MTUs map[string]int
 }
 
 // CheckSubdriver is Modular.CheckSubdriver for any host.

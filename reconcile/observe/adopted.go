@@ -170,7 +170,7 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 			seen.Missing = append(seen.Missing, d.Path)
 		}
 	}
-	seen.VLANs = make(map[string]int, len(f.NICs))
+	seen.VLANs, seen.MTUs = make(map[string]int, len(f.NICs)), f.MTUs
 	for _, n := range f.NICs {
 		seen.Models[n.MAC], seen.VLANs[n.MAC] = n.Model, n.VLAN
 	}

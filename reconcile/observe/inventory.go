@@ -44,6 +44,7 @@ func (ob Observer) readInventory(
 			o.LapsingNetworks = append(o.LapsingNetworks, lapse)
 		}
 	}
+	o.MTUs = survey.MTUs
 	for _, link := range survey.Links {
 		o.Links = append(o.Links, planner.Link(link))
 	}

@@ -35,7 +35,10 @@ func (r *Runner) checkVerdict(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to := &portability.Destination{Host: h, Knows: portability.KnownFiles(r.env.Record.State, r.op.To, &r.op)}
+	to := &portability.Destination{
+		Host: h, Knows: portability.KnownFiles(r.env.Record.State, r.op.To, &r.op),
+		Block: r.desired.Index.Hosts[r.op.To], Networks: r.desired.Index.Networks,
+	}
 	obstacles, err := g.ObstaclesAt(ctx, to, r.op.Kind)
 	if len(obstacles) > 0 {
 		return fmt.Errorf("%s %s", r.hostName(r.op.To), portability.Describe(obstacles))

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/internal/windows"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -51,6 +52,9 @@ func (c *Creator) buildInstance(
 	b.UUID = state.InstanceUUID(c.given.ClusterID(), in.Address, b.Incarnation)
 	if r := c.revivals[in.Address]; r != nil {
 		b = c.withIdentity(b, r)
+	}
+	if c.revivals[in.Address] == nil && windows.Configures(c.given, in, b) {
+		b.ComputerName = c.given.State.NewComputerName(b)
 	}
 	b.Domain = state.DomainName(b.UUID, in.Name)
 	// For a guest of a lost fleet, Admit has looked for its UUID. An earlier attempt may have left the name.
@@ -146,6 +150,9 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	}
 	if b.IsVolumeBacked() {
 		d = append(d, "boots from "+string(b.BootVolume()))
+	}
+	if b.ComputerName != "" {
+		d = append(d, "computer name "+b.ComputerName)
 	}
 	for _, drive := range in.CDROMs {
 		if drive.Image != "" {

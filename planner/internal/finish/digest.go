@@ -248,6 +248,9 @@ func (w *hasher) instance(in *state.Instance) {
 	if in.Found != nil {
 		w.text(in.Found.Digest)
 	}
+	if in.ComputerName != "" {
+		w.text("computer " + in.ComputerName)
+	}
 	w.setup(in.Setup)
 	if in.IsVolumeBacked() {
 		w.text(fmt.Sprintf("boot %q", in.BootImage.Properties))

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/internal/windows"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -65,6 +66,9 @@ func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs [
 		fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay",
 			phrase.Duration(inst.Have.TrashRetention), back),
 	}
+	if build.ComputerName != "" && build.ComputerName != inst.Have.ComputerName {
+		j.Change.Details = append(j.Change.Details, "computer name "+build.ComputerName)
+	}
 	j.Op.Build = build
 	return j
 }
@@ -94,8 +98,11 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 		return nil, false
 	}
 	b.UserData = want.UserData.HMAC
-	if !want.Ignores("name") {
-		b.Name = want.Name
+	if !want.Ignores("name") && b.Name != want.Name {
+		b.Name, b.ComputerName = want.Name, ""
+		if windows.Configures(u.given, &want, &b) {
+			b.ComputerName = u.given.State.NewComputerName(&b)
+		}
 	}
 	return &b, true
 }

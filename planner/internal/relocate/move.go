@@ -3,6 +3,7 @@ package relocate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -110,13 +111,26 @@ func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
 	r.beginMove(inst)
 	m := &move{inst: inst, kind: kind, to: r.picker.Choose(q)}
 	if m.to < 0 || m.to == inst.Host.Ordinal {
-		p := r.abortMove(inst, q)
+		p := r.withRefusal(r.abortMove(inst, q), q)
 		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Placement: p,
 			Reason: state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(p)}}
 	}
 	m.placement = r.picker.ExplainChoice(q, m.to)
 	r.future.Put(m.to, r.occupant(inst))
 	return m, nil
+}
+
+// withRefusal names a host that has refused this very guest as the nearest miss, because its reason has the remedy. A
+// placement has no nearest miss of its own if the guest's present host would take it.
+func (r *relocator) withRefusal(p *placement.Placement, q *placement.Request) *placement.Placement {
+	if p.Nearest != nil || len(q.Barred) == 0 {
+		return p
+	}
+	host, with := slices.Min(slices.Collect(maps.Keys(q.Barred))), *p
+	with.Nearest = &placement.Nearest{
+		Host: host, Name: r.given.HostName(host), Filter: "compatibility", Message: "the host " + q.Barred[host],
+	}
+	return &with
 }
 
 // occupant returns the resources that an instance frees on its host if it migrates. Volumes on a dead host stay there.

@@ -97,6 +97,7 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 func (h *host) definitionXML(
 	ctx context.Context, action string, dom golibvirt.Domain, def hypervisor.Definition, exists bool,
 ) (text string, err error) {
+	var before string
 	switch {
 	case !def.Stamp.Adopted:
 		platform, readErr := h.readPlatform(ctx)
@@ -105,15 +106,18 @@ func (h *host) definitionXML(
 		}
 		text, err = domainxml.Encode(def, *platform)
 	case exists:
-		if text, err = h.readDefinition(ctx, dom); err != nil {
+		if before, err = h.readDefinition(ctx, dom); err != nil {
 			return "", h.failRead(action, err)
 		}
-		def.Patched = domainxml.PatchedIn(text, def)
-		text, err = domainxml.Amend(text, def)
+		def.Patched = domainxml.PatchedIn(before, def)
+		text, err = domainxml.Amend(before, def)
 	default:
 		if text, err = amendDocument(def); err == nil {
 			text, err = defineAfterNova(text, def, h.endpoint)
 		}
+	}
+	if err == nil && def.Stamp.Adopted {
+		text, err = h.fitMTUs(ctx, before, text, def.NICs)
 	}
 	if err == nil {
 		text, err = domainxml.Patch(text, def)

@@ -31,7 +31,7 @@ func (h *host) inspectDomain(ctx context.Context, dom golibvirt.Domain) (hypervi
 	if err != nil {
 		return found, err
 	}
-	found.Running = sent.Document
+	found.Running, found.MTUs = sent.Document, sent.MTUs
 	for _, o := range sent.Obstacles {
 		if (o.Prevents == hypervisor.CanMove || o.Prevents == hypervisor.CanMoveLive) &&
 			!slices.Contains(found.Obstacles, o) {

@@ -15,9 +15,11 @@ import (
 // PlugNIC implements hypervisor.Domains.
 func (h *host) PlugNIC(ctx context.Context, id string, nic hypervisor.NIC) error {
 	action := "plug " + nic.MAC + " of domain " + id + " into " + nic.Source
-	iface, err := h.readLiveNIC(ctx, action, id, func(text string) (string, error) {
-		return domainxml.Replug(text, nic)
-	})
+	live, err := h.readLiveXML(ctx, action, id)
+	if err != nil {
+		return err
+	}
+	iface, err := h.replug(ctx, action, live, nic)
 	if err != nil {
 		return err
 	}

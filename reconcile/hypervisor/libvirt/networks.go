@@ -186,12 +186,21 @@ func (h *host) readInterface(
 	var doc struct {
 		Type string     `xml:"type,attr"`
 		IPs  ipElements `xml:"protocol>ip"`
+		MTU  struct {
+			Size int `xml:"size,attr"`
+		} `xml:"mtu"`
 	}
 	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
 		return false, fmt.Errorf("interface %s: %w", iface.Name, err)
 	}
 	if len(doc.IPs) > 0 {
 		survey.Links = append(survey.Links, hypervisor.Link{Device: iface.Name, Addresses: doc.IPs.addresses()})
+	}
+	if doc.MTU.Size > 0 {
+		if survey.MTUs == nil {
+			survey.MTUs = map[string]int{}
+		}
+		survey.MTUs[iface.Name] = doc.MTU.Size
 	}
 	return doc.Type == "bridge", nil
 }

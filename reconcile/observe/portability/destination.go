@@ -6,17 +6,24 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Destination is a host that guests may move to. It lists its domains once, so it serves one plan or operation.
+// Destination is a host that guests may move to. It lists its domains and networks once, so it serves one plan or
+// operation.
 type Destination struct {
 	Host hypervisor.Host
 	// Knows reports whether a file there is novaplan's own matter, which a migration sorts out. It may be nil.
 	Knows func(file string) bool
+	// Block and Networks say where the NICs of recorded guests are plugged in there. They may be nil.
+	Block    *spec.Host
+	Networks map[spec.Address]*spec.Network
+
+	survey atomic.Pointer[hypervisor.NetworkSurvey]
 
 	mu      sync.Mutex
 	domains []hypervisor.Domain
@@ -47,6 +54,17 @@ func (d *Destination) listDomains(ctx context.Context) (_ []hypervisor.Domain, e
 	return d.domains, err
 }
 
+func (d *Destination) surveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
+	if known := d.survey.Load(); known != nil {
+		return *known, nil
+	}
+	survey, err := hypervisor.SurveyNetworks(ctx, d.Host)
+	if err == nil {
+		d.survey.Store(&survey)
+	}
+	return survey, err
+}
+
 // refusals collects obstacles whose Why follows the name of a host.
 type refusals []hypervisor.Obstacle
 
@@ -65,6 +83,11 @@ func (g *Guest) ObstaclesAt(ctx context.Context, to *Destination, way state.Kind
 		g.checkNames, g.checkFiles, g.checkLayers, g.checkDevices, g.checkNetworks,
 	} {
 		if err := check(ctx, to, &all); err != nil {
+			return nil, err
+		}
+	}
+	if way == state.Live {
+		if err := g.checkMTUs(ctx, to, &all); err != nil {
 			return nil, err
 		}
 	}
@@ -152,14 +175,11 @@ func (g *Guest) checkFiles(ctx context.Context, to *Destination, all *refusals) 
 
 // checkNetworks looks for the networks of the interfaces that have no block.
 func (g *Guest) checkNetworks(ctx context.Context, to *Destination, all *refusals) error {
-	survey := sync.OnceValues(func() (hypervisor.NetworkSurvey, error) {
-		return hypervisor.SurveyNetworks(ctx, to.Host)
-	})
 	for _, n := range g.Found.NICs {
 		if n.Source == "" || slices.Contains(g.Plugged, n.MAC) {
 			continue
 		}
-		has, err := survey()
+		has, err := to.surveyNetworks(ctx)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // FileReader is the part of a host by which its files are compared with those of another host.
@@ -34,6 +35,9 @@ type Guest struct {
 	Plugged  []string // the MACs of the NICs whose networks the caller sees to
 	// Restorable are the paths of the disks of a lost guest that a restore makes anew.
 	Restorable []string
+
+	address spec.Address // "" unless it is recorded
+	nics    []state.NIC
 }
 
 // Inspect reads a recorded instance on its host.
@@ -64,6 +68,7 @@ func Lost(in *state.Instance) *Guest {
 
 func recorded(in *state.Instance) *Guest {
 	g := &Guest{Domain: hypervisor.Domain{UUID: in.UUID, Name: in.Domain}, Adopted: in.Found != nil}
+	g.address, g.nics = in.Address, in.NICs
 	g.IsShared = func(file string) bool {
 		return !slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Path == file && in.Travels(d) })
 	}

@@ -192,7 +192,10 @@ func (j *judge) onHost(ctx context.Context, a spec.Address, f func(context.Conte
 	h, err := j.connect(ctx, block)
 	j.mu.Lock()
 	if j.destinations[a] == nil && err == nil {
-		j.destinations[a] = &Destination{Host: h, Knows: KnownFiles(func() state.State { return j.st }, a, nil)}
+		j.destinations[a] = &Destination{
+			Host: h, Knows: KnownFiles(func() state.State { return j.st }, a, nil),
+			Block: block, Networks: j.st.Wanted().Index.Networks,
+		}
 	}
 	to, silent := j.destinations[a], j.silent[a]
 	j.mu.Unlock()
@@ -234,14 +237,15 @@ func (j *judge) inspect(ctx context.Context, op *state.Operation) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.cases[op.Instance] = c
-	j.news = j.news || len(c.verdict.Obstacles)+len(c.verdict.Volumes) > 0
+	j.news = j.news || len(c.verdict.Obstacles)+len(c.verdict.Volumes) > 0 ||
+		op.Kind == state.Cold && len(c.verdict.MTUs) > 0
 }
 
 // Verdict returns the guest's obstacles and sizes in the planner's form.
 func (g *Guest) Verdict() observed.Verdict {
 	v := observed.Verdict{
 		Obstacles: ToRecord(g.Obstacles()), Volumes: map[string]state.Obstacles{}, Barred: map[spec.Address]string{},
-		Allocated: map[string][]int64{},
+		Allocated: map[string][]int64{}, MTUs: g.Found.MTUs,
 	}
 	for _, d := range g.Found.Disks {
 		v.Allocated[d.Path] = d.Allocated

@@ -74,7 +74,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 // rebuiltInstance returns the recorded instance with the fields that a rebuild replaces.
 func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instance {
 	c, b := *op.Recovery.Relocate(recorded), op.Build
-	c.Name, c.UserData = b.Name, b.UserData
+	c.Name, c.ComputerName, c.UserData = b.Name, b.ComputerName, b.UserData
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
 		b.ImageChecksum, b.ImageWritten
 	if op.Kind != state.FromBackup {

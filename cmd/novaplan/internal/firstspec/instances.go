@@ -43,7 +43,7 @@ func (w *writer) writeInstance(g *discover.Guest, address spec.Address) {
 	t, host := &w.instances, w.hostOf(g.Host)
 	ties := slices.Concat(g.Found.Obstacles, w.unsaidSharing(g))
 	// The planner sees to the others without a pin.
-	obstacles := slices.Concat(ties, w.lonelyNetworks(g), w.loosePorts(g), g.Unwelcome)
+	obstacles := slices.Concat(ties, w.lonelyNetworks(g), w.loosePorts(g), w.overlayMTUs(g, address), g.Unwelcome)
 	if g.Domain.Power == hypervisor.PowerSaved {
 		obstacles = append(obstacles, hypervisor.Obstacle{
 			Prevents: hypervisor.CanMove, Why: "its memory is saved on its host", Cure: "resume it",

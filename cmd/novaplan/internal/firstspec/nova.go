@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
+	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
@@ -110,6 +111,28 @@ func (w *writer) loosePorts(g *discover.Guest) (obstacles []hypervisor.Obstacle)
 				Prevents: hypervisor.CanMove, Why: "no network is known for its port of Neutron",
 				Cure: "complete the nic block, or draft it again with a network whose cidr has its address",
 			})
+		}
+	}
+	return obstacles
+}
+
+// overlayMTUs returns an obstacle for each port of Neutron whose MTU suits its network's bridge on no other host.
+func (w *writer) overlayMTUs(g *discover.Guest, address spec.Address) (obstacles []hypervisor.Obstacle) {
+	for _, nic := range g.Found.NICs {
+		n, mtu := w.networkOfPort(g, nic), g.Found.MTUs[nic.MAC]
+		if n == nil || n.MTU == mtu {
+			continue
+		}
+		var refusals []hypervisor.Obstacle
+		for _, h := range w.fleet.Hosts {
+			if source := portability.SourceOf(n, w.hostOf(h)); h != g.Host && !h.Networks.Suits(source, mtu) {
+				o := portability.MTUObstacle(address, mtu, source.Source, h.Networks.MTUOf(source))
+				o.Why = w.hostOf(h).Name + " " + o.Why
+				refusals = append(refusals, o)
+			}
+		}
+		if len(refusals) > 0 && len(refusals) == len(w.fleet.Hosts)-1 {
+			obstacles = append(obstacles, refusals[0])
 		}
 	}
 	return obstacles

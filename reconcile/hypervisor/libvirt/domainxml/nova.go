@@ -79,7 +79,7 @@ func LeaveNova(text, name, uuid string, nics []hypervisor.NIC) (string, error) {
 }
 
 // replugPorts connects the interfaces that nics name. They lose the names of their taps, by which Neutron and Open
-// vSwitch would take hold of them. Models and MTUs stay, because the guest sees them.
+// vSwitch would take hold of them. Models and MTUs stay, because the guest sees them; see FitMTUs.
 func replugPorts(root *xmlpatch.Element, uuid string, nics []hypervisor.NIC) (edits []xmlpatch.Splice, _ error) {
 	byMAC := interfacesByMAC(root)
 	for _, nic := range nics {

@@ -35,6 +35,7 @@ func Describe(text string) (hypervisor.Found, error) {
 		VirtType: decoded.VirtType, Arch: osType.Attr("arch"), Machine: osType.Attr("machine"),
 		CPU: describeCPU(root.Child("cpu")), VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB,
 		Disks: describeDisks(root), NICs: describeNICs(root), TPM: decoded.TPM.Version,
+		MTUs:     domainxml.MTUs(root),
 		Managers: findManagers(root), Obstacles: findObstacles(root), Nova: describeNova(root),
 	}, nil
 }
