@@ -14,6 +14,9 @@ const (
 // Ignition is a drive without a file system. It holds the user data alone, which QEMU also offers through fw_cfg.
 const Ignition ConfigDriveType = "ignition"
 
+// NoConfigDrive gives the guest no drive at all, so that its system keeps the settings that it has.
+const NoConfigDrive ConfigDriveType = "none"
+
 // ConfigDriveFormat is the file system of a config drive, as Nova calls it.
 type ConfigDriveFormat string
 

@@ -81,6 +81,8 @@ type GuestSystem struct {
 // What needs no choice stays unset.
 func (d ConfigDrive) For(s GuestSystem) ConfigDrive {
 	switch {
+	case d.Type == NoConfigDrive:
+		return d
 	case d.Type != "":
 	case s.Provisioner == ForIgnition && s.Platform != PlatformOpenStack && d.Format == "":
 		d.Type = Ignition

@@ -79,6 +79,8 @@ type Instance struct {
 	// Properties are image properties that take precedence over those of Image.
 	Properties map[string]string `json:"properties,omitempty"`
 	XMLPatch   []XMLEdit         `json:"xml_patch,omitempty"` // made in order, whenever the domain is defined
+	// SMBIOSUUID is what the guest reads as its machine's UUID, in lower case; "" is the instance's own.
+	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
 
 	UserData    Secret            `json:"user_data,omitzero"`
 	Metadata    map[string]string `json:"metadata,omitempty"`
@@ -118,6 +120,7 @@ type NIC struct {
 	FixedIP string  `json:"fixed_ip,omitempty"`
 	MAC     string  `json:"mac,omitempty"`
 	Model   string  `json:"model,omitempty"` // "" is virtio
+	Slot    int     `json:"slot,omitempty"`  // the number of its PCI Express slot, as the guest sees it; 0 is none
 
 	FixedIPv6 string   `json:"fixed_ipv6,omitempty"` // in the network's IPv6CIDR
 	ExtraIPs  []string `json:"extra_ips,omitempty"`  // further addresses, in either subnet

@@ -32,6 +32,8 @@ type Attach struct {
 	Boot bool `json:"boot,omitempty"`
 	// ReadOnly keeps the guest from writing to the volume.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// DiskBus is "scsi", "sata" or "ide", or "" for virtio. A boot volume has none, and follows hw_disk_bus.
+	DiskBus string `json:"disk_bus,omitempty"`
 }
 
 // Attaches reports whether the instance has an attach block for the volume.
@@ -46,7 +48,17 @@ func (in *Instance) Attaches(volume Address) bool {
 
 // AttachesReadOnly reports whether the instance has an attach block with ReadOnly for the volume.
 func (in *Instance) AttachesReadOnly(volume Address) bool {
-	return slices.Contains(in.Attach, Attach{Volume: volume, ReadOnly: true})
+	return slices.ContainsFunc(in.Attach, func(a Attach) bool { return a.Volume == volume && a.ReadOnly })
+}
+
+// DiskBusOf returns the DiskBus of the instance's attach block for the volume, or "".
+func (in *Instance) DiskBusOf(volume Address) string {
+	for i := range in.Attach {
+		if in.Attach[i].Volume == volume {
+			return in.Attach[i].DiskBus
+		}
+	}
+	return ""
 }
 
 // BootVolume returns the volume that the instance boots from, or "" if it has a root disk.

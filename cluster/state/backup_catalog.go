@@ -145,6 +145,10 @@ type BackupGuest struct {
 	SecurityGroups []spec.Address `json:"security_groups,omitempty"`
 	Open           bool           `json:"open,omitempty"`
 	RestoredIn     string         `json:"restored_in,omitempty"`
+	// These are what its block asked for, and need LevelDrift. Buses has Attached.Bus by the volumes' serial numbers.
+	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
+	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
+	Buses         map[string]string `json:"buses,omitempty"`
 }
 
 // BackupJob holds the parameters of an operation on backups.

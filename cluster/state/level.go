@@ -65,7 +65,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if s.Instances[i].ConfigDrive.Type == spec.Ignition || s.Instances[i].Update.Reverts() {
 			level = max(level, LevelRealSize)
 		}
-		if !s.Instances[i].AdminPass.IsZero() {
+		if !s.Instances[i].AdminPass.IsZero() || s.Instances[i].KeepsForeignHardware() {
 			level = max(level, LevelDrift)
 		}
 		if len(s.Instances[i].Attach) > maxOlderVolumes {
@@ -85,7 +85,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
-		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() {
+		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() || len(ops[i].Buses) > 0 {
 			level = max(level, LevelDrift)
 		}
 		if ops[i].Recovery != nil {

@@ -156,6 +156,8 @@ type Operation struct {
 	Volume *Volume `json:"volume,omitempty"`
 	// ReadOnly is set if an Attach keeps the guest from writing to the volume. It needs LevelTeams.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// Buses has the Attached.Bus that an Attach or a Redefine gives to volumes, by their UUIDs. It needs LevelDrift.
+	Buses map[string]string `json:"buses,omitempty"`
 	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
 	Trash string `json:"trash,omitempty"`
 	// Swaps, if set, are all the disks that such a revert brings back instead. They need LevelIdentity.

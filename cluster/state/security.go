@@ -14,7 +14,7 @@ type Security struct {
 // Guards reports whether the instance's traffic filter applies to a NIC.
 func (in *Instance) Guards(n NIC) bool { return in.Security != nil && !n.Open }
 
-// Secured returns a copy of the instance with the traffic filter and NIC models of other.
+// Secured returns a copy of the instance with the traffic filter, NIC models and NIC slots of other.
 func (in *Instance) Secured(other *Instance) *Instance {
 	next := *in
 	next.Security, next.NICs = other.Security, append([]NIC(nil), in.NICs...)
@@ -22,7 +22,7 @@ func (in *Instance) Secured(other *Instance) *Instance {
 		for _, n := range other.NICs {
 			if n.MAC == next.NICs[i].MAC {
 				next.NICs[i].Open, next.NICs[i].Allowed, next.NICs[i].Model = n.Open, n.Allowed, n.Model
-				next.NICs[i].Strict, next.NICs[i].Allow = n.Strict, n.Allow
+				next.NICs[i].Strict, next.NICs[i].Allow, next.NICs[i].Slot = n.Strict, n.Allow, n.Slot
 			}
 		}
 	}
@@ -38,7 +38,8 @@ func (t *transition) beginSecurity(op *Operation) {
 	}
 	in := old.Secured(op.Build)
 	for i := range in.NICs {
-		if t.Level < LevelContent { // as older members record it
+		in.NICs[i].Slot = old.NICs[i].Slot // A slot that the host refuses must not keep the guest from starting.
+		if t.Level < LevelContent {        // as older members record it
 			in.NICs[i].Model = old.NICs[i].Model
 		}
 	}

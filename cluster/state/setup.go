@@ -19,6 +19,8 @@ type Setup struct {
 	Tuning     spec.Tuning       `json:"tuning,omitzero"` // likewise
 	// Security comes from its flavor and properties, but a TPM stays when they stop asking. It needs LevelTeams.
 	Security spec.BootSecurity `json:"security,omitzero"`
+	// SMBIOSUUID is that of its block. It needs LevelDrift.
+	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
 }
 
 // Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
@@ -59,7 +61,7 @@ func (s *Setup) Equal(other *Setup) bool {
 	a, b := s.OrNone(), other.OrNone()
 	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
 		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO &&
-		a.Tuning == b.Tuning && a.Security == b.Security
+		a.Tuning == b.Tuning && a.Security == b.Security && a.SMBIOSUUID == b.SMBIOSUUID
 }
 
 // WithSetup returns a copy of the instance that has s as its setup.

@@ -382,6 +382,8 @@ type NIC struct {
 	// SegmentationID is that of its network. The NIC holds the VLAN even without the block, as after a takeover. It
 	// needs LevelTeams.
 	SegmentationID int `json:"segmentation_id,omitempty"`
+	// Slot is that of its block. It needs LevelDrift.
+	Slot int `json:"slot,omitempty"`
 }
 
 // Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until

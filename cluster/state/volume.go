@@ -45,11 +45,12 @@ type Attached struct {
 	Boot           bool          `json:"boot,omitempty"`        // it takes the place of the root disk; needs LevelTeams
 	ReadOnly       bool          `json:"read_only,omitempty"`   // needs LevelTeams
 	RestoredIn     string        `json:"restored_in,omitempty"` // see Instance.RestoredIn
+	Bus            string        `json:"bus,omitempty"`         // see spec.Attach.DiskBus; needs LevelDrift
 }
 
 // Block returns the attach block that asks for the attachment.
 func (a Attached) Block() spec.Attach {
-	return spec.Attach{Volume: a.Address, Boot: a.Boot, ReadOnly: a.ReadOnly}
+	return spec.Attach{Volume: a.Address, Boot: a.Boot, ReadOnly: a.ReadOnly, DiskBus: a.Bus}
 }
 
 // firstSlot is the first slot for the volumes of a guest without new hardware. Lower slots are reserved for its own
@@ -105,8 +106,20 @@ func (v *Volume) DiskFor(others []Disk) Disk {
 // AttachedDisk returns the disk that an Attach of a volume adds to others.
 func (o *Operation) AttachedDisk(v *Volume, others []Disk) Disk {
 	d := v.DiskFor(others)
-	d.Volume.ReadOnly = o.ReadOnly
+	d.Volume.ReadOnly, d.Volume.Bus = o.ReadOnly, o.Buses[v.UUID]
 	return d
+}
+
+// WithBuses returns a copy of the instance whose volumes are on the buses of Operation.Buses.
+func (in *Instance) WithBuses(buses map[string]string) *Instance {
+	next := *in
+	next.Disks = slices.Clone(in.Disks)
+	for i := range next.Disks {
+		if bus, ok := buses[next.Disks[i].Volume.UUID]; ok {
+			next.Disks[i].Volume.Bus = bus
+		}
+	}
+	return &next
 }
 
 // HasReadOnly reports whether a volume is attached to the instance read-only.

@@ -63,6 +63,10 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 				attach = "attach {\nvolume = " + hcltext.Reference(volume) + "\nboot = true\n}\n"
 				continue
 			}
+			if bus := g.DiskBuses[d.Serial]; bus != "" {
+				attach += "attach {\nvolume = " + hcltext.Reference(volume) + "\ndisk_bus = " + hcltext.Quote(bus) + "\n}\n"
+				continue
+			}
 			attach += "attach { volume = " + hcltext.Reference(volume) + " }\n"
 		}
 	}
@@ -74,13 +78,28 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
-	instance += at.securityLines(b) + propertiesLiteral(g.Properties) + at.nics(g.NICs) + attach
+	instance += at.securityLines(b) + propertiesLiteral(g.Properties) + at.identityLines(b) + at.nics(g.NICs) + attach
 	if at.Address != spec.Address(b.Instance).Local() {
 		instance += noBackups
 	}
 	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
 		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes,
 		hcltext.Quote(label), instance), nil
+}
+
+// identityLines keep what the guest knows itself by. Only the original gets its SMBIOS UUID back.
+func (at restoreTarget) identityLines(b wire.Backup) (text string) {
+	if id := b.Guest.SMBIOSUUID; id != "" {
+		text = "smbios_uuid = " + hcltext.Quote(id) + "\n"
+		if at.Address != spec.Address(b.Instance).Local() ||
+			slices.ContainsFunc(at.Spec.Instances, func(in spec.Instance) bool { return in.SMBIOSUUID == id }) {
+			text = "# It is a copy, with a UUID of its own. If it replaces the original, write: " + text
+		}
+	}
+	if b.Guest.NoConfigDrive {
+		text += "config_drive { type = " + hcltext.Quote(string(spec.NoConfigDrive)) + " }\n"
+	}
+	return text
 }
 
 // poolLine returns the attribute that puts a declared disk into its pool, or "" if none is needed.
@@ -144,6 +163,9 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 		}
 		if n.Model != "" {
 			text.WriteString("model = " + hcltext.Quote(n.Model) + "\n")
+		}
+		if n.Slot != 0 {
+			fmt.Fprintf(&text, "slot = %d\n", n.Slot)
 		}
 		if n.VLAN != 0 && at.Network == "" && network == spec.Address(n.Network) {
 			fmt.Fprintf(&text, "vlan = %d\n", n.VLAN)

@@ -39,6 +39,7 @@ var table = []row{
 	{"properties", 8, Planned | Hardware, keepByName,
 		textMap(func(b *block) *map[string]string { return &b.Properties })},
 	{"xml_patch", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.XMLEdit { return &b.XMLPatch })},
+	{"smbios_uuid", 13, Planned | Hardware, keepByName, value(func(b *block) *string { return &b.SMBIOSUUID })},
 
 	{"user_data", 1, FirstBoot, checkByName, compared(func(b *block) *spec.Secret { return &b.UserData }, sameSecret)},
 	{"metadata", 1, FirstBoot, checkByName, metadata()},
@@ -92,7 +93,7 @@ func sameDrive(a, b spec.ConfigDrive) bool { return a.Explicit() == b.Explicit()
 // sameNICs compares NICs as a guest sees them, without their traffic filters.
 func sameNICs(a, b []spec.NIC) bool {
 	return slices.EqualFunc(a, b, func(a, b spec.NIC) bool {
-		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN &&
+		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN && a.Slot == b.Slot &&
 			slices.Equal(a.FixedIPs(), b.FixedIPs())
 	})
 }

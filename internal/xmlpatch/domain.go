@@ -124,7 +124,7 @@ func isWithin(inner, outer string) bool { return strings.HasPrefix(inner+"/", ou
 func Written(element string) []string {
 	return strings.Fields(map[string]string{
 		"/domain": "name uuid metadata maxMemory memory vcpu sysinfo os features cpu clock on_poweroff on_reboot " +
-			"on_crash devices",
+			"on_crash devices qemu:commandline",
 		"/domain/os":       "type firmware loader nvram bootmenu",
 		"/domain/features": "acpi apic hyperv",
 		"/domain/devices": "disk interface serial console channel input graphics video memballoon rng controller " +

@@ -15,6 +15,9 @@ const CapabilityUnsupported = "unsupported_properties"
 // UEFI is the entry of Hardware for a guest that boots by UEFI.
 const UEFI = "hw_firmware_type=uefi"
 
+// NICSlot is the entry of Hardware for a guest that has a NIC with a slot.
+const NICSlot = "nic.slot"
+
 // Hardware lists the devices and firmware that a guest asks for, in the form of CapabilityUnsupported. It is empty for
 // a guest that takes the defaults.
 type Hardware string
@@ -41,6 +44,9 @@ func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
 		if model := cmp.Or(nics[i].Model, properties["hw_vif_model"]); model != "virtio" {
 			add("hw_vif_model", model)
 		}
+		if nics[i].Slot != 0 {
+			entries = append(entries, NICSlot)
+		}
 	}
 	return Hardware(strings.Join(entries, ",")).WithTraits(properties)
 }
@@ -48,7 +54,15 @@ func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
 // WantedHardware returns the hardware and traits that a block asks for, with its flavor and its image's properties.
 func WantedHardware(in *spec.Instance, f *spec.Flavor, inherited map[string]string, nics []spec.NIC) Hardware {
 	security, _ := in.BootSecurity(f, inherited) // A plan reports the error.
-	return HardwareOf(security.Over(spec.MergeProperties(inherited, in.Properties)), nics).WithTraits(f.Extras())
+	properties := security.Over(spec.MergeProperties(inherited, in.Properties))
+	wanted := HardwareOf(properties, nics).WithTraits(f.Extras())
+	for _, at := range in.Attach {
+		if at.DiskBus != "" {
+			wanted += "," + HardwareOf(
+				map[string]string{"hw_disk_bus": at.DiskBus, "hw_scsi_model": properties["hw_scsi_model"]}, nil)
+		}
+	}
+	return wanted
 }
 
 // WithSecurity returns the hardware with a TPM and Secure Boot, as far as they are set.

@@ -56,7 +56,10 @@ func (h *Host) LacksSPICE() bool { return h.Capabilities[spec.CapabilitySPICE] =
 
 // MissingHardware describes a device or firmware that the host is known to lack or an unmet trait, or returns "".
 func (h *Host) MissingHardware(wanted compat.Hardware) string {
-	if missing := wanted.Missing(h.Arch, h.Capabilities[compat.CapabilityUnsupported]); missing != "" {
+	switch missing := wanted.Missing(h.Arch, h.Capabilities[compat.CapabilityUnsupported]); {
+	case missing == compat.NICSlot:
+		return "needs libvirt 8.2 and QEMU 6.1 for the slot of a NIC"
+	case missing != "":
 		return "needs " + missing + ", which the host's QEMU doesn't offer"
 	}
 	if wanted == "" {

@@ -223,6 +223,8 @@ type Definition struct {
 	// Renames are the disks of an adopted guest that get another file, and DropMACs the NICs that it loses.
 	Renames  []DiskRename `json:",omitempty"`
 	DropMACs []string     `json:",omitempty"`
+	// SMBIOSUUID is what the guest reads as its machine's UUID in place of UUID, unless it is "".
+	SMBIOSUUID string `json:",omitempty"`
 	// Pinning doesn't apply to an adopted guest.
 	Pinning Pinning `json:",omitzero"`
 	// NewHardware selects the defaults of state.HardwareRoomy. Older guests keep the machine that they were made with.
@@ -261,6 +263,8 @@ type Disk struct {
 	// Serial is the serial number by which the guest finds it.
 	Slot   int    `json:"slot,omitempty"`
 	Serial string `json:"serial,omitempty"`
+	// Bus is "scsi", "sata" or "ide" for a volume that isn't on virtio. Such a volume can't be hot-plugged.
+	Bus string `json:"bus,omitempty"`
 	// Boot gives a volume the bus, device name and boot order that a root disk would have in its place.
 	Boot   bool     `json:"boot,omitempty"`
 	Limits IOLimits `json:"limits,omitzero"`
@@ -297,6 +301,7 @@ type NIC struct {
 	Filter *Filter     `json:"filter,omitempty"` // nil lets all traffic pass
 	Mode   string      `json:"mode,omitempty"`   // of a macvtap
 	VLAN   int         `json:"vlan,omitempty"`   // 0 is untagged
+	Slot   int         `json:"slot,omitempty"`   // see spec.NIC; a running domain has only the slots that it was started with
 
 	// GuestMulticast makes a macvtap pass the multicast groups that the guest joins.
 	GuestMulticast bool `json:"guest_multicast,omitempty"`

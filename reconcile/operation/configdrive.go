@@ -22,7 +22,7 @@ func (r *Runner) newDriveKind() spec.ConfigDrive {
 	if want == nil {
 		return spec.ConfigDrive{}
 	}
-	if !r.inst.HasNewHardware() {
+	if !r.inst.HasNewHardware() || want.ConfigDrive.Type == spec.NoConfigDrive {
 		return want.ConfigDrive
 	}
 	system := spec.GuestSystem{
@@ -68,6 +68,9 @@ func (r *Runner) kindOf(drive state.Disk) spec.ConfigDrive {
 
 // driveContent returns the content of a config drive for the instance on a host, or nil if it has none.
 func (r *Runner) driveContent(kind spec.ConfigDrive, host spec.Address) (*io.SectionReader, error) {
+	if kind.Type == spec.NoConfigDrive {
+		return nil, nil
+	}
 	server := disk.Server{Zone: compat.DefaultZone, ProjectID: state.ProjectID(r.cluster, r.inst.Address.Tenant())}
 	if h := r.desired.Index.Hosts[host]; h != nil && r.desired.Index.Zones[h.Zone] != nil {
 		server.Zone = r.desired.Index.Zones[h.Zone].Name

@@ -157,7 +157,11 @@ func createDisks(ctx context.Context, r *Runner) error {
 }
 
 func createConfigDrive(ctx context.Context, r *Runner) error {
-	content, err := r.driveContent(r.newDriveKind(), r.inst.Host)
+	kind := r.newDriveKind()
+	if kind.Type == spec.NoConfigDrive {
+		r.noteFirstBoot()
+	}
+	content, err := r.driveContent(kind, r.inst.Host)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}

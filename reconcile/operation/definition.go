@@ -91,7 +91,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		Renames: append(r.restoredFiles(inst), r.formerFiles(inst)...), DropMACs: r.droppedMACs(inst),
 		NewHardware: inst.HasNewHardware(), PCI: r.knownPCI(inst),
 		AnySockets: topology.Threads > 0 && spec.LeavesSockets(properties, flavor),
-		CPUChoice:  inst.CPUChoice(flavor),
+		CPUChoice:  inst.CPUChoice(flavor), SMBIOSUUID: inst.Setup.OrNone().SMBIOSUUID,
 	}, nil
 }
 
@@ -167,7 +167,7 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 			disks = append(disks, hypervisor.Disk{
 				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached, LaidOut: inst.HasNewHardware(),
-				Boot: d.Volume.Boot, ReadOnly: d.Volume.ReadOnly, Limits: limitsOf(inst, d),
+				Boot: d.Volume.Boot, ReadOnly: d.Volume.ReadOnly, Limits: limitsOf(inst, d), Bus: d.Volume.Bus,
 			})
 			continue
 		}
@@ -226,7 +226,7 @@ func NICsOf(desired *state.Desired, inst *state.Instance, host spec.Address) ([]
 		}
 		nics = append(nics, hypervisor.NIC{
 			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
-			Mode: network.Mode(), VLAN: n.Tag(), GuestMulticast: network.NeedsGuestMulticast(),
+			Mode: network.Mode(), VLAN: n.Tag(), GuestMulticast: network.NeedsGuestMulticast(), Slot: n.Slot,
 		})
 	}
 	return nics, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // describeGuest returns what a copy of the instance's disks must remember to become an instance again.
@@ -22,8 +23,25 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 	if r.env.Record.State().Level >= state.LevelRealSize {
 		g.PCI = r.knownPCI(r.inst).OfNICs()
 	}
+	want := r.desired.Index.Instances[r.inst.Address]
+	g.NoConfigDrive = want != nil && want.ConfigDrive.Type == spec.NoConfigDrive
+	g.SMBIOSUUID, g.Buses = r.inst.Setup.OrNone().SMBIOSUUID, busesBySerial(r.inst)
 	g.Properties, err = r.hardwareProperties(ctx)
 	return g, err
+}
+
+// busesBySerial returns state.BackupGuest.Buses, which is nil if all volumes are on virtio.
+func busesBySerial(inst *state.Instance) (buses map[string]string) {
+	for _, d := range inst.Disks {
+		if d.Volume.Bus == "" {
+			continue
+		}
+		if buses == nil {
+			buses = map[string]string{}
+		}
+		buses[d.Volume.Serial] = d.Volume.Bus
+	}
+	return buses
 }
 
 // noteGuest completes the snapshot of an instance with describeGuest.

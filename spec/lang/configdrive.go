@@ -7,9 +7,9 @@ import (
 )
 
 var configDriveTable = newBodyTable("config_drive block",
-	enumField("type", []spec.ConfigDriveType{spec.NoCloud, spec.ConfigDrive2, spec.Ignition}, nil,
+	enumField("type", []spec.ConfigDriveType{spec.NoCloud, spec.ConfigDrive2, spec.Ignition, spec.NoConfigDrive}, nil,
 		func(d *spec.ConfigDrive) *spec.ConfigDriveType { return &d.Type }).
-		withDefaultDoc(`"nocloud"`).withDoc("layout: cloud-init's NoCloud, OpenStack's, or Ignition's JSON in fw_cfg; "+
+		withDefaultDoc(`"nocloud"`).withDoc("layout: cloud-init's NoCloud, OpenStack's, Ignition's JSON in fw_cfg, or no drive; "+
 		"[other systems](../guests/systems.md#which-config-drive-a-system-gets) have other defaults"),
 	enumField("format", []spec.ConfigDriveFormat{spec.VFAT, spec.ISO9660}, nil,
 		func(d *spec.ConfigDrive) *spec.ConfigDriveFormat { return &d.Format }).
@@ -21,6 +21,10 @@ func (c *checker) checkConfigDrive(i *spec.Instance, image *spec.Image) {
 	written, at := i.ConfigDrive, c.blockRange("config_drive", 0)
 	text, _ := i.UserData.Plain()
 	if written == (spec.ConfigDrive{}) && text == "" {
+		return
+	}
+	if written.Type == spec.NoConfigDrive {
+		c.checkWithoutDrive(i)
 		return
 	}
 	system := spec.GuestSystem{Windows: i.IsWindows(image), Provisioner: spec.ProvisionerOf(text)}
@@ -49,6 +53,36 @@ func (c *checker) checkConfigDrive(i *spec.Instance, image *spec.Image) {
 	case drive.Type == spec.Ignition && (i.Keypair != "" || len(i.ShownMetadata()) > 0):
 		c.ev.warnOnce(at, "The guest gets only its user_data", "fw_cfg has no place for a keypair or metadata. Put "+
 			"keys into passwd.users of Ignition's JSON, or use the system's image for OpenStack.")
+	}
+}
+
+// checkWithoutDrive reports what only a config drive could tell a guest that has none.
+func (c *checker) checkWithoutDrive(i *spec.Instance) {
+	if i.ConfigDrive.Format != "" {
+		c.ev.errorOnce(c.blockRange("config_drive", 0), "Invalid config_drive",
+			`With type = "none" there is no drive, and so no file system. Remove format.`)
+	}
+	for _, one := range []struct {
+		name  string
+		isSet bool
+	}{
+		{"keypair", i.Keypair != ""}, {"user_data", !i.UserData.IsZero()},
+		{"metadata", len(i.Metadata) > 0 || !i.AdminPass.IsZero()},
+	} {
+		if one.isSet {
+			c.warn(one.name, "The guest doesn't get its "+one.name,
+				`%s reaches a guest through its config drive, whose type is "none". Remove one of the two.`, one.name)
+		}
+	}
+	for n := range i.NICs {
+		nic := &i.NICs[n]
+		network := lookupElement[spec.Network](c.ev, nic.Network)
+		if network != nil && network.CIDR != "" && network.DHCP == "" && nic.FixedIP == "" {
+			c.ev.warnOnce(c.nicRange(i, nic, "network"), "The guest isn't told its address", fmt.Sprintf(
+				"%s gets an address from the cidr of %s, and its port security drops what comes from any other. Without "+
+					"a config drive, nothing tells it that address. Write the one that its system uses as fixed_ip.",
+				i.Address, network.Address))
+		}
 	}
 }
 

@@ -173,6 +173,7 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkAdoptions(s)
 	if ev.replay == nil { // A replay has no warnings, and this one takes quadratic time.
 		ev.warnSharedAddresses(s)
+		ev.warnSharedSMBIOSUUIDs(s)
 	}
 	all := ev.withCatalog(s)
 	ev.checkPools(all)

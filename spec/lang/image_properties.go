@@ -96,14 +96,14 @@ var imageProperties = map[string]propertyRule{
 	"hw_cpu_cores":   {number: true, doc: "cores per socket"},
 	"hw_cpu_sockets": {number: true, doc: "number of CPU sockets"},
 	"hw_cpu_threads": {number: true, doc: "threads per core"},
-	"hw_disk_bus": {oneOf: []string{"virtio", "scsi", "sata", "ide", "usb"},
-		doc: "bus of the instance's own disks; volumes always use virtio"},
+	"hw_disk_bus": {oneOf: controllerValues(func(c spec.Controller) string { return c.Bus }),
+		doc: "bus of the instance's own disks and its boot volume; other volumes have `disk_bus`"},
 	"hw_firmware_type": {oneOf: []string{"bios", "uefi"}, doc: "boot firmware"},
 	"hw_input_bus": {oneOf: []string{"usb", "virtio"},
 		doc: "bus of the tablet pointer"},
 	"hw_machine_type": {problem: machineTypeProblem,
 		doc: "QEMU machine type, instead of the host's default: `q35`, `pc`, or a version of either"},
-	"hw_scsi_model": {oneOf: []string{"virtio-scsi", "lsilogic", "lsisas1068", "lsisas1078", "vmpvscsi"},
+	"hw_scsi_model": {oneOf: controllerValues(func(c spec.Controller) string { return c.Model }),
 		doc: "SCSI controller; virtio-scsi by default"},
 	"hw_time_hpet":              {oneOf: boolValues, doc: "whether the guest has an HPET timer"},
 	"hw_vif_model":              {oneOf: nicModels, doc: "model of network cards, unless a `nic` block sets one"},
@@ -170,8 +170,7 @@ func propertyConflicts(p map[string]string) []string {
 	is := func(name, value string) bool { return strings.EqualFold(p[name], value) }
 	var problems []string
 	machine := p["hw_machine_type"]
-	old := machine == "pc" || machine == "ubuntu" ||
-		strings.HasPrefix(machine, "pc-") && !strings.HasPrefix(machine, "pc-q35-")
+	old := isOlderPC(machine)
 	arm := is("hw_architecture", "aarch64") || is("hw_architecture", "arm64") // ARM always uses UEFI.
 	if is("os_secure_boot", "required") {
 		switch {

@@ -106,7 +106,9 @@ func (c *checker) checkInstallation(i *spec.Instance) {
 		c.fail("rescue_image", "Invalid value for rescue_image", "%s is an ISO, not a disk. To boot it, write "+
 			"boot_order = [\"cdrom\", \"disk\"] and: cdrom { image = %[1]s }", i.RescueImage.Local())
 	}
-	c.checkConfigDrive(i, c.bootImage(i))
+	boots := c.bootImage(i)
+	c.checkConfigDrive(i, boots)
+	c.checkDevices(i, boots)
 	if !i.IsBlank() && !i.HasSetup() {
 		return
 	}

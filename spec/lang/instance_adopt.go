@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
@@ -22,16 +23,24 @@ var adoptBlock = nestBlock(
 
 var uuidParts = regexp.MustCompile(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
 
-// checkUUID accepts the spellings that libvirt and Windows use, and keeps the one that libvirt prints.
-func checkUUID(a *arg, adopt *spec.Adopt) {
-	parts := uuidParts.FindStringSubmatch(strings.ToLower(strings.TrimSpace(adopt.UUID)))
+// parseUUID accepts the spellings that libvirt and Windows use, and returns the one that libvirt prints.
+func parseUUID(text string) (string, bool) {
+	parts := uuidParts.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if parts == nil {
+		return "", false
+	}
+	return strings.Join(parts[1:], "-"), true
+}
+
+func checkUUID(a *arg, adopt *spec.Adopt) {
+	id, ok := parseUUID(adopt.UUID)
+	if !ok {
 		a.invalid("%q isn't a UUID. Without this block, `novaplan adopt -all -dry-run` prints each guest's block "+
 			"with its UUID.",
 			adopt.UUID)
 		return
 	}
-	adopt.UUID = strings.Join(parts[1:], "-")
+	adopt.UUID = id
 }
 
 // checkAdopted refuses attributes that can't apply to an adopted guest, and sets defaults that leave it unchanged.
@@ -49,6 +58,11 @@ func (c *checker) checkAdopted(i *spec.Instance) {
 		{i.Keypair != "", "keypair", "a keypair", noDrive},
 		{c.block.content.attr(c.block.kind.schema(), "user_data") != nil, "user_data", "user_data", noDrive},
 		{i.ConfigDrive != spec.ConfigDrive{}, "", "a config_drive block", noDrive},
+		{i.SMBIOSUUID != "", "smbios_uuid", "an smbios_uuid", "it keeps the one that its domain has"},
+		{slices.ContainsFunc(i.NICs, func(n spec.NIC) bool { return n.Slot != 0 }), "", "a slot in a nic block",
+			"its cards stay where its domain has them"},
+		{slices.ContainsFunc(i.Attach, func(a spec.Attach) bool { return a.DiskBus != "" }), "", "a disk_bus",
+			"its volumes are on virtio"},
 		{i.Display != "", "display", "a display", "it keeps those that its domain has"},
 		{i.RescueImage != "", "rescue_image", "a rescue_image", "boot it from a CD-ROM with virsh instead"},
 		{i.State == spec.Rescued, "state", `state = "rescued"`, "boot it from a CD-ROM with virsh instead"},

@@ -46,7 +46,7 @@ var nicTable = newBodyTable("nic block",
 					n.Model, joinOr(nicModels), suggestWord(n.Model, nicModels))
 			}
 		}),
-	portSecurityField, allowedAddressesField,
+	nicSlotField, portSecurityField, allowedAddressesField,
 	allowField,
 )
 
@@ -134,7 +134,7 @@ var instanceTable = (&table[spec.Instance]{
 			func(i *spec.Instance) *spec.Display { return &i.Display }).
 			withDefaultDoc(`"spice" if the image's hw_video_model is qxl, else "vnc"`).
 			withDoc("serves the screen by VNC only, or by SPICE as well; applies from the next start"),
-		bootOrderField, propertiesField,
+		bootOrderField, propertiesField, smbiosUUIDField,
 		newField("security_groups", "list of references to security_groups", setSecurityGroups).
 			withDefaultDoc("everything passes").withDoc("groups that filter the instance's traffic"),
 		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).

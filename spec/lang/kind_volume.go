@@ -66,6 +66,7 @@ var attachTable = newBodyTable("attach block",
 		withDefaultDoc("false").withDoc("the guest boots from it, and has neither `image` nor a root disk"),
 	boolField("read_only", func(a *spec.Attach) *bool { return &a.ReadOnly }).
 		withDefaultDoc("false").withDoc("the guest can't write to it; only in a shared pool"),
+	diskBusField,
 )
 
 func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
@@ -76,6 +77,12 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 		a.ev.errorOnce(a.rng, "Duplicate attach", fmt.Sprintf("%s is attached twice.", at.Volume))
 	case at.Boot && at.ReadOnly:
 		a.ev.errorOnce(a.rng, "Read-only boot volume", "A guest writes to its boot volume. Remove boot or read_only.")
+	case at.Boot && at.DiskBus != "":
+		a.ev.errorOnce(a.rng, "Bus of a boot volume",
+			"A boot volume is on the bus that hw_disk_bus names in the instance's properties. Remove disk_bus.")
+	case at.ReadOnly && (at.DiskBus == "sata" || at.DiskBus == "ide"):
+		a.ev.errorOnce(a.rng, "Read-only volume on "+at.DiskBus,
+			`SATA and IDE have no read-only disks. Write disk_bus = "scsi", or remove read_only.`)
 	case at.Boot && i.BootVolume() != "":
 		a.ev.errorOnce(a.rng, "Two boot volumes", fmt.Sprintf(
 			"The instance boots from %s already. Remove boot from one of the blocks.", i.BootVolume().Local()))
@@ -83,6 +90,9 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 		a.ev.errorOnce(a.rng, "Too many volumes", fmt.Sprintf(
 			"An instance can have %d volumes, apart from a boot volume. Attach this one to another.", spec.MaxVolumes))
 	default:
+		if at.DiskBus == "virtio" {
+			at.DiskBus = ""
+		}
 		i.Attach = append(i.Attach, at)
 		return
 	}

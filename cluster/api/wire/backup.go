@@ -52,6 +52,10 @@ type BackupGuest struct {
 
 	SecurityGroups []string `json:"security_groups,omitempty" doc:"unknown if neither this nor open is set"`
 	Open           bool     `json:"open,omitempty" doc:"it had no security group"`
+
+	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
+	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
+	DiskBuses     map[string]string `json:"disk_buses,omitempty" doc:"of the volumes that have a disk_bus, by serial"`
 }
 
 // BackupNIC is a network interface of the instance of a backup.
@@ -62,6 +66,7 @@ type BackupNIC struct {
 	IP      string `json:"ip,omitempty"`
 	Model   string `json:"model,omitempty"`
 	VLAN    int    `json:"vlan,omitempty"`
+	Slot    int    `json:"slot,omitempty"`
 }
 
 // Backups is the response to GET /v1/backups.

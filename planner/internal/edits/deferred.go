@@ -140,7 +140,8 @@ func (r *review) predictFromEdits(
 				}
 			}
 			action = plan.ActUpdate
-		case "host", "zone", "group", "security_groups", "cdrom", "boot_order", "properties", "xml_patch":
+		case "host", "zone", "group", "security_groups", "cdrom", "boot_order", "properties", "xml_patch",
+			"smbios_uuid":
 			action = plan.ActUpdate
 		}
 	}

@@ -155,6 +155,7 @@ func (w *hasher) operation(op *state.Operation) {
 		w.number(op.Size.RescueMiB)
 	}
 	w.flag("read-only", op.ReadOnly)
+	w.flag(fmt.Sprint("buses ", op.Buses), len(op.Buses) > 0)
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}
@@ -231,10 +232,12 @@ func (w *hasher) instance(in *state.Instance) {
 		if n.IPv6 != "" || n.Extra != "" || n.Tag() != 0 { // Plans without these keep their digests.
 			w.strings([]string{n.IPv6, n.Extra, strconv.Itoa(n.Tag())})
 		}
+		w.flag("slot "+strconv.Itoa(n.Slot), n.Slot != 0)
 	}
 	for _, d := range in.AttachedVolumes() {
 		w.strings([]string{"volume", string(d.Volume.Address), d.Volume.UUID, d.Path})
 		w.number(int64(d.Volume.Slot))
+		w.flag("bus "+d.Volume.Bus, d.Volume.Bus != "")
 	}
 	if s := in.Security; s != nil { // MemberRules are left out: they follow from the addresses that are assigned.
 		w.strings(append([]string{"security", strconv.FormatBool(s.Closed)}, s.Rules...))
@@ -277,6 +280,7 @@ func (w *hasher) setup(s *state.Setup) {
 	if !s.Tuning.IsZero() || s.Security != (spec.BootSecurity{}) {
 		w.text(fmt.Sprint("tuning ", s.Tuning, s.Security))
 	}
+	w.flag("smbios "+s.SMBIOSUUID, s.SMBIOSUUID != "")
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {
 		w.count(d.Slot)

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // updateNICs plans to redefine NICs whose bridge, MTU or model differs from the spec. A running guest keeps running.
@@ -79,37 +82,63 @@ func (u *Updater) plugChanges(inst *fleet.Instance) (diffs []plan.AttributeChang
 	return diffs, edited
 }
 
-// modelChanges lists the NIC models that differ from the spec, and returns the instance with the wanted ones. It
-// returns nil if there is nothing to change.
+// modelChanges lists the models and slots of NICs that differ from the spec, and returns the instance with the wanted
+// ones. It returns nil if there is nothing to change.
 func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChange, build *state.Instance) {
 	if len(inst.Want.NICs) != len(inst.Have.NICs) || inst.Want.Ignores("nic") ||
 		u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
 		return nil, nil
 	}
 	usual := cmp.Or(inst.Have.PropertiesWith(u.given.Index.Images[inst.Have.Image])["hw_vif_model"], "virtio")
+	what := "model"
 	for i, n := range port.InRecordedOrder(inst.Want, inst.Have.NICs) {
 		if inst.Have.Found != nil && n.Model == "" { // An adopted guest keeps the model that it has.
 			continue
 		}
-		if was, now := cmp.Or(inst.Have.NICs[i].Model, usual), cmp.Or(n.Model, usual); was != now {
-			diffs = append(diffs, plan.AttributeChange{
-				Name: inst.Have.NICs[i].Name + " model, from its next start", Old: was, New: now,
-			})
-			if build == nil {
-				next := *inst.Have
-				next.NICs = slices.Clone(next.NICs)
-				build = &next
-			}
+		has := &inst.Have.NICs[i]
+		was, now := cmp.Or(has.Model, usual), cmp.Or(n.Model, usual)
+		if was == now && has.Slot == n.Slot {
+			continue
+		}
+		if build == nil {
+			build = new(*inst.Have)
+			build.NICs = slices.Clone(build.NICs)
+		}
+		if was != now {
+			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " model, from its next start", Old: was, New: now})
 			build.NICs[i].Model = n.Model
 		}
+		if has.Slot != n.Slot {
+			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " slot, from its next start",
+				Old: cmp.Or(formatNumber(has.Slot), "none"), New: cmp.Or(formatNumber(n.Slot), "none")})
+			build.NICs[i].Slot, what = n.Slot, "slot"
+		}
 	}
-	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "another model of its NICs") {
+	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "another "+what+" of its NICs") ||
+		u.refuseSlots(inst) {
 		return nil, nil
 	}
 	return diffs, build
 }
 
-// mergeModels returns secured with the NIC models of models. Either may be nil.
+// refuseSlots refuses numbered slots that an instance's machine or host can't give it.
+func (u *Updater) refuseSlots(inst *fleet.Instance) bool {
+	if !slices.ContainsFunc(inst.Want.NICs, func(n spec.NIC) bool { return n.Slot != 0 }) {
+		return false
+	}
+	lack := u.future.Hosts[inst.Host.Ordinal].MissingHardware(compat.NICSlot)
+	if machine := inst.Have.Machine; machine != "" && !strings.Contains(machine, "q35") {
+		lack = "needs q35, and keeps the machine type " + machine + " that it was created with"
+	}
+	if lack != "" {
+		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't have a numbered slot on %s: it %s", inst.Address(), inst.Host.Name(), lack),
+			Detail:  []string{"Remove slot from its nic blocks."}})
+	}
+	return lack != ""
+}
+
+// mergeModels returns secured with the NIC models and slots of models. Either may be nil.
 func mergeModels(secured, models *state.Instance) *state.Instance {
 	if secured == nil || models == nil {
 		return cmp.Or(secured, models)
@@ -117,7 +146,7 @@ func mergeModels(secured, models *state.Instance) *state.Instance {
 	both := *secured
 	both.NICs = slices.Clone(secured.NICs)
 	for i := range both.NICs {
-		both.NICs[i].Model = models.NICs[i].Model
+		both.NICs[i].Model, both.NICs[i].Slot = models.NICs[i].Model, models.NICs[i].Slot
 	}
 	return &both
 }

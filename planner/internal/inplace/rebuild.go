@@ -36,7 +36,7 @@ func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
 	if j == nil {
 		return
 	}
-	j.Change.Details = append(j.Change.Details, "its new config drive has "+describeConfigDrive(inst.Want))
+	j.Change.Details = append(j.Change.Details, describeConfigDrive(inst.Want))
 	if inst.Have.TPM().IsZero() && u.given.Index.Images[j.Op.Build.Image].Properties[spec.PropertyTPMVersion] != "" {
 		u.updateSetup(inst) // No later plan would give it the image's TPM.
 	}
@@ -165,6 +165,9 @@ func (u *Updater) propertyChanges(want *spec.Instance) []plan.AttributeChange {
 // describeConfigDrive summarizes the contents of an instance's config drive, without the values that differ between
 // instances.
 func describeConfigDrive(in *spec.Instance) string {
+	if in.ConfigDrive.Type == spec.NoConfigDrive {
+		return "it gets no config drive"
+	}
 	text := "its name, no user data"
 	if !in.UserData.IsZero() {
 		text = "its name, user data"
@@ -175,5 +178,5 @@ func describeConfigDrive(in *spec.Instance) string {
 	if metadata := in.ShownMetadata(); len(metadata) > 0 {
 		text += ", metadata " + phrase.List(slices.Sorted(maps.Keys(metadata)), 8)
 	}
-	return text
+	return "its new config drive has " + text
 }

@@ -43,7 +43,7 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	}
 	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of its NICs") ||
 		guard.RefuseRescued(u.draft, inst, changeNICs) || guard.RefuseUnconfirmed(u.draft, inst, changeNICs) ||
-		u.refuseUnfitHost(inst) {
+		u.refuseUnfitHost(inst) || u.refuseSlots(inst) {
 		return false
 	}
 	build := u.ports.Rewire(inst.Want, inst.Have, from)
@@ -155,9 +155,11 @@ func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeCh
 		}
 		for _, d := range []plan.AttributeChange{
 			{Name: "network", Old: string(was.Network), New: string(now.Network)},
-			{Name: "vlan", Old: formatVLAN(was), New: formatVLAN(now)}, {Name: "mac", Old: was.MAC, New: now.MAC},
+			{Name: "vlan", Old: formatNumber(was.VLAN), New: formatNumber(now.VLAN)},
+			{Name: "mac", Old: was.MAC, New: now.MAC},
 			{Name: "address", Old: was.IP, New: now.IP}, {Name: "IPv6 address", Old: was.IPv6, New: now.IPv6},
 			{Name: "extra_ips", Old: was.Extra, New: now.Extra}, {Name: model, Old: was.Model, New: now.Model},
+			{Name: "slot, from its next start", Old: formatNumber(was.Slot), New: formatNumber(now.Slot)},
 		} {
 			if d.Old != d.New {
 				d.Name, d.Old, d.New = now.Name+" "+d.Name, cmp.Or(d.Old, none), cmp.Or(d.New, none)
@@ -168,17 +170,21 @@ func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeCh
 	return append(diffs, diffSecurity(&before, &after)...)
 }
 
-func formatVLAN(n state.NIC) string {
-	if n.VLAN == 0 {
+// formatNumber returns "" for 0, which stands for no VLAN or slot.
+func formatNumber(n int) string {
+	if n == 0 {
 		return ""
 	}
-	return strconv.Itoa(n.VLAN)
+	return strconv.Itoa(n)
 }
 
 func describeNIC(n state.NIC) string {
 	words := []string{string(n.Network)}
 	if n.VLAN != 0 {
-		words = append(words, "vlan", formatVLAN(n))
+		words = append(words, "vlan", formatNumber(n.VLAN))
+	}
+	if n.Slot != 0 {
+		words = append(words, "slot", formatNumber(n.Slot))
 	}
 	return strings.Join(slices.AppendSeq(append(words, n.MAC), n.IPs), " ")
 }
@@ -237,7 +243,7 @@ func (u *Updater) warnUnconfigured(inst *fleet.Instance, build *state.Instance, 
 	}
 	m := plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(), Detail: losses,
 		Summary: fmt.Sprintf("%s: %s must be set up in the guest", inst.Address(), phrase.List(names, phrase.MaxNames))}
-	if inst.Have.Found == nil {
+	if inst.Have.Found == nil && inst.Want.ConfigDrive.Type != spec.NoConfigDrive {
 		m.Detail = append(m.Detail, "Its config drive is rewritten. cloud-init applies that at the next boot if the "+
 			"guest has", "`updates: {network: {when: [boot]}}` in its user data or in /etc/cloud/cloud.cfg.d.")
 	}

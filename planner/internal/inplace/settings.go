@@ -51,13 +51,21 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 	if first = u.unseenEdits(inst, first); len(first) == 0 {
 		return
 	}
-	u.draft.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),
+	m := plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
 			inst.Address(), strings.Join(first, ", ")),
 		Detail: []string{
 			"The running guest doesn't see it. Make the same change in the guest. " +
 				u.adviseRebuild(inst, "Or %s makes its config drive anew, and its root disk with it."),
-		}})
+		}}
+	switch had, wants := was.ConfigDrive.Type != spec.NoConfigDrive, inst.Want.ConfigDrive.Type != spec.NoConfigDrive; {
+	case had != wants:
+		m.Detail = []string{`A guest gets or loses its config drive when it is made anew. To keep its disks, apply ` +
+			`state = "shelved", and then take that back.`}
+	case !wants:
+		m.Detail = []string{"It has no config drive. Make the same change in the guest."}
+	}
+	u.draft.Warn(m)
 }
 
 // baseBlock returns the instance's block in the base spec. It returns nil if there is no proposal, or if both specs

@@ -18,8 +18,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties or patch differ from its block. Media
-// change at once, and the rest at the guest's next start.
+// updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties, patch or SMBIOS UUID differ from its
+// block. Media change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
 	flavor := u.futureFlavor(inst)
 	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !inst.Rebuilt {
@@ -36,6 +36,10 @@ func (u *Updater) updateSetup(inst *fleet.Instance) {
 	diffs := slices.Concat(driveChanges(have.Drives, want.Drives), bootChanges(have.Boot, want.Boot),
 		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch),
 		limitChanges(&have, want))
+	if was, now := have.SMBIOSUUID, want.SMBIOSUUID; was != now {
+		diffs = append(diffs,
+			plan.AttributeChange{Name: "smbios_uuid", Old: cmp.Or(was, inst.Have.UUID), New: cmp.Or(now, inst.Have.UUID)})
+	}
 	u.warnDrivesPending(inst, want.Drives)
 	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of "+diffs[0].Name) ||
 		!u.checkOwnProperties(inst, have.Properties) {

@@ -71,6 +71,7 @@ func (u *Updater) Update(inst *fleet.Instance) {
 		u.updateNICs(inst)
 	}
 	u.updateSetup(inst)
+	u.updateBuses(inst)
 	u.confine(inst)
 	u.switchOffAutostart(inst)
 	u.volumes.DetachUnwanted(inst)

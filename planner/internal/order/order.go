@@ -82,7 +82,7 @@ func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 		return -1
 	case j.Early:
 		return 2
-	case j.AfterStop:
+	case j.AfterStop, j.Op.Action == state.Attach && len(j.Op.Buses) > 0: // Such a volume must be there before a start.
 		return 5
 	case j.Op.Action == state.Rewire:
 		return 0

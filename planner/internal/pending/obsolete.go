@@ -212,7 +212,8 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		return want != nil
 	case state.Attach:
 		return want == nil || in == nil || !in.Attaches(op.Volume.Address) ||
-			in.AttachesReadOnly(op.Volume.Address) != op.ReadOnly
+			in.AttachesReadOnly(op.Volume.Address) != op.ReadOnly ||
+			in.DiskBusOf(op.Volume.Address) != op.Buses[op.Volume.UUID]
 	case state.Detach:
 		return in == nil || in.Attaches(op.Volume.Address)
 	}

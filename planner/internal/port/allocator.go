@@ -41,7 +41,7 @@ func (al *Allocator) Assign(in *spec.Instance, revival *input.Revival) (nics []s
 	}
 	former := al.formerNICs(in, revival)
 	for i, n := range in.NICs {
-		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN}
+		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot}
 		if !al.takeFormerIPs(in, n, &nic, former[i], revival != nil) {
 			return nil, nil, false
 		}

@@ -29,7 +29,7 @@ func Pair(in *spec.Instance, have []state.NIC) (from []int, doubt int) {
 	described := make([]spec.NIC, len(have))
 	for i, n := range have {
 		described[i] = spec.NIC{
-			Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, FixedIP: n.IP,
+			Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, FixedIP: n.IP, Slot: n.Slot,
 			FixedIPv6: n.IPv6, ExtraIPs: strings.Fields(n.Extra), AllowedAddresses: strings.Fields(n.Allowed),
 			Allow: strings.Fields(n.Allow),
 		}

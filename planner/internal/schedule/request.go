@@ -52,6 +52,9 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		r.Stack = cmp.Or(in.Address.Tenant(), pk.given.Spec.Stack, spec.DefaultStack)
 	}
 	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(pk.given, in, nil)
+	if in.KeepsForeignHardware() {
+		r.Hardware = compat.WantedHardware(in, r.Flavor, propertiesOf(r.Image), in.NICs)
+	}
 	for _, n := range in.NICs {
 		if properties := propertiesOf(r.Image); n.Model != "" || properties["hw_vif_model"] != "" {
 			r.Hardware = compat.WantedHardware(in, r.Flavor, properties, in.NICs)

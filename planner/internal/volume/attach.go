@@ -27,7 +27,7 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 			disks = append(disks, v.have.BootDisk())
 		} else {
 			disks = append(disks, v.have.DiskFor(disks))
-			disks[len(disks)-1].Volume.ReadOnly = at.ReadOnly
+			disks[len(disks)-1].Volume.ReadOnly, disks[len(disks)-1].Volume.Bus = at.ReadOnly, at.DiskBus
 		}
 		after = append(after, v.wait...)
 		if l.changesPool(v) && len(l.given.Options.Asks) == 0 {
@@ -117,8 +117,9 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 	if inst.Want.BootVolume() == v.want.Address { // guard.RefuseOtherBootDisk has reported it.
 		return
 	}
+	bus := inst.Want.DiskBusOf(v.want.Address)
 	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "attach") ||
-		!l.checkPluggable(inst, "get", v.want.Address) || !l.checkSlot(inst, v.want.Address) ||
+		!l.checkPluggable(inst, "get", v.want.Address, bus) || !l.checkSlot(inst, v.want.Address) ||
 		!l.checkAvailable(inst.Want, v, inst.Host, l.CanTravel()) {
 		return
 	}
@@ -132,9 +133,13 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 	if readOnly {
 		detail += ", read-only"
 	}
+	var buses map[string]string
+	if bus != "" {
+		buses, detail = map[string]string{v.have.UUID: bus}, detail+", on "+bus
+	}
 	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: h.Address(), Volume: v.have,
 		Reason:   state.Reason{Code: plan.ReasonVolume, Message: "attached" + draft.At(inst.Source())},
-		ReadOnly: readOnly,
+		ReadOnly: readOnly, Buses: buses,
 	}, plan.ActAttach, detail)
 	v.busy = true
 }
@@ -170,18 +175,19 @@ func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
 			continue
 		}
 		if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "detach") ||
-			!l.checkPluggable(inst, "lose", v.have.Address) {
+			!l.checkPluggable(inst, "lose", v.have.Address, d.Volume.Bus) {
 			v.busy = true
 			continue
 		}
 		if l.draft.RefuseWithheld(d.Volume.Address) {
 			continue
 		}
-		l.addJob(v, state.Operation{
+		j := l.addJob(v, state.Operation{
 			Action: state.Detach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
 			Reason: state.Reason{Code: plan.ReasonVolume, Message: "no longer attached in the spec"},
 		}, plan.ActDetach,
 			string(v.have.Address))
+		j.AfterStop = d.Volume.Bus != "" && inst.Domain.Power.Active()
 		v.markDetached()
 	}
 }
@@ -197,13 +203,20 @@ func (l *Ledger) Release(in *state.Instance, j *draft.Job) {
 }
 
 // checkPluggable reports whether a guest can "get" or "lose" a volume now. A suspended guest must resume with the disks
-// that it had, and a paused one cannot release any.
-func (l *Ledger) checkPluggable(inst *fleet.Instance, verb string, address spec.Address) bool {
+// that it had, and a paused one cannot release any. A volume with a bus is never hot-plugged.
+func (l *Ledger) checkPluggable(inst *fleet.Instance, verb string, address spec.Address, bus string) bool {
 	if inst.Domain == nil {
 		l.draft.Postpone(inst.Address(), "the change of "+string(address))
 		return false
 	}
 	if guard.RefuseRescued(l.draft, inst, verb+" "+string(address)) {
+		return false
+	}
+	if bus != "" && inst.Domain.Power.Active() && inst.Want.State != spec.Stopped {
+		l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't %s %s while it runs: only virtio is hot-plugged, and its disk_bus is %s",
+				inst.Address(), verb, address, bus),
+			Detail: []string{`Apply the change together with state = "stopped".`}})
 		return false
 	}
 	if p := inst.Domain.Power; p != observed.PowerSaved && (p != observed.PowerPaused || verb != "lose") &&

@@ -236,7 +236,14 @@ func DraftAttachments(given *input.Given, trash *state.Trash) (attach, volumes [
 		if at.Boot {
 			boot = string(name)
 		} else if at.ReadOnly {
-			attach = append(attach, "    attach {", "      volume    = "+string(name), "      read_only = true", "    }")
+			attach = append(attach, "    attach {", "      volume    = "+string(name), "      read_only = true")
+			if at.DiskBus != "" {
+				attach = append(attach, fmt.Sprintf("      disk_bus  = %q", at.DiskBus))
+			}
+			attach = append(attach, "    }")
+		} else if at.DiskBus != "" {
+			attach = append(attach, "    attach {", "      volume   = "+string(name),
+				fmt.Sprintf("      disk_bus = %q", at.DiskBus), "    }")
 		} else {
 			attach = append(attach, fmt.Sprintf("    attach { volume = %s }", name))
 		}

@@ -45,7 +45,7 @@ func (h *host) AttachNIC(ctx context.Context, def hypervisor.Definition, mac str
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	switch iface, err := h.readLiveNIC(ctx, action, def.UUID, func(live string) (_ string, err error) {
-		if text, err = domainxml.PlaceNIC(live, text, def.PCI); err != nil {
+		if text, err = domainxml.PlaceNIC(live, text, def.NICs[at].Slot, def.PCI); err != nil {
 			return "", err
 		}
 		return domainxml.FindNIC(live, mac)

@@ -24,6 +24,9 @@ func (c *conn) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk
 		}) { // A late call names the target that was free when it was sent.
 			return fmt.Errorf("%w: the target of %s is taken", hypervisor.ErrRefused, disk.Path)
 		}
+		if disk.Bus != "" {
+			return fmt.Errorf("%w: a disk on %s can't be hot-plugged", hypervisor.ErrRefused, disk.Bus)
+		}
 		if !d.hasFreePort() {
 			return fmt.Errorf("%w: the guest has no room for another disk before the next `novaplan reboot`",
 				hypervisor.ErrRefused)
@@ -50,6 +53,9 @@ func (c *conn) DetachDisk(ctx context.Context, uuid, file string) error {
 		i := d.diskIndex(file)
 		if i < 0 {
 			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, file)
+		}
+		if bus := d.currentDef().Disks[i].Bus; bus == "sata" || bus == "ide" {
+			return fmt.Errorf("%w: a disk on %s can't be unplugged", hypervisor.ErrUnsupported, bus)
 		}
 		if d.Deaf || d.Power == hypervisor.PowerPaused {
 			return nil

@@ -48,6 +48,9 @@ func Open(st state.State, op state.Operation) (Journal, error) {
 	if op.Setup != nil {
 		inst = inst.WithSetup(op.Setup)
 	}
+	if op.Action == state.Redefine && len(op.Buses) > 0 {
+		inst = inst.WithBuses(op.Buses)
+	}
 	j.Instance = inst
 	j.Shelved, _ = st.Shelved.Get(string(op.Instance))
 	return j, nil

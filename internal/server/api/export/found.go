@@ -73,6 +73,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	}
 	// A tenant has no patch. Its media are left out, because their images may be in no stack any more.
 	in.BootOrder, in.Properties = have.Setup.OrNone().Boot, have.Setup.OrNone().Properties
+	in.SMBIOSUUID = have.Setup.OrNone().SMBIOSUUID
 	for _, n := range have.NICs {
 		if f.st.Desired.Index.Networks[n.Network] == nil && !f.addSegment(n) {
 			return &wire.Error{
@@ -85,7 +86,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		if len(nic.AllowedAddresses) == 0 {
 			nic.AllowedAddresses = nil
 		}
-		nic.VLAN = n.VLAN
+		nic.VLAN, nic.Slot = n.VLAN, n.Slot
 		if n.Extra != "" {
 			nic.ExtraIPs = strings.Fields(n.Extra)
 		}
@@ -98,8 +99,11 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	for _, d := range have.AttachedVolumes() {
 		in.Attach = append(in.Attach, d.Volume.Block())
 	}
+	if have.Found == nil {
+		in.ConfigDrive.Type = spec.NoConfigDrive // unless it has one
+	}
 	for _, d := range have.Disks {
-		if d.Role == "config" && d.Layout != "" {
+		if d.Role == "config" {
 			in.ConfigDrive = spec.ConfigDrive{Type: d.Layout}
 		}
 		if d.Role == "config" && d.CDROM {

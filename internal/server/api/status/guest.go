@@ -7,6 +7,7 @@ import (
 
 func describeGuest(g state.BackupGuest) wire.BackupGuest {
 	out := wire.BackupGuest{
+		SMBIOSUUID: g.SMBIOSUUID, NoConfigDrive: g.NoConfigDrive, DiskBuses: g.Buses,
 		Name: g.Name, VCPUs: g.Size.VCPUs, MemoryMiB: g.Size.MemoryMiB, SwapMiB: g.Size.SwapMiB,
 		Properties: g.Properties, Adopted: g.Adopted, Open: g.Open,
 	}
@@ -15,7 +16,7 @@ func describeGuest(g state.BackupGuest) wire.BackupGuest {
 	}
 	for _, n := range g.NICs {
 		out.NICs = append(out.NICs, wire.BackupNIC{
-			Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model, VLAN: n.VLAN,
+			Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot,
 		})
 	}
 	return out

@@ -75,6 +75,9 @@ func (p Platform) unsupportedProperties() []string {
 		check("hw_vif_model", []string{}, "ne2k_pci", "pcnet", "vmxnet3", "usb-net")
 		check("hw_scsi_model", []string{}, "lsilogic", "lsisas1068", "lsisas1078", "vmpvscsi")
 	}
+	if !p.NumbersSlots() {
+		entries = append(entries, "nic.slot")
+	}
 	if p.QEMU < 8_000_000 {
 		entries = append(entries, "hw_vif_model=igb")
 	}
@@ -84,6 +87,15 @@ func (p Platform) unsupportedProperties() []string {
 	check("hw_tpm_version", p.TPMVersions, "1.2", "2.0")
 	check("hw_tpm_model", p.TPMModels, "tpm-tis", "tpm-crb")
 	return entries
+}
+
+// SlotsNeed names what NumbersSlots looks for. That libvirt brought <qemu:override>, and that QEMU the switch for
+// hot-plugging through ACPI.
+const SlotsNeed = "libvirt 8.2 and QEMU 6.1"
+
+// NumbersSlots reports whether the host can give a NIC's slot a number, as far as its versions are known.
+func (p Platform) NumbersSlots() bool {
+	return !p.IsLibvirtBefore(8_002_000) && (p.QEMU == 0 || p.QEMU >= 6_001_000)
 }
 
 // IsLibvirtBefore reports whether the host's libvirt is known to be older than a version.

@@ -44,6 +44,7 @@ func builtInBus(def hypervisor.Definition) string {
 // hasSCSI reports whether any of the domain's drives is on a SCSI bus.
 func hasSCSI(def hypervisor.Definition) bool {
 	cdrom := slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.CDROM })
-	return imageProperties(def.Properties).is("hw_disk_bus", "scsi") || cdrom && cdromBus(def) == "scsi" ||
+	volume := slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Bus == "scsi" })
+	return imageProperties(def.Properties).is("hw_disk_bus", "scsi") || volume || cdrom && cdromBus(def) == "scsi" ||
 		len(def.Drives) > 0 && driveBus(def) == "scsi" || hasConfigOnSCSI(def)
 }

@@ -31,7 +31,7 @@ func diskLetters(d hypervisor.Disk, index int, def hypervisor.Definition) string
 	case !def.NewHardware:
 	case d.Role == hypervisor.DiskConfig:
 		index = firstFree(max(diskNames, len(def.Disks)) - 1)
-	case imageProperties(def.Properties).getOr("hw_disk_bus", "virtio") != "virtio": // No volume has such a name.
+	case imageProperties(def.Properties).getOr("hw_disk_bus", "virtio") != "virtio": // See yieldNames.
 	default: // The guest's own disks fill the names that the volumes leave.
 		before := def.Disks[:index]
 		index = firstFree(0)
@@ -42,6 +42,25 @@ func diskLetters(d hypervisor.Disk, index int, def hypervisor.Definition) string
 		}
 	}
 	return spec.DiskLetters(index)
+}
+
+// yieldNames gives the next free name to each of the guest's own disks whose name is that of a volume with a bus. The
+// name decides the port, which a volume keeps while a rescue disk or a config drive comes and goes.
+func yieldNames(elements []disk, disks []hypervisor.Disk) {
+	users := map[string]int{}
+	for _, e := range elements {
+		users[e.Target.Dev]++
+	}
+	for i := range elements {
+		name := &elements[i].Target.Dev
+		if users[*name] < 2 || disks[i].Bus != "" {
+			continue
+		}
+		for users[*name]--; users[*name] > 0; {
+			*name = (*name)[:2] + spec.DiskLetters(spec.DiskIndex(*name)+1)
+		}
+		users[*name]++
+	}
 }
 
 // hasConfigOnSCSI reports whether the config drive is a disk on virtio-scsi. A guest numbers its virtio disks as it

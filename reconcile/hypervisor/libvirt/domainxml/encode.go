@@ -1,6 +1,7 @@
 package domainxml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"path"
@@ -28,7 +29,7 @@ func QEMULog(name string) string { return path.Join(serialLogDir, name+".log") }
 // The config drive is a read-only disk on virtio unless the spec asks for a CD-ROM, because cloud kernels often lack SATA.
 // libvirt doesn't copy read-only disks in a migration, so the file must already exist at the destination.
 func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
-	if err := validateDefinition(def); err != nil {
+	if err := cmp.Or(validateDefinition(def), checkSlots(def, host)); err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
 	stamp, err := qualifiedStampXML(def.Stamp)
@@ -57,10 +58,12 @@ func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
 		OnReboot:   "restart",
 		OnCrash:    "destroy",
 		Devices:    devicesElement(def, host),
+		ForQEMU:    commandLineElement(def),
 	}
 	if err := doc.Devices.addDrives(def); err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
+	doc.Devices.addSCSIControllers(def)
 	doc.limitCPU(def.Tuning)
 	text, err := xml.MarshalIndent(doc, "", "  ")
 	if err != nil {
@@ -184,6 +187,7 @@ func devicesElement(def hypervisor.Definition, host capsxml.Platform) devices {
 	for i, one := range def.Disks {
 		d.Disks = append(d.Disks, diskElement(one, i, def))
 	}
+	yieldNames(d.Disks, def.Disks)
 	for _, nic := range def.NICs {
 		d.Interfaces = append(d.Interfaces, interfaceElement(nic, def))
 	}
@@ -224,8 +228,8 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 		bus = "virtio"
 	case d.Boot:
 		serial = d.Serial
-	case d.Role == hypervisor.DiskVolume: // volumes need a bus that supports hot-plugging
-		bus, serial = "virtio", d.Serial
+	case d.Role == hypervisor.DiskVolume:
+		bus, serial = cmp.Or(d.Bus, "virtio"), d.Serial
 	}
 	kind, source := sourceOf(d.Path)
 	out := disk{

@@ -15,6 +15,9 @@ func DiskXML(d hypervisor.Disk) (string, error) {
 	if err := validateDefinition(def); err != nil {
 		return "", fmt.Errorf("disk %s: %w", d.Path, err)
 	}
+	if d.Bus != "" {
+		return "", fmt.Errorf("disk %s: a volume on %s is attached only to a guest that is stopped", d.Path, d.Bus)
+	}
 	text, err := xml.Marshal(struct {
 		XMLName xml.Name `xml:"disk"`
 		disk

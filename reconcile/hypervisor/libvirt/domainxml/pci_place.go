@@ -38,6 +38,7 @@ func Place(text string, def hypervisor.Definition) (string, error) {
 	if def.NewHardware && len(def.Patch) > 0 {
 		text = dropRepeatedControllers(renamePatchedDisks(text))
 	}
+	text = wireSCSI(text, def)
 	b, err := readBoard(text)
 	if err != nil {
 		return "", err
@@ -47,7 +48,7 @@ func Place(text string, def hypervisor.Definition) (string, error) {
 		known = nil
 	}
 	isLaidOut := def.NewHardware && b.kind != "other"
-	if !isLaidOut && known == nil || !b.root.Has("devices") {
+	if !isLaidOut && known == nil && !slices.ContainsFunc(def.NICs, hasSlot) || !b.root.Has("devices") {
 		return text, nil
 	}
 	if !isLaidOut && slices.ContainsFunc(b.devices, func(d pciDevice) bool { return d.key == rescueKey }) {
@@ -61,8 +62,12 @@ func Place(text string, def hypervisor.Definition) (string, error) {
 			return "", err
 		}
 	}
+	b.forgetUnnumberable(known, def.NICs)
 	p := placer{board: b}
 	p.keep(known)
+	if err := p.numberSlots(def.NICs); err != nil {
+		return "", err
+	}
 	if isLaidOut {
 		p.layOut()
 	} else if !def.Stamp.Adopted {
@@ -242,11 +247,19 @@ func PlaceDisk(live, element string, d hypervisor.Disk) (string, error) {
 	return "", hypervisor.ErrNoSlot
 }
 
-// PlaceNIC returns the element of NICXML with the NIC's known address, if a running domain has that free.
-func PlaceNIC(live, element string, known hypervisor.PCIAddresses) (string, error) {
+// PlaceNIC returns the element of NICXML with the NIC's known address, if a running domain has that free. A NIC with a
+// slot other than 0 goes into the port of that number, or else the error is hypervisor.ErrNoSlot.
+func PlaceNIC(live, element string, slot int, known hypervisor.PCIAddresses) (string, error) {
 	b, err := readBoard(live)
 	if err != nil {
 		return "", err
+	}
+	if slot != 0 {
+		socket, err := b.numberedSocket(slot)
+		if err != nil {
+			return "", err
+		}
+		return withAddress(element, socket)
 	}
 	nic, err := xmlpatch.Parse(element)
 	if err != nil {

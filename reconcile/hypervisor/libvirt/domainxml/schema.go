@@ -26,6 +26,7 @@ type domain struct {
 	OnReboot   string     `xml:"on_reboot"`
 	OnCrash    string     `xml:"on_crash"`
 	Devices    devices    `xml:"devices"`
+	ForQEMU    *rawXML    `xml:"qemu:commandline"`
 }
 
 type metadata struct {
