@@ -90,10 +90,11 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 // identityLines keep what the guest knows itself by. Only the original gets its SMBIOS UUID back.
 func (at restoreTarget) identityLines(b wire.Backup) (text string) {
 	if id := b.Guest.SMBIOSUUID; id != "" {
-		text = "smbios_uuid = " + hcltext.Quote(id) + "\n"
+		line := "smbios_uuid = " + hcltext.Quote(id)
+		text = line + " # remove this line if the original still runs\n"
 		if at.Address != spec.Address(b.Instance).Local() ||
 			slices.ContainsFunc(at.Spec.Instances, func(in spec.Instance) bool { return in.SMBIOSUUID == id }) {
-			text = "# It is a copy, with a UUID of its own. If it replaces the original, write: " + text
+			text = "# It is a copy, with a UUID of its own. If it replaces the original, write: " + line + "\n"
 		}
 	}
 	if b.Guest.NoConfigDrive {
