@@ -41,8 +41,8 @@ func (in *Instance) FilterConflict(n NIC, network *Network) string {
 // with all their addresses. from has an index into have for each block, or -1 if the block is new.
 //
 // The position of a block says little, because it changes when another is removed. So a MAC address counts most, then a
-// label, a slot, an IP address, likeness and the network. doubt is the index of a block that might just as well stand for a NIC
-// that is left over, or -1.
+// label, a slot, an IP address, likeness and the network. doubt is the index of a block that might just as well stand
+// for a NIC that is left over, or -1.
 func PairNICs(blocks, have []NIC) (from []int, doubt int) {
 	p := nicPairing{blocks: blocks, have: have, from: slices.Repeat([]int{-1}, len(blocks))}
 	p.pair(func(i, j int) bool { return blocks[i].MAC != "" && strings.EqualFold(blocks[i].MAC, have[j].MAC) })

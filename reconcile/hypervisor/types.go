@@ -301,7 +301,7 @@ type NIC struct {
 	Filter *Filter     `json:"filter,omitempty"` // nil lets all traffic pass
 	Mode   string      `json:"mode,omitempty"`   // of a macvtap
 	VLAN   int         `json:"vlan,omitempty"`   // 0 is untagged
-	Slot   int         `json:"slot,omitempty"`   // see spec.NIC; a running domain has only the slots that it was started with
+	Slot   int         `json:"slot,omitempty"`   // see spec.NIC; a slot exists from the domain's next start
 
 	// GuestMulticast makes a macvtap pass the multicast groups that the guest joins.
 	GuestMulticast bool `json:"guest_multicast,omitempty"`

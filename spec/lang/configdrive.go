@@ -9,8 +9,8 @@ import (
 var configDriveTable = newBodyTable("config_drive block",
 	enumField("type", []spec.ConfigDriveType{spec.NoCloud, spec.ConfigDrive2, spec.Ignition, spec.NoConfigDrive}, nil,
 		func(d *spec.ConfigDrive) *spec.ConfigDriveType { return &d.Type }).
-		withDefaultDoc(`"nocloud"`).withDoc("layout: cloud-init's NoCloud, OpenStack's, Ignition's JSON in fw_cfg, or no drive; "+
-		"[other systems](../guests/systems.md#which-config-drive-a-system-gets) have other defaults"),
+		withDefaultDoc(`"nocloud"`).withDoc("layout: cloud-init's NoCloud, OpenStack's, Ignition's JSON in fw_cfg, "+
+		"or no drive; [other systems](../guests/systems.md#which-config-drive-a-system-gets) have other defaults"),
 	enumField("format", []spec.ConfigDriveFormat{spec.VFAT, spec.ISO9660}, nil,
 		func(d *spec.ConfigDrive) *spec.ConfigDriveFormat { return &d.Format }).
 		withDefaultDoc(`"vfat"`).withDoc("file system: vfat on a disk, or iso9660 on a CD-ROM"),

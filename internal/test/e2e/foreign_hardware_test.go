@@ -10,12 +10,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// onController declares a guest whose root disk and volume are on one controller.
-const onController = `
+const dataVolume = `
 volume "data" {
   size = "1MiB"
   pool = pool.local
 }
+`
+
+// onController declares a guest whose root disk and volume are on one controller.
+const onController = dataVolume + `
 instance "%s" {
   vcpus            = 1
   ram              = "192MiB"
@@ -62,6 +65,8 @@ func TestFirmwareBootsFromControllers(t *testing.T) {
 					default:
 						f.apply()
 						f.hears(f.log("instance."+name), firmware.loaded)
+						f.write("instances.np.hcl", dataVolume) // The next guest would otherwise look like this one renamed.
+						f.apply()
 					}
 				})
 			}
@@ -90,7 +95,10 @@ instance "erp" {
         read -r at </sys/bus/pci/slots/$slot/address
         read -r mac <$(echo /sys/bus/pci/devices/$at.0/virtio*/net/*/address) && line="$line $slot=$mac"
       done 2>/dev/null
-      echo "found $line" $(cat /sys/block/sdb/size /sys/block/vdb/size 2>/dev/null) end
+      for disk in /sys/block/sd? /sys/block/vdb; do # The config drive is read-only, and may have either name.
+        read -r ro <$disk/ro && [ $ro = 0 ] && read -r size <$disk/size && line="$line $size"
+      done 2>/dev/null
+      echo "found $line end"
     done >/dev/console 2>&1 &
   EOT
   attach {

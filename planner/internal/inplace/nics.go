@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// updateNICs plans to redefine NICs whose bridge, MTU or model differs from the spec. A running guest keeps running.
+// updateNICs plans to redefine NICs whose bridge, MTU, model or slot differs from the spec, without interruption.
 func (u *Updater) updateNICs(inst *fleet.Instance) {
 	if inst.Domain == nil {
 		return
