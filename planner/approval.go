@@ -92,6 +92,9 @@ func Judge(p *Plan, policy Policy) Verdict {
 	if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeRestored }) {
 		reasons = append(reasons, "the record was restored, and guests may have changed on purpose since")
 	}
+	if i := slices.IndexFunc(p.Changes, isRefill); i >= 0 {
+		reasons = append(reasons, fmt.Sprintf("%s would be filled again from its source", p.Changes[i].Address))
+	}
 	if names := losingEdits(p); len(names) > 0 {
 		reasons = append(reasons, phrase.List(names, 4)+" would lose what was edited by hand")
 	}

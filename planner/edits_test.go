@@ -38,7 +38,7 @@ func filledSpec() *spec.Spec {
 	s.Instances[0].Address, s.Instances = "instance.web", s.Instances[:1]
 	s.Pools[0].Path, s.Quotas[0].Limits = spec.RBDPrefix+"x", map[spec.Resource]int64{spec.QuotaInstances: 1}
 	s.Networks[0].SegmentationID = 7
-	s.SecurityGroups[0].Rules[0].ICMP, s.Images[0].Written = "1", ""
+	s.SecurityGroups[0].Rules[0].ICMP, s.Images[0].Written, s.Volumes[0].Written = "1", "", ""
 	return s
 }
 
@@ -114,7 +114,7 @@ func TestPlanShowsAnEditOfEveryField(t *testing.T) {
 	}
 	eachField("", reflect.ValueOf(filledSpec()).Elem(), func(path string, v reflect.Value) {
 		// Tenant selects the stack, Written is another spelling of Location, and Recipient follows from the key.
-		if path == ".Tenant" || path == ".Images.Written" || path == ".BackupKeys.Recipient" {
+		if path == ".Tenant" || strings.HasSuffix(path, ".Written") || path == ".BackupKeys.Recipient" {
 			return
 		}
 		isEdit := v.Type() != reflect.TypeFor[spec.Source]()

@@ -77,6 +77,7 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 	proposed = identity.WithShuffles(st, base.Spec,
 		identity.WithImpliedMoves(st, base.Spec, canonicalize(st, proposed)))
 	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed), o.Tenant)
+	proposed = withKnownSources(st, base.Index, proposed, o.Tenant)
 	st = st.Propose(stack.Part(proposed, o.Tenant))
 	st.Desired.Base = withUnappliedProtection(identity.RenameBase(base, st.Desired), files, st.Desired.Index)
 	st.Desired.Unclear, st.Desired.Unselected = ambiguous, unselected

@@ -46,8 +46,11 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 // needsApproval reports whether AutoSafe requires manual approval of a change; see describeUnsafe.
 func needsApproval(ch *Change) bool {
 	return harmOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach || len(ch.Weakens) > 0 ||
-		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue
+		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue || isRefill(*ch)
 }
+
+// isRefill reports whether a change fills a volume from its source in place of an earlier one.
+func isRefill(ch Change) bool { return ch.Action == ActCreateVolume && ch.Anew }
 
 // ties is an undirected graph of the blocks that must be approved together. Instance blocks are tied through what they
 // share: a group, volume, IP address or name, or an edited flavor or image. Nodes that are not block addresses begin

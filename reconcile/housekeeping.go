@@ -28,6 +28,7 @@ func (c *Controller) runChores(ctx context.Context, mayBegin func() bool) error 
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
+	c.opts.SweepSources()
 	return c.Tasks().Pass(ctx, mayBegin, c.chores(0)...)
 }
 

@@ -17,13 +17,14 @@ func (c *Controller) checkImageSources(st state.State, desired *spec.Spec, plan 
 		return
 	}
 	inForce := map[string]bool{}
-	for _, image := range st.Whole().Images {
+	for _, image := range st.Whole().Files() {
 		if image.Address.Tenant() == desired.TenantName() {
 			inForce[image.Location] = true
 		}
 	}
-	for _, image := range desired.Images {
-		if !spec.IsURL(image.Location) {
+	for _, image := range desired.Files() {
+		if _, isFilled := st.Volumes.Get(string(image.Address)); isFilled && inForce[image.Location] ||
+			!spec.IsURL(image.Location) {
 			continue
 		}
 		err := c.opts.CheckSource(image.Location)
@@ -60,6 +61,9 @@ func ImageAllowance(st state.State, image spec.Address, stored int64) disk.Allow
 
 // largestDiskFrom returns the MiB of the largest disk that is made from an image, or 0 if no disk bounds the image.
 func largestDiskFrom(st state.State, address spec.Address) int64 {
+	if v := st.Wanted().Index.Volumes[address]; v != nil && !new(v.File()).IsAppliance() {
+		return int64(v.Size)
+	}
 	image := st.WantedImage(address)
 	if image == nil || image.Precache != nil || image.IsAppliance() || image.Format == spec.FormatISO {
 		return 0

@@ -51,6 +51,8 @@ type Options struct {
 	Tasks *task.Table
 	// Prefetch gets images ready before their operations start. If it is nil, that is a step of those.
 	Prefetch operation.Prefetcher
+	// SweepSources, if not nil, removes what this machine keeps of the sources of volumes, as far as that is unneeded.
+	SweepSources func()
 	// CheckSource, if not nil, refuses the URLs that tenants may not use.
 	CheckSource func(url string) error
 	// Switches operates the hosts' fence devices. If it is nil, none works.
@@ -102,6 +104,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.SweepSources == nil {
+		o.SweepSources = func() {}
 	}
 	if o.Images == nil {
 		o.Images = noImages{}

@@ -74,6 +74,9 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		if kind == endFinal && adopted {
 			c.trash.IdentifyFresh(ctx, before, op.ID)
 		}
+		if kind == endFinal && op.Kind == state.FromImage {
+			c.opts.SweepSources()
+		}
 		if now := c.instanceOf(op); now != nil && outcome.End == operation.Complete {
 			c.fencer.LearnAddress(ctx, now)
 		}

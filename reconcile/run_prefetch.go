@@ -28,7 +28,7 @@ func (l *loop) startPrefetch(ctx context.Context, it *item) bool {
 	images := operation.ImagesToFetch(st, op)
 	it.images = nil
 	for _, a := range images {
-		it.images = append(it.images, st.Desired.Index.Images[a])
+		it.images = append(it.images, st.Desired.Index.FileAt(a))
 	}
 	it.fetched = map[spec.Address]error{}
 	if len(images) == 0 {
@@ -60,7 +60,7 @@ func (l *loop) startPrefetch(ctx context.Context, it *item) bool {
 // hasOtherImages reports whether an image of the operation's last prefetch was edited since that began.
 func (it *item) hasOtherImages(st state.State) bool {
 	return slices.ContainsFunc(it.images, func(was *spec.Image) bool {
-		now := st.Desired.Index.Images[was.Address]
+		now := st.Desired.Index.FileAt(was.Address)
 		return now == nil || now.Location != was.Location || now.Checksum != was.Checksum ||
 			now.Format != was.Format || now.Compression != was.Compression
 	})

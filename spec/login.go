@@ -53,18 +53,20 @@ func (i *Image) URL(open func(Secret) (string, error)) (string, error) {
 	return url, nil
 }
 
-// HasLogins reports whether the URL of any image is a secret.
+// HasLogins reports whether the URL of any image or volume is a secret.
 func (s *Spec) HasLogins() bool {
-	return slices.ContainsFunc(s.Images, func(i Image) bool { return !i.SecretURL.IsZero() })
+	return slices.ContainsFunc(s.Files(), func(i Image) bool { return !i.SecretURL.IsZero() })
 }
 
 // InlineLogins moves unsealed logins back into Location, where controllers of older versions expect them.
 func (s *Spec) InlineLogins() {
-	s.Images = copyOnEdit(s.Images, func(i *Image) bool {
+	inline := func(i *Image) bool {
 		url, plain := i.SecretURL.Plain()
 		if plain {
 			i.Location, i.SecretURL = url, Secret{}
 		}
 		return plain
-	})
+	}
+	s.Images = copyOnEdit(s.Images, inline)
+	s.EditVolumeFiles(inline)
 }

@@ -93,6 +93,7 @@ func (s *Spec) MapSecrets(f func(Secret) Secret) *Spec {
 		return changed
 	})
 	c.Images = copyOnEdit(s.Images, func(i *Image) bool { return !i.SecretURL.IsZero() && replace(&i.SecretURL) })
+	c.Volumes = copyOnEdit(s.Volumes, func(v *Volume) bool { return !v.SecretURL.IsZero() && replace(&v.SecretURL) })
 	c.Pools = copyOnEdit(s.Pools, func(p *Pool) bool {
 		if p.Ceph == nil || p.Ceph.Key.IsZero() {
 			return false

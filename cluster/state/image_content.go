@@ -254,6 +254,11 @@ func (st State) KnownContents(tenant string) Contents {
 			}
 		}
 	}
+	for _, file := range st.AwaitedSources() {
+		if file.Address.Tenant() == tenant {
+			note(file.Location, file.Wording(), file.Checksum, file.Content())
+		}
+	}
 	for _, in := range st.Instances.All() {
 		// A restored disk may be of what its source held long ago.
 		if in.ImageDigest != "" && in.Image.Tenant() == tenant && in.RootOrigin != RootRestored &&
@@ -277,7 +282,7 @@ func (known Contents) Of(image *spec.Image) string {
 // contentKeys returns an image's keys in Contents. A checksum, if present, is the only key.
 func contentKeys(source, wording, checksum string) []string {
 	switch {
-	case checksum != "":
+	case checksum != "" && !spec.IsURL(checksum): // A volume's source keeps the URL of its list.
 		return []string{checksum}
 	case spec.IsURL(source):
 		return []string{spec.WithoutLogins(source)}

@@ -83,6 +83,11 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	if slices.ContainsFunc(s.Buckets, func(b spec.Bucket) bool { return b.TrustChecksums || b.Addressing != "" }) {
 		level = max(level, LevelDrift)
 	}
+	for i := range s.Volumes {
+		if s.Volumes[i].DescribesFile() {
+			level = max(level, LevelDrift)
+		}
+	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
 		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() || len(ops[i].Buses) > 0 {

@@ -84,7 +84,7 @@ func (e *specEncoder) encodeAllButInstances(s *spec.Spec) error {
 		}
 	}
 	e.w.flush()
-	err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images), checkKeysSealed(s.Pools),
+	err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Files()), checkKeysSealed(s.Pools),
 		checkOffsiteSealed(s))
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 	readers[kindHost] = blockReader(&s.Hosts, decodeBlock)
 	readers[kindPool] = blockReader(&s.Pools, decodeBlock)
 	readers[kindImage] = blockReader(&s.Images, decodeBlock)
+	readers[kindVolume] = blockReader(&s.Volumes, decodeBlock)
 	readers[kindBucket] = blockReader(&s.Buckets, decodeBlock)
 	readers[kindBackupKey] = blockReader(&s.BackupKeys, decodeBlock)
 	readers[kindSecret] = func(it item) error {

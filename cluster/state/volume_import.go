@@ -4,9 +4,11 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
-// FromImage is the Kind of a CreateVolume that fills the volume from the image that its block names.
+// FromImage is the Kind of a CreateVolume that fills the volume from the image or the source that its block names.
 const FromImage Kind = "from-image"
 
 // StepFilling is committed with the name of a file before an attempt to fill a volume creates it. The volume is the
@@ -43,4 +45,27 @@ func (t *transition) recordFilledFile(op *Operation) {
 			t.setOperation(&next)
 		}
 	}
+}
+
+// AwaitedSources returns the sources of the volumes that are yet to be filled; see spec.Volume.File. Nothing has to
+// keep any other volume's.
+func (st State) AwaitedSources() (files []spec.Image) {
+	if st.Desired == nil {
+		return nil
+	}
+	for i := range st.Desired.Spec.Volumes {
+		want := &st.Desired.Spec.Volumes[i]
+		if !want.HasFile() {
+			continue
+		}
+		if have, exists := st.Volumes.Get(string(want.Address)); !exists || have.Making {
+			files = append(files, want.File())
+		}
+	}
+	return files
+}
+
+// NeededFiles returns the images of all stacks, followed by AwaitedSources.
+func (st State) NeededFiles() []spec.Image {
+	return append(slices.Clip(st.Whole().Images), st.AwaitedSources()...)
 }

@@ -49,6 +49,9 @@ func (s *Store) converterOf(source File, image spec.Image, disk string) converte
 	if image.IsAppliance() {
 		key += " disk " + cmp.Or(disk, "1")
 	}
+	if image.IsOfVolume() { // Each volume has its own, which it discards.
+		key += " for " + string(image.Address)
+	}
 	c := conversion{
 		store: s, source: source, image: image, disk: disk,
 		path: filepath.Join(s.dir, convertedPrefix+hashedName(key)+".image"),
@@ -58,6 +61,11 @@ func (s *Store) converterOf(source File, image spec.Image, disk string) converte
 		c.format = "qcow2"
 	}
 	return func(ctx context.Context, progress Progress) (File, error) {
+		if image.IsOfVolume() {
+			if err := s.awaitRoom(ctx); err != nil {
+				return File{}, err
+			}
+		}
 		key := fetchKey{location: c.path, format: "converted", block: keyOf(image).block, storedOnly: s.refusal != nil}
 		file, err := s.flights.do(ctx, key, progress, c.ensure)
 		return file, imageError(ctx, image, cmp.Or(err, s.checkDisk(file.VirtualSize)))
@@ -124,6 +132,8 @@ func (c conversion) result() (File, error) {
 		Path: c.path, Format: c.format, Size: id.Size, Digest: c.source.Digest,
 		verify: func() error { return id.checkUnchanged(c.path) },
 		wasRaw: c.image.Format == "raw" || c.image.Format == "vmdk",
+
+		isTemporary: c.image.IsOfVolume(),
 	}
 	file.VirtualSize, err = Inspect(f, id.Size, file.Format)
 	if err != nil {
@@ -145,7 +155,13 @@ func (c conversion) run(ctx context.Context, work string, progress Progress) (st
 		return "", err
 	}
 	defer f.Close()
-	for l := sourceLayer(f, c.source.Size, c.image); ; {
+	l := sourceLayer(f, c.source.Size, c.image)
+	if c.image.IsOfVolume() {
+		if err := c.store.CheckRoomToConvert(l.leastRoom(c.disk)); err != nil {
+			return "", err
+		}
+	}
+	for {
 		virtual, err := l.inspect()
 		switch err = cmp.Or(err, c.store.checkDisk(virtual)); {
 		case err != nil:

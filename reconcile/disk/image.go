@@ -53,6 +53,7 @@ type File struct {
 	// convertDisk returns the qcow2 converter for one of its disks. It is nil for such a file and an ISO.
 	convertDisk func(disk string) converter
 	origin      func() Origin // may be nil
+	isTemporary bool          // it was converted for one volume; see Discard
 	wasRaw      bool          // it is the conversion of a raw disk, which a pool may hold under the same digest
 }
 
@@ -223,7 +224,7 @@ func (i *Images) FetchDisk(ctx context.Context, image spec.Image, disk string, p
 		err = fmt.Errorf("%w: an ISO is no disk", ErrFormat)
 	}
 	if err != nil {
-		return File{}, fmt.Errorf("image %s: %w", image.Name, orTooSlow(ctx, err))
+		return File{}, fmt.Errorf("%s: %w", Title(image), orTooSlow(ctx, err))
 	}
 	return file, nil
 }

@@ -158,12 +158,9 @@ func (s *Store) KnownDigest(image spec.Image) string {
 
 // Digest returns the SHA-256 of a local image without checking its format. The result is cached until the file changes.
 func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
-	var want checksum
-	if image.Checksum != "" {
-		var err error
-		if want, err = parseChecksum(image.Checksum); err != nil {
-			return "", err
-		}
+	want, err := s.expectedChecksum(ctx, image)
+	if err != nil {
+		return "", err
 	}
 	path, err := dataPath(image)
 	if err != nil {

@@ -71,6 +71,11 @@ func orTooSlow(ctx context.Context, err error) error {
 // beginWrite waits for the tenant's turn, and returns a store that knows its room. The caller must call done.
 func (s *Store) beginWrite(ctx context.Context) (writing *Store, done func(), err error) {
 	own, t := *s, s.opts.Tenants
+	if s.digestDir != "" && s.refusal == nil {
+		if err := os.MkdirAll(s.dir, 0o700); err != nil {
+			return nil, nil, err
+		}
+	}
 	if done = func() {}; t == nil || s.refusal != nil {
 		return &own, done, s.refusal
 	}

@@ -27,11 +27,13 @@ type Store struct {
 	dir     string
 	opts    StoreOptions
 	flights *flightGroup[fetchKey, File]
+	fills   *fillRoom
 	// freeSpace is platform.FreeSpace outside tests.
 	freeSpace func(dir string) (int64, error)
 
 	// The rest is set in the copies that work on one image; see For, Fetch and beginWrite.
 	tenant    string
+	digestDir string // the common folder, if dir is that of a volume's source
 	allowance Allowance
 	refusal   error // why nothing may be downloaded or converted; see StoredOnly
 	room      room
@@ -48,6 +50,7 @@ type StoreOptions struct {
 	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
 	Open    func(spec.Secret) (string, error)
 	Uploads Uploads
+	Cluster string   // the ID of the record whose volumes are filled; see SweepSources
 	Tenants *Tenants // nil outside a server
 	// Private has the files and folders with a server's keys, which no image may name.
 	Private []string
@@ -73,13 +76,13 @@ const tenantMaxBytes = 256 << 30
 // fetchKey identifies fetches that can share their result.
 type fetchKey struct {
 	location, checksum, digest, format, compression string
-	block                                           spec.Address // of a tenant, whose login and limits are its own
+	block                                           spec.Address // of a volume, or of a tenant, whose login and limits are its own
 	storedOnly                                      bool
 }
 
 func keyOf(image spec.Image) fetchKey {
 	key := fetchKey{image.Location, image.Checksum, image.Digest, image.Format, image.Compression, "", false}
-	if image.Address.Tenant() != "" {
+	if image.Address.Tenant() != "" || image.IsOfVolume() {
 		key.block = image.Address
 	}
 	return key
@@ -105,7 +108,9 @@ func NewStore(dir string, opts StoreOptions) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("image store: %w", err)
 	}
-	return &Store{dir: dir, opts: opts, freeSpace: platform.FreeSpace, flights: &flightGroup[fetchKey, File]{}}, nil
+	return &Store{
+		dir: dir, opts: opts, freeSpace: platform.FreeSpace, flights: &flightGroup[fetchKey, File]{}, fills: &fillRoom{},
+	}, nil
 }
 
 // Fetch returns the image's content, which is a complete and verified download or the local file itself. Concurrent
@@ -139,18 +144,16 @@ func imageError(ctx context.Context, image spec.Image, err error) error {
 }
 
 func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
-	var want checksum
-	if image.Checksum != "" {
-		var err error
-		if want, err = parseChecksum(image.Checksum); err != nil {
-			return File{}, err
-		}
+	want, err := s.expectedChecksum(ctx, image)
+	if err != nil {
+		return File{}, err
 	}
 	if image.IsUpload() {
 		return s.fetchUpload(ctx, image, want, progress)
 	}
 	if !spec.IsURL(image.Location) {
-		return s.verifyLocal(ctx, image, want, progress)
+		file, err := s.verifyLocal(ctx, image, want, progress)
+		return file, cmp.Or(err, checkAsPlanned(image, file))
 	}
 	url, err := image.URL(s.opts.Open)
 	if err != nil {
@@ -189,7 +192,10 @@ func (s *Store) verifyLocal(ctx context.Context, image spec.Image, want checksum
 	path, err := dataPath(image)
 	if err == nil && s.isPrivate(path) {
 		return File{}, fmt.Errorf("%w: %w", ErrImage, errPrivate)
-	} else if err == nil {
+	} else if err == nil && image.IsOfVolume() {
+		err = checkUnlocked(image)
+	}
+	if err == nil {
 		file, err = s.verifyFile(ctx, path, image, want, progress)
 	}
 	if digest := image.Content(); s.opts.Uploads != nil && digest != "" && file.Digest != digest && ctx.Err() == nil {
@@ -369,7 +375,7 @@ type digestEntry struct {
 }
 
 func (s *Store) digestEntryPath(id fileVersion, want checksum) string {
-	return filepath.Join(s.dir, "digest-"+hashedName(fmt.Sprintf("%v\n%s", id, want))+".json")
+	return filepath.Join(cmp.Or(s.digestDir, s.dir), "digest-"+hashedName(fmt.Sprintf("%v\n%s", id, want))+".json")
 }
 
 // hashedName hashes text of any length into a string that is safe in a file name.

@@ -24,7 +24,7 @@ type Tenants struct {
 	Reserve int64 // the bytes of the file system that stay free
 	// Allowance returns the limits of a tenant's image.
 	Allowance func(image spec.Address) Allowance
-	// Wanted returns the images of all stacks, and the time of the record that has them.
+	// Wanted returns state.State.NeededFiles, and the time of the record that has them.
 	Wanted func() ([]spec.Image, time.Time)
 	// Started is when the server started, or zero if it downloads nothing.
 	Started time.Time
@@ -83,11 +83,13 @@ func measure(dir string) (all, downloads int64) {
 
 // For returns the part of the store that has an image's files.
 func (s *Store) For(image spec.Image) *Store {
-	t := s.opts.Tenants
+	own, t := *s, s.opts.Tenants
 	if t == nil || image.Address.Tenant() == "" {
-		return s
+		if image.IsOfVolume() {
+			own.dir, own.digestDir = sourceFolder(s.dir, s.opts.Cluster, image), s.dir
+		}
+		return &own
 	}
-	own := *s
 	own.dir, own.tenant = t.imageFolder(image), image.Address.Tenant()
 	own.opts.Client = &http.Client{Transport: t.Sources}
 	return &own

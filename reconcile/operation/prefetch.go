@@ -23,6 +23,9 @@ func ImagesToFetch(st state.State, op *state.Operation) []spec.Address {
 	case op.Action == state.CreateVolume:
 		if want := st.Desired.Index.Volumes[op.Volume.Address]; want != nil && !op.Revives() {
 			images = append(images, want.Image)
+			if want.Address.Tenant() != "" { // Other sources wait for room on the controller; see disk.WithFill.
+				images = append(images, want.Address)
+			}
 		}
 	case op.Action == state.Rescue && op.Build != nil:
 		images = append(images, op.Build.Rescue)
@@ -39,7 +42,7 @@ func ImagesToFetch(st state.State, op *state.Operation) []spec.Address {
 		images = append(images, d.Medium.Image)
 	}
 	return slices.DeleteFunc(images, func(a spec.Address) bool {
-		image := st.Desired.Index.Images[a]
+		image := st.Desired.Index.FileAt(a)
 		return image == nil || !spec.IsURL(image.Location) && (!image.IsUpload() || a.Tenant() == "")
 	})
 }
@@ -85,7 +88,7 @@ func (r *Runner) HasImage(ctx context.Context, from Prefetcher, address spec.Add
 func (r *Runner) Prefetch(ctx context.Context, from Prefetcher, address spec.Address) (err error) {
 	image := r.wantedImage(address)
 	switch {
-	case image == nil:
+	case image == nil && address.Kind() != "volume":
 	case r.op.Action == state.CreateVolume && r.imageToClone() == nil:
 		_, err = r.fetchVolumeContent(ctx)
 	default:

@@ -6,7 +6,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // volumeFromSnapshotSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
@@ -44,7 +43,7 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 		return err
 	}
 	if !from.FitsVolume(v) {
-		return volumeTooSmall(v, spec.Address(chain[0].ID), from.Bytes)
+		return volumeTooSmall(v, chain[0].ID, from.Bytes)
 	}
 	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {

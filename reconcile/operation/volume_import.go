@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// importVolumeSteps create a volume from a disk of an image. Each attempt has its own file, so that a late upload
-// can't hit the one that a guest gets. No guest gets it before the operation has ended.
+// importVolumeSteps create a volume from a disk of an image or of its own source. Each attempt has its own file, so that
+// a late upload can't hit the one that a guest gets. No guest gets it before the operation has ended.
 func importVolumeSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the " +
@@ -30,6 +31,8 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if image := r.imageToClone(); image != nil {
 		return r.cloneVolume(ctx, image)
 	}
+	ctx, endFill := disk.WithFill(ctx, v.Bytes)
+	defer endFill()
 	file, err := r.fetchVolumeContent(ctx)
 	if err != nil {
 		return err
@@ -48,7 +51,9 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	} else {
 		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.transferProgress("filling "+v.Address.Short()))
 	}
-	r.warnIfExposed(made)
+	if r.warnIfExposed(made); err == nil && file != nil {
+		file.Discard()
+	}
 	return err
 }
 
@@ -74,7 +79,7 @@ func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
 		return err
 	}
 	if got.Bytes > v.Bytes {
-		return volumeTooSmall(v, image.Address, got.Bytes)
+		return volumeTooSmall(v, string(image.Address), got.Bytes)
 	}
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
@@ -89,23 +94,28 @@ func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
 	}
 	v := r.op.Volume
 	want := r.desired.Index.Volumes[v.Address]
-	if want == nil || r.wantedImage(want.Image) == nil {
-		return nil, fmt.Errorf("%w: the image of %s is not in the spec any more", ErrInvalid, v.Address)
+	var image spec.Image
+	switch {
+	case want != nil && want.HasFile():
+		image = want.File()
+	case want != nil && r.wantedImage(want.Image) != nil:
+		image = r.pinDigest(*r.wantedImage(want.Image))
+	default:
+		return nil, fmt.Errorf("%w: the image or source of %s is not in the spec any more", ErrInvalid, v.Address)
 	}
-	image := r.pinDigest(*r.wantedImage(want.Image))
-	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.transferProgress("image "+image.Name))
+	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.transferProgress(disk.Title(image)))
 	switch {
 	case errors.Is(err, disk.ErrBlank):
 		return nil, nil
 	case err != nil:
 		return nil, err
 	case file.VirtualSize > v.Bytes:
-		return nil, volumeTooSmall(v, want.Image, file.VirtualSize)
+		return nil, volumeTooSmall(v, cmp.Or(string(want.Image), image.FileName()), file.VirtualSize)
 	}
 	return &file, nil
 }
 
-func volumeTooSmall(v *state.Volume, image spec.Address, needed int64) error {
+func volumeTooSmall(v *state.Volume, image string, needed int64) error {
 	return fmt.Errorf("%w: %s has %d MiB, and its disk in %s needs size = \"%dMiB\"",
 		ErrInvalid, v.Address, v.Bytes/mib, image, (needed+mib-1)/mib)
 }

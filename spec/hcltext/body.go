@@ -62,6 +62,8 @@ func bodyOf(block reflect.Value) (body []item) {
 		}
 		if name == "more_fences" {
 			name = "fence"
+		} else if name == "file" && block.Type() == reflect.TypeFor[spec.Volume]() {
+			name = "source"
 		}
 		if items, ok := irregularItems(block, name, value); ok {
 			body = append(body, items...)

@@ -73,6 +73,7 @@ func (c *checker) checkImage(i *spec.Image) {
 
 func (c *checker) checkVolume(v *spec.Volume) {
 	c.checkVolumeSource(v)
+	c.checkVolumeFile(v)
 	if v.Size >= hugeDisk {
 		c.warnSize("size", v.Size, gibibyte)
 	}

@@ -23,7 +23,7 @@ func (a *arg) readImageSource(i *spec.Image) {
 	u, err := url.Parse(s)
 	switch {
 	case s == "":
-		a.invalid("The source of an image can't be empty.")
+		a.invalid("The source of %s can't be empty.", a.blockKind())
 	case strings.HasPrefix(s, spec.UploadPrefix+"sha"):
 		i.Location, i.Written, i.Digest = s, "", spec.UploadDigest(s)
 		if i.Digest == "" {
@@ -46,7 +46,7 @@ func (a *arg) readImageSource(i *spec.Image) {
 			s = rest
 		}
 	case strings.Contains(s, "://"):
-		a.invalid("The source of an image is an http or https URL or the path of a file, this is %q.", s)
+		a.invalid("The source of %s is an http or https URL or the path of a file, this is %q.", a.blockKind(), s)
 	}
 	a.checkTenantImage(s)
 	i.Location, i.Written = filepath.Clean(s), filepath.Clean(s)
@@ -66,6 +66,9 @@ func (a *arg) readImageSource(i *spec.Image) {
 		i.Written = ""
 	}
 }
+
+// blockKind returns "an image" or "a volume" for the block whose source is being read.
+func (a *arg) blockKind() string { return withArticle(a.scope.block.kind.name()) }
 
 // checkCommitImage keeps the image of a followed commit from reaching other files by a relative path or a link. An
 // absolute path names a file on the servers, and one that leads to nothing may stand for an upload.
@@ -88,6 +91,11 @@ func (ev *evaluator) defaultImageFormat(i *spec.Image) {
 	if i.Format == "" && format != "qcow2" && format+compression != "" && ev.isQcow2(i.Location) {
 		format, compression = "", ""
 	}
+	setFormat(i, format, compression)
+}
+
+// setFormat gives an image the format and the compression of its file's name, unless its block states them.
+func setFormat(i *spec.Image, format, compression string) {
 	i.Format, i.Compression = cmp.Or(i.Format, format, "qcow2"), cmp.Or(i.Compression, compression)
 	if compression == "" && !i.IsCompressed() {
 		i.Compression = ""

@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -48,6 +49,12 @@ var flavorTable = (&table[spec.Flavor]{
 	value:       flavorValue,
 }).build("flavor")
 
+// The values of format and compression for the source of an image or a volume.
+var (
+	diskFormats  = []string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatOVF}
+	compressions = []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}
+)
+
 var imageTable = (&table[spec.Image]{
 	kindName: "image",
 	doc:      "A disk image, which backs root disks, or an ISO for CD-ROM drives.",
@@ -60,12 +67,10 @@ var imageTable = (&table[spec.Image]{
 			withDefaultDoc("the content that is found first").
 			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
 			withCheck((*arg).readChecksum),
-		enumField("format",
-			[]string{"qcow2", "raw", "vmdk", "vdi", "vhd", "vhdx", "ova", spec.FormatOVF, spec.FormatISO}, nil,
+		enumField("format", slices.Concat(diskFormats, []string{spec.FormatISO}), nil,
 			func(i *spec.Image) *string { return &i.Format }).
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format"),
-		enumField("compression", []string{"gz", "xz", "zst", "bz2", spec.Uncompressed}, nil,
-			func(i *spec.Image) *string { return &i.Compression }).
+		enumField("compression", compressions, nil, func(i *spec.Image) *string { return &i.Compression }).
 			withDefaultDoc("by the file's name").
 			withDoc("how the file is packed; `checksum` is that of the packed file"),
 		sizeField("min_disk", 1024, 0, func(i *spec.Image) *spec.MiB { return &i.MinDisk }).

@@ -27,8 +27,17 @@ var volumeTable = (&table[spec.Volume]{
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool that stores the volume"),
+		urlField("source", func(v *spec.Volume) *string { return &v.Location }).withDefaultDoc("none; it is empty").
+			withDoc("a file or URL, as for an image, that fills the volume when it is created, and isn't needed afterwards").
+			withCheck(onVolumeFile((*arg).readImageSource)),
+		urlField("checksum", func(v *spec.Volume) *string { return &v.Checksum }).
+			withDoc("of `source`, as for an image").withCheck(onVolumeFile((*arg).readChecksum)),
+		enumField("format", diskFormats, nil, func(v *spec.Volume) *string { return &v.Format }).
+			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format of `source`"),
+		enumField("compression", compressions, nil, func(v *spec.Volume) *string { return &v.Compression }).
+			withDefaultDoc("by the file's name").withDoc("how `source` is packed"),
 		refField("image", "image", func(v *spec.Volume) *spec.Address { return &v.Image }).
-			withDefaultDoc("none; it is empty").withDoc("fills the volume when it is created, and never again"),
+			withDoc("fills it from an image instead, when it is created and never again"),
 		sourceField("snapshot", "snapshot", func(v *spec.Volume) *spec.Address { return &v.Snapshot }).
 			withDoc("fills it from a snapshot instead, which needs no block and may be discarded afterwards"),
 		sourceField("source_volume", "volume", func(v *spec.Volume) *spec.Address { return &v.SourceVolume }).
@@ -155,14 +164,11 @@ func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address
 func (ev *evaluator) checkVolumeImages(s *spec.Spec) {
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
-		if v.Image == "" && v.Disk == "" || v.CopyOf() != "" {
+		if v.Image == "" || v.CopyOf() != "" {
 			continue
 		}
 		at := slices.IndexFunc(s.Images, func(image spec.Image) bool { return image.Address == v.Image })
 		switch {
-		case v.Image == "":
-			ev.errorOnce(ev.attrRange(v.Address, "disk"), "Missing image",
-				"disk selects a disk of an image. Say of which: image = image.NAME.")
 		case v.Image.Kind() != "image" || at >= 0 && s.Images[at].Format == spec.FormatISO:
 			ev.errorOnce(ev.attrRange(v.Address, "image"), "Invalid value for image",
 				"A volume is filled from the disk of an image block, not from an ISO. For a snapshot, write "+

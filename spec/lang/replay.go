@@ -197,6 +197,11 @@ func (ev *evaluator) undoDerivations(at hcl.Range, element any) {
 		if ev.tenant == "" && e.Location != "" && !strings.Contains(e.Location, "://") && !e.IsUpload() {
 			e.Location, e.Written = "/file", ""
 		}
+	case *spec.Volume:
+		if file := e.File(); e.HasFile() {
+			ev.undoDerivations(at, &file)
+			e.SetFile(file)
+		}
 	case *spec.SecurityGroup:
 		rules := slices.Concat(rulesToward(e, spec.Ingress), rulesToward(e, spec.Egress))
 		if len(rules) < len(e.Rules) {

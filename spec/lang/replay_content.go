@@ -56,6 +56,7 @@ var storedForms = map[string]getter{
 	"Pool.volume_group": getWith(func(p *spec.Pool) any {
 		return writtenIf(spec.PoolTypeAt(p.Path) == spec.PoolLogical, p.Path)
 	}),
+	"Volume.source":           getWith(func(v *spec.Volume) any { return v.Location }),
 	"Spec.servers":            getWith(func(*spec.Spec) any { return nil }),   // Only the command line reads them.
 	"Backup.enabled":          getWith(func(*spec.Backup) any { return nil }), // A disabled block isn't stored.
 	"Pool.ceph":               getWith(func(p *spec.Pool) any { return writtenCephOf(p) }),

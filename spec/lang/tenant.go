@@ -120,9 +120,9 @@ func (ev *evaluator) refuseInTenant(at hcl.Range, kind string) {
 // checkTenantImage refuses a path as the source of a tenant's image.
 func (a *arg) checkTenantImage(source string) {
 	if a.ev.tenant != "" {
-		a.invalid("In a stack without hosts, the source of an image is an http or https URL, this is %q. "+
+		a.invalid("In a stack without hosts, the source of %s is an http or https URL, this is %q. "+
 			"Servers would read that path on their own disks. Such an image belongs to the folder of the host "+
-			"stack, %q, which can share it.", source, a.ev.catalog.spec.Stack)
+			"stack, %q, which can share it.", a.blockKind(), source, a.ev.catalog.spec.Stack)
 	}
 }
 

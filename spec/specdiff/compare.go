@@ -97,6 +97,9 @@ func (b Block) Edits() (edits []hcltext.Edit) {
 	if old, isImage := b.Old.(*spec.Image); isImage && b.New != nil {
 		return append(edits, imageEdits(*old, *b.New.(*spec.Image))...)
 	}
+	if old, isVolume := b.Old.(*spec.Volume); isVolume && b.New != nil {
+		return append(edits, volumeEdits(*old, *b.New.(*spec.Volume))...)
+	}
 	if old, isKey := b.Old.(*spec.Keypair); isKey && b.New != nil {
 		if now := *b.New.(*spec.Keypair); spec.SameKey(old.PublicKey, now.PublicKey) { // Its comment doesn't count.
 			now.PublicKey, b.New = old.PublicKey, &now
@@ -105,8 +108,14 @@ func (b Block) Edits() (edits []hcltext.Edit) {
 	return append(edits, hcltext.Diff(asWritten(b.Old), asWritten(b.New))...)
 }
 
-// asWritten gives an image the source that its block has, in place of an absolute path. Other blocks stay as they are.
+// asWritten gives an image or a volume the source that its block has, in place of an absolute path. Other blocks stay
+// as they are.
 func asWritten(block any) any {
+	if v, isVolume := block.(*spec.Volume); isVolume && v.Written != "" {
+		written := *v
+		written.Location = v.Written
+		return &written
+	}
 	image, isImage := block.(*spec.Image)
 	if !isImage || image.Written == "" {
 		return block
@@ -128,6 +137,16 @@ func nameOf(block any) string {
 		return ""
 	}
 	return head.Name
+}
+
+// volumeEdits compares the sources of volumes as images, and the rest as it is.
+func volumeEdits(old, now spec.Volume) (edits []hcltext.Edit) {
+	if old.HasFile() && now.HasFile() {
+		edits = imageEdits(old.File(), now.File())
+		old.SetFile(spec.Image{})
+		now.SetFile(spec.Image{})
+	}
+	return append(edits, hcltext.Diff(asWritten(&old), asWritten(&now))...)
 }
 
 // imageEdits compares images as they are written. The path of a local file, and what is known of the content, differ

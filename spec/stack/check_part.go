@@ -53,8 +53,8 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 	if len(part.Buckets)+len(part.BackupKeys) > 0 { // The servers would connect to an address of its choice.
 		c.add("", spec.Source{}, advice, "stack %s can't have bucket or backup_key blocks", part.Stack)
 	}
-	for i := range part.Images {
-		if image := &part.Images[i]; !spec.IsURL(image.Location) && !image.IsUpload() {
+	for _, image := range part.Files() {
+		if !spec.IsURL(image.Location) && !image.IsUpload() {
 			c.add(image.Address, image.Source, "Write an http(s) URL, or use an image that the host stack shares.",
 				"%s can't be read from the servers' own disks", image.Address)
 		}

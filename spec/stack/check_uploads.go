@@ -6,13 +6,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CheckUploads refuses a tenant's images that name a file which only other stacks have uploaded. Knowing its digest
-// must not be enough to download it.
+// CheckUploads refuses a tenant's images and volumes that name a file which only other stacks have uploaded. Knowing
+// its digest must not be enough to download it.
 func CheckUploads(before, part *spec.Spec) []Conflict {
 	var c conflicts
-	for i := range part.Images {
-		image := &part.Images[i]
-		if part.Tenant && image.IsUpload() && !slices.ContainsFunc(before.Images, func(had spec.Image) bool {
+	for _, image := range part.Files() {
+		if part.Tenant && image.IsUpload() && !slices.ContainsFunc(before.Files(), func(had spec.Image) bool {
 			return had.Location == image.Location && (had.Address.Tenant() == part.Stack ||
 				had.Sharing.Shares(had.Address))
 		}) {

@@ -99,6 +99,10 @@ func (r *review) isIgnored(b specdiff.Block, path string) bool {
 	if path == "content" { // The image's file was overwritten, and a warning may say so already.
 		return slices.ContainsFunc(r.plan.Warnings, func(m plan.Message) bool { return m.Address == b.Address })
 	}
+	if v, isVolume := b.New.(*spec.Volume); isVolume && !v.IsImported() && v.CopyOf() == "" &&
+		b.Old.(*spec.Volume).Image+b.Old.(*spec.Volume).CopyOf() == "" { // Nothing depends on the source that it had.
+		return slices.Contains([]string{"source", "checksum", "format", "compression", "disk"}, path)
+	}
 	in, isInstance := b.New.(*spec.Instance)
 	root, _, _ := strings.Cut(path, ".")
 	if isInstance && path == "lifecycle.ignore_changes" {

@@ -217,8 +217,8 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 	case state.Detach:
 		return in == nil || in.Attaches(op.Volume.Address)
 	}
-	if want != nil && op.Action == state.CreateVolume && op.Kind != state.Undelete &&
-		((want.Image != "") != (op.Kind == state.FromImage) || !isCopyWanted(want, op)) {
+	if want != nil && op.Action == state.CreateVolume && op.Kind != state.Undelete && !op.Revives() &&
+		(want.IsImported() != (op.Kind == state.FromImage) || !isCopyWanted(want, op)) {
 		return true
 	}
 	return want == nil || int64(want.Size)<<20 != op.Volume.Bytes

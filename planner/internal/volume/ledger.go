@@ -23,6 +23,8 @@ type Ledger struct {
 
 	entries     map[spec.Address]*entry
 	accessHosts map[string]*fleet.Host // the host through which a shared pool is reached, by directory
+	// failures says by incarnation whether the creation of a volume has failed. It is built on first use.
+	failures map[spec.Address]map[uint32]bool
 }
 
 // NewLedger returns the volumes of the spec and the record, with the approved operations of the draft applied.

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
-	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -47,7 +45,7 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		return
 	}
 	reason, warn := "its pool is local to each host, and no instance has it yet", l.draft.Warn
-	if pool.Shared || h == nil && v.want.CopyOf() != "" {
+	if pool.Shared || h == nil && (v.want.CopyOf() != "" || v.want.HasFile()) {
 		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s%s", v.want.Size, pool.Dir(), l.adviseRatio(pool))
 		warn = l.draft.WarnUnreached
 	}
@@ -103,7 +101,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + draft.At(v.want.Source)}
 	detail := fmt.Sprintf("%s in %s", phrase.Size(int64(v.want.Size)), pool.Dir())
 	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
-	if v.want.Image != "" {
+	if v.want.IsImported() {
 		op.Kind, content = state.FromImage, ", from "+describeSource(v.want)
 	} else if v.want.CopyOf() != "" { // snapshot.Volumes completes the job.
 		op.Kind, content = state.FromSnapshot, ", a full copy of "+describeSource(v.want)
@@ -122,31 +120,12 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	j := l.addJob(v, op, plan.ActCreateVolume, detail)
 	if revival != nil {
 		fillFromBackup(j, revival, l.given.ClusterID())
+	} else {
+		l.refuseWithoutSource(v.want)
+		l.warnOfRefill(v.want, lives, j.Change)
 	}
 	guard.WarnOfBlank(l.given, l.draft, address, v.want.Source)
 	l.future.Hold(h.Ordinal, pool, int64(v.want.Size))
-}
-
-// describeSource names what a volume is filled from.
-func describeSource(v *spec.Volume) string {
-	if v.Disk == "" {
-		return string(cmp.Or(v.Image, v.CopyOf()))
-	}
-	return fmt.Sprintf("disk %s of %s", v.Disk, cmp.Or(v.Image, v.CopyOf()))
-}
-
-// warnSourceEdited warns if an existing volume is given an image or another disk, which doesn't fill it.
-func (l *Ledger) warnSourceEdited(v *entry) {
-	was := l.given.Base().Index.Volumes[v.want.Address]
-	if _, exists := l.given.State.Volumes.Get(string(v.want.Address)); !exists || was == nil ||
-		v.want.Image+v.want.CopyOf() == "" || was.Disk == v.want.Disk && was.CopyOf() == v.want.CopyOf() &&
-		(v.want.Image == "" || images.Same(l.given, was.Image, v.want.Image)) {
-		return
-	}
-	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
-		Summary: fmt.Sprintf("%s exists and keeps its data: it is not filled from %s",
-			v.want.Address, describeSource(v.want)),
-		Detail: []string{"A volume is filled only when it is created. To import that disk, write a new volume block."}})
 }
 
 // needsGrowth reports whether a volume is wanted larger than it is.

@@ -101,7 +101,7 @@ func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileO
 // hostForCopy returns the host on which to make a copy that no instance is to have, preferably that of its source. It
 // doesn't wait for an instance as an empty volume does, because the source may change or go.
 func (l *Ledger) hostForCopy(v *spec.Volume, pool state.Pool) *fleet.Host {
-	if v.CopyOf() == "" ||
+	if v.CopyOf() == "" && !v.HasFile() ||
 		slices.ContainsFunc(l.given.Spec.Instances, func(in spec.Instance) bool { return in.Attaches(v.Address) }) {
 		return nil
 	}

@@ -67,6 +67,11 @@ func (l *Ledger) Return() {
 // with another name or source.
 func (l *Ledger) isAnother(want *spec.Volume, trash *state.Trash) bool {
 	old := l.given.SpecBefore(trash).Volumes[want.Address]
+	if old != nil && want.HasFile() && describeSource(old) == "" { // The line may have been removed after the import.
+		old = new(*old)
+		old.SetFile(want.File())
+		old.Disk = want.Disk
+	}
 	return int64(want.Size)<<20 < trash.Volume.Bytes || old != nil &&
 		(want.Name != old.Name || describeSource(want) != "" && describeSource(want) != describeSource(old))
 }

@@ -35,6 +35,8 @@ type Backend struct {
 	Switches  hypervisor.Switches
 	Blocklist hypervisor.Blocklist
 	Unseal    func(spec.Secret) (string, error)
+	// SweepSources is disk.SweepSources for the image store. It is nil for read-only and simulated backends.
+	SweepSources func(record func() state.State)
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
@@ -76,13 +78,13 @@ func Open(conf Config) (*Backend, error) {
 		return nil, err
 	}
 	store, err := disk.NewStore(dir, disk.StoreOptions{
-		Open: conf.unseal, Uploads: conf.Uploads, Tenants: conf.Tenants, Private: conf.Private,
+		Open: conf.unseal, Uploads: conf.Uploads, Tenants: conf.Tenants, Private: conf.Private, Cluster: conf.ClusterID,
 	})
 	if err != nil {
 		return nil, err
 	}
 	b := newLibvirt(conf, dir)
-	b.Source = store
+	b.Source, b.SweepSources = store, func(record func() state.State) { disk.SweepSources(dir, record) }
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, func(_, _ int64) { task.Progress(ctx) })
 		return file.Digest, err

@@ -134,6 +134,9 @@ type Record interface {
 // backend, but not the record.
 func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Images = b.Images
+	if b.SweepSources != nil {
+		opts.SweepSources = func() { b.SweepSources(rec.State) }
+	}
 	opts.Seal = func(plain string) (spec.Secret, error) { return secrets.SealText(rec.State(), plain) }
 	opts.UnsealFormer = secrets.Open
 	c := newBaseController(rec, b, opts, loc)

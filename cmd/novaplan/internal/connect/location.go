@@ -24,6 +24,7 @@ type Location struct {
 	Dir          string // the spec's folder
 	Fleet        string // the fleet named in the spec
 	Simulate     bool
+	IsRehearsal  bool                 // -simulate has replaced the spec's real hosts
 	hostless     bool                 // the spec has no hosts, so it fits either mode
 	command      string               // the subcommand, as shown to other processes
 	version      string               // the version of this binary
@@ -55,6 +56,7 @@ func (l Location) Stack() string { return l.stack.Name }
 func LocateSpec(c *cli.Context, dir string, s *spec.Spec, simulate bool, command string) Location {
 	loc := NewLocation(c, dir, command)
 	loc.Fleet, loc.Simulate = s.Fleet, simulate || s.Simulated()
+	loc.IsRehearsal = simulate && !s.Simulated()
 	loc.SetStack(s)
 	if len(s.Hosts) == 0 && !simulate { // Without hosts, only the record shows which kind they were.
 		loc.Simulate, loc.hostless = loc.HasOnlySimulation() && !s.Tenant, true

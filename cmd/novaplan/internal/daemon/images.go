@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/setup"
 	"github.com/novaplan/novaplan/internal/loop"
@@ -77,12 +79,9 @@ func checkUploads(ctx context.Context, store *uploads.Store) (checks []planner.C
 func checkImageFiles(ctx context.Context, store *uploads.Store) (checks []planner.Check) {
 	var images []spec.Address
 	var files []wire.ImageFile
-	for _, image := range store.Record.State().Whole().Images {
+	for _, image := range store.Record.State().NeededFiles() {
 		if !spec.IsURL(image.Location) && !image.IsUpload() { // It has no digest if the folder lacked it.
-			images, files = append(images, image.Address), append(files, wire.ImageFile{
-				Path: image.Location, Written: image.Written, Format: image.Format, Compression: image.Compression,
-				Checksum: image.Checksum, Digest: image.Content(),
-			})
+			images, files = append(images, image.Address), append(files, wireFiles(image)...)
 		}
 	}
 	check := planner.Check{
@@ -123,7 +122,7 @@ func (s *server) newTenantImages() *disk.Tenants {
 		},
 		Wanted: func() ([]spec.Image, time.Time) {
 			st := s.node.State()
-			return st.Whole().Images, st.Time
+			return st.NeededFiles(), st.Time
 		},
 	}
 	if s.conf.Mode == state.Real {
@@ -166,10 +165,41 @@ func hostNames(st state.State) (names []string) {
 	return names
 }
 
-// sweepImages removes the downloads that tenants no longer name, until ctx ends.
+// checkSources returns an error for each volume that the plan for this server's own folder would fill from a file that
+// it can't use. A missing one may have been uploaded.
+func (s *server) checkSources(offered *spec.Spec, plan *planner.Plan) (errs []planner.Message) {
+	volumes := sync.OnceValue(func() map[spec.Address]*spec.Volume { return spec.NewIndex(offered).Volumes })
+	for i := range plan.Changes {
+		ch := &plan.Changes[i]
+		if ch.Action != planner.ActCreateVolume {
+			continue
+		}
+		v := volumes()[ch.Address]
+		if v == nil || !images.IsLocal(new(v.File())) {
+			continue
+		}
+		source := images.ExamineSource(v, s.conf.Mode)
+		if source.Err != nil && !s.uploads.LookUp(context.Background(), wireFiles(source.File))[0].Stored {
+			errs = append(errs, source.Refusal())
+		}
+	}
+	return errs
+}
+
+func wireFiles(image spec.Image) []wire.ImageFile {
+	return []wire.ImageFile{{
+		Path: image.Location, Written: image.Written, Format: image.Format, Compression: image.Compression,
+		Checksum: image.Checksum, Digest: image.Content(),
+	}}
+}
+
+// sweepImages removes the downloads that tenants no longer name, and what is left of the sources of volumes, until ctx
+// ends. Every member does that, because any may have been the leader.
 func (s *server) sweepImages(ctx context.Context) {
 	for ctx.Err() == nil {
-		if changes := s.node.Changes(); s.images.Sweep() {
+		changes := s.node.Changes()
+		disk.SweepSources(s.conf.ImageDir(), s.node.State)
+		if s.images.Sweep() {
 			select {
 			case <-changes:
 			case <-ctx.Done():

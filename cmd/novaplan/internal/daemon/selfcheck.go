@@ -203,7 +203,7 @@ func (s *server) checkLocalImages(ctx context.Context) (lines []string) {
 // checkPrograms looks for the programs that the spec needs, besides fence agents and ssh.
 func (s *server) checkPrograms(context.Context) (lines []string) {
 	whole := s.node.State().Whole()
-	if slices.ContainsFunc(whole.Images, func(i spec.Image) bool { return i.IsConverted() }) {
+	if slices.ContainsFunc(s.node.State().NeededFiles(), func(i spec.Image) bool { return i.IsConverted() }) {
 		if _, err := disk.FindConverter(); err != nil {
 			lines = append(lines, "it lacks qemu-img, which converts images\ninstall qemu-utils or qemu-img there")
 		}

@@ -32,7 +32,7 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 		return nil, err
 	}
 	st := s.node.State()
-	found := s.identifyUploaded(ctx, plain, st.Part(plain.TenantName()).Images, u)
+	found := s.identifyUploaded(ctx, plain, st.Part(plain.TenantName()).Files(), u)
 	out.Diagnostics, out.Variables = append(out.Diagnostics, found...), result.Inputs.Given()
 	if slices.ContainsFunc(found, func(d wire.Diagnostic) bool { return d.Severity == wire.SeverityError }) {
 		return out, ctx.Err()
@@ -60,7 +60,7 @@ func (s *server) evaluateUpload(ctx context.Context, u api.Upload) (*api.Evaluat
 }
 
 // identifyUploaded fills in the digests and checksums of an upload's images, and returns their mistakes and
-// warnings. approved are the images that are in force for its stack.
+// warnings. approved are the images and sources that are in force for its stack.
 func (s *server) identifyUploaded(
 	ctx context.Context, plain *spec.Spec, approved []spec.Image, u api.Upload,
 ) (mistakes []wire.Diagnostic) {
@@ -77,6 +77,14 @@ func (s *server) identifyUploaded(
 					"Write the checksum itself, or plan as an operator."))
 		}
 	}
+	plain.EditVolumeFiles(func(file *spec.Image) bool {
+		if !adoptImageFile(file, approved) {
+			mistakes = append(mistakes, imageMistake(file, "Source file in an upload",
+				"An uploaded spec can't make the server read a file that the spec in force doesn't name. "+
+					"Give the volume an http or https URL, or apply it once with the command line."))
+		}
+		return true
+	})
 	if len(mistakes) > 0 {
 		return mistakes
 	}

@@ -45,6 +45,19 @@ func checkOrigins(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 			}
 		}
 	}
+	return diags.Extend(checkNewerSnapshots(folder, plan))
+}
+
+// checkNewerSnapshots warns of the volumes that a plan fills from a disk which lacks its machine's latest writes.
+func checkNewerSnapshots(folder *lang.Folder, plan *wire.Plan) (diags hcl.Diagnostics) {
+	told := map[string]bool{}
+	for _, v := range filledVolumes(folder.Spec, plan) {
+		if file := new(v.File()); IsLocal(file) && !told[file.Location] {
+			told[file.Location] = true
+			origin := disk.Origin{Newer: disk.LocalOrigin(*file).Newer}
+			diags = diags.Extend(checkOrigin(folder, file, origin, func(spec.Address) bool { return false }))
+		}
+	}
 	return diags
 }
 

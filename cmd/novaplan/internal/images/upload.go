@@ -46,6 +46,14 @@ func (f *localFile) isDue() bool {
 		(!f.AtPath || f.image.Written != "" && !platform.Rooted(f.image.Written))
 }
 
+// title names the file's block in messages.
+func (f *localFile) title() string {
+	if f.image.IsOfVolume() {
+		return "the source of " + string(f.image.Address)
+	}
+	return string(f.image.Address)
+}
+
 // shownPath names the file to somebody who is to approve its upload. A module can name any file of this machine, so
 // only the path of one below the block's own folder is shortened.
 func (f *localFile) shownPath() string {
@@ -63,7 +71,7 @@ func FindUploads(
 	u, needed := Uploads{server: server}, Needed(s, plan)
 	whole := !opts.Destroy && len(opts.Target)+len(opts.Exclude)+len(opts.Asks) == 0
 	var asked []wire.ImageFile
-	for _, image := range s.Images {
+	for _, image := range Files(s, plan) {
 		if !IsLocal(&image) || s.Tenant || !whole && !needed[image.Address] {
 			continue
 		}
@@ -101,6 +109,7 @@ func FindUploads(
 
 // Warnings tells the reader of a plan which files an apply will upload.
 func (u Uploads) Warnings() (all []wire.Message) {
+	told := map[string]bool{} // by digest
 	for i := range u.files {
 		f := &u.files[i]
 		m := wire.Message{
@@ -112,9 +121,10 @@ func (u Uploads) Warnings() (all []wire.Message) {
 				f.image.Address)
 			m.Detail = []string{fmt.Sprintf("They look for it at %s on their own machines. Unless it is there, "+
 				"upgrade all servers, or make its source a URL.", f.image.Location)}
-		case !u.tooOld && f.isDue() && !f.Stored:
+		case !u.tooOld && f.isDue() && !f.Stored && !(f.image.IsOfVolume() && told[f.image.Content()]):
+			told[f.image.Content()] = true
 			m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
-				f.image.Address, f.shownPath(), phrase.Bytes(f.size))
+				f.title(), f.shownPath(), phrase.Bytes(f.size))
 		default:
 			continue
 		}
@@ -170,7 +180,7 @@ func (u Uploads) Send(ctx context.Context, c *cli.Context) error {
 			if e, ok := errors.AsType[*wire.Error](err); ok {
 				failed = *e
 			}
-			failed.Message = fmt.Sprintf("%s wasn't uploaded, and nothing was done: %s", f.image.Address, failed.Message)
+			failed.Message = fmt.Sprintf("%s wasn't uploaded, and nothing was done: %s", f.title(), failed.Message)
 			return &failed
 		default:
 			c.Warnf("%s wasn't uploaded, which this plan can do without: %v", f.image.Address, err)
@@ -194,7 +204,7 @@ func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile) error {
 		return err
 	}
 	defer parcel.Close()
-	progress, done := showProgress(c, "Uploading "+string(f.image.Address))
+	progress, done := showProgress(c, "Uploading "+f.title())
 	told := false
 	err = u.server.Upload(ctx, f.image.Content(), parcel.SectionReader, func(sent int64) {
 		switch {
@@ -202,12 +212,12 @@ func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile) error {
 			progress(sent, parcel.Size())
 		case !told && parcel.Size() > slowToCopy:
 			done()
-			c.Notef("The servers are checking %s, and copying it to each other.", f.image.Address)
+			c.Notef("The servers are checking %s, and copying it to each other.", f.title())
 			told = true
 		}
 	})
 	if done(); err == nil && !f.Stored {
-		c.Notef("Uploaded %s to the servers (%s).", f.image.Address, phrase.Bytes(parcel.Size()))
+		c.Notef("Uploaded %s to the servers (%s).", f.title(), phrase.Bytes(parcel.Size()))
 	}
 	return err
 }

@@ -96,8 +96,8 @@ func (r *followerReview) listFiles() []string {
 
 // listOtherFiles returns the files of images and variables, which a follower may do without.
 func (r *followerReview) listOtherFiles() (paths []string) {
-	for i := range r.Spec.Images {
-		if image := &r.Spec.Images[i]; images.IsLocal(image) {
+	for _, image := range images.Files(r.Spec, r.Plan) {
+		if images.IsLocal(&image) {
 			paths = append(paths, filepath.FromSlash(image.Location))
 		}
 	}
@@ -132,8 +132,9 @@ func (r *followerReview) reviewImages(uploads images.Uploads) {
 	for _, m := range slices.Concat(r.Plan.Errors, r.Plan.Warnings) {
 		concerned[spec.Address(m.Address)] = true
 	}
-	for i := range r.Spec.Images {
-		image := &r.Spec.Images[i]
+	files := images.Files(r.Spec, r.Plan)
+	for i := range files {
+		image := &files[i]
 		why := r.lacks[filepath.FromSlash(image.Location)]
 		// Nothing tells what a watcher has on its machine.
 		isUnknown := r.Session.Peer.Command != "server" && platform.Rooted(image.Wording())

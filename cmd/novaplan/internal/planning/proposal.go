@@ -65,6 +65,10 @@ func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.O
 			return err
 		}
 	}
+	if err := p.CheckSources(ctx, c, func() error { return p.sealAndPlan(ctx, opts, purpose) }); err != nil {
+		_ = p.Session.Close()
+		return err
+	}
 	if p.unsealed {
 		c.Warnf("%s", secrets.UnsealedLoginsWarning)
 	}

@@ -105,6 +105,12 @@ func (p *Proposal) checkImagesExist(path string) error {
 	if p.Location.Simulate || p.Location.Server != nil {
 		return nil
 	}
+	for _, source := range images.ExamineSources(p.Spec, p.Plan, p.Location.Mode()) {
+		if source.Err != nil {
+			return &wire.Error{Code: api.CodeNotFound, Message: source.Refusal().Summary,
+				Detail: []string{"A plan holds no disks. Put the file back as it was, or plan again."}}
+		}
+	}
 	needed := images.Needed(p.Spec, p.Plan)
 	for i := range p.Plan.Changes {
 		ch := &p.Plan.Changes[i]

@@ -29,3 +29,28 @@ func (p *Proposal) UploadImages(ctx context.Context, c *cli.Context) error {
 	}
 	return uploads.Send(ctx, c)
 }
+
+// CheckSources examines the local sources of the volumes that the plan fills, and blocks it if one is unusable. The spec
+// gets their digests, for which replan computes the plan again.
+func (p *Proposal) CheckSources(ctx context.Context, c *cli.Context, replan func() error) error {
+	sources := images.ExamineSources(p.Spec, p.Plan, p.Location.Mode())
+	if len(sources) == 0 {
+		return nil
+	}
+	id := images.NewIdentifier(c)
+	if p.Session.Local != nil && p.Location.Mode() != state.Sim {
+		sources.CheckConverter(id.Store)
+	}
+	if len(p.Plan.Refused()) == 0 && !p.Location.IsRehearsal && id.IdentifySources(ctx, p.Spec, sources) {
+		if err := replan(); err != nil {
+			return err
+		}
+	}
+	uploads, err := p.FindUploads(ctx)
+	if err != nil {
+		return err
+	}
+	sources.CheckServers(uploads)
+	sources.Refuse(p.Plan, p.Location.IsRehearsal)
+	return ctx.Err()
+}

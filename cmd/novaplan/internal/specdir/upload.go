@@ -1,6 +1,7 @@
 package specdir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,12 @@ func EvaluateUpload(ctx context.Context, scratch, version string, u api.Upload) 
 			image.Location = image.Written
 		}
 	}
+	s.EditVolumeFiles(func(file *spec.Image) bool {
+		if !spec.IsURL(file.Location) {
+			file.Location = cmp.Or(file.Written, file.Location)
+		}
+		return true
+	})
 	return result, s, nil
 }
 

@@ -121,7 +121,7 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
 		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
-		change.From = spec.Address(c.From)
+		change.From, change.Anew = spec.Address(c.From), c.Anew
 		for _, a := range c.Attributes {
 			change.Attributes = append(change.Attributes, plans.AttributeChange(a))
 		}

@@ -146,19 +146,23 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 		return p, errors.New(reload.TooOldToFollow)
 	}
 	p.Checkout, p.Inputs = new(w.folder.Checkout()), w.folder.Inputs
-	err := p.PrepareRequest(ctx, secrets.ForApply)
-	if err == nil {
-		p.Plan, err = p.ComputePlan(ctx)
-	}
-	if err == nil && !p.Location.Simulate &&
-		images.NewIdentifier(w.c).FetchUnknown(ctx, p.Spec, w.folder.Tracker.LastGood.Images, p.Plan) {
+	plan := func() (err error) {
 		if err = p.PrepareRequest(ctx, secrets.ForApply); err == nil {
 			p.Plan, err = p.ComputePlan(ctx)
 		}
+		return err
+	}
+	err := plan()
+	if err == nil && !p.Location.Simulate &&
+		images.NewIdentifier(w.c).FetchUnknown(ctx, p.Spec, w.folder.Tracker.LastGood.Images, p.Plan) {
+		err = plan()
 	}
 	if err == nil && needsPerson(p) { // An older server wouldn't know the option, so it is sent only if it matters.
 		p.Request.Options.LeaveHalted = true
 		p.Plan, err = p.ComputePlan(ctx)
+	}
+	if err == nil {
+		err = p.CheckSources(ctx, w.c, plan)
 	}
 	if err == nil {
 		specdir.RefuseMisnamed(p.Plan, w.folder.Misnamed)

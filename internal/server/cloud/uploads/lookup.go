@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -37,7 +38,12 @@ func (s *Store) LookUp(ctx context.Context, files []wire.ImageFile) []wire.Uploa
 	if slices.ContainsFunc(states, func(u wire.UploadState) bool { return !u.Stored }) {
 		states = s.askAll(ctx, files)
 	}
+	var spare int64
+	if free, err := s.freeSpace(filepath.Dir(s.Dir)); err == nil { // The folder itself comes with the first file.
+		spare = max(1, free-KeepFree)
+	}
 	for i := range states {
+		states[i].FreeBytes = spare
 		_, named := applied[files[i].Digest]
 		states[i].Kept = states[i].Stored && named
 	}

@@ -10,12 +10,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // The image of a folder comes as a disk.Parcel before the spec that names it, so the record can't say that it must
@@ -220,6 +222,19 @@ func (s *Store) isExpected(st state.State, digest string) bool {
 		}
 	}
 	return time.Since(info.ModTime()) < markTime
+}
+
+// hasServed reports whether a volume was filled from a file after that was last expected. Its spec has then come and
+// is done with it, possibly between two sweeps or while this member was down.
+func (s *Store) hasServed(st state.State, digest string) bool {
+	mark, err := os.Stat(s.markPath(digest))
+	return err == nil && slices.ContainsFunc(st.Desired.Spec.Volumes, func(want spec.Volume) bool {
+		if new(want.File()).Content() != digest {
+			return false
+		}
+		have, exists := st.Volumes.Get(string(want.Address))
+		return exists && !have.Making && !have.CreatedAt.Before(mark.ModTime())
+	})
 }
 
 // dropIdleParcels drops the parcels whose clients have gone.

@@ -62,13 +62,14 @@ func inForce(st state.State) map[string]bool {
 	if st.Desired == nil || st.Level < state.LevelClients {
 		return all
 	}
-	for i := range st.Desired.Spec.Images {
-		if image := &st.Desired.Spec.Images[i]; IsLocal(image) {
-			all[image.Content()] = false
+	files := st.NeededFiles()
+	for i := range files {
+		if IsLocal(&files[i]) {
+			all[files[i].Content()] = false
 		}
 	}
-	for i := range st.Desired.Spec.Images {
-		all[spec.UploadDigest(st.Desired.Spec.Images[i].Location)] = true
+	for i := range files {
+		all[spec.UploadDigest(files[i].Location)] = true
 	}
 	for _, o := range st.Objects.All() {
 		if o.Block.Instance == nil && isDigest(o.Attributes[Attribute]) {
@@ -160,7 +161,7 @@ func (s *Store) sweep() {
 		digest := strings.Replace(name, "-", ":", 1)
 		_, named := keep[digest]
 		_, arrived := applied[digest] // Until then a mark stays, because the last disk may go first.
-		if !isDigest(digest) || named && !isMark || !arrived && s.isExpected(st, digest) {
+		if !isDigest(digest) || named && !isMark || !arrived && s.isExpected(st, digest) && !s.hasServed(st, digest) {
 			continue
 		}
 		if err := os.Remove(filepath.Join(s.Dir, e.Name())); err != nil {

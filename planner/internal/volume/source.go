@@ -1,0 +1,88 @@
+package volume
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// describeSource names what a volume is filled from, or returns "" if it is created empty.
+func describeSource(v *spec.Volume) string {
+	from := string(cmp.Or(v.Image, v.CopyOf()))
+	if v.HasFile() {
+		from = new(v.File()).FileName()
+	}
+	if v.Disk == "" || from == "" {
+		return from
+	}
+	return fmt.Sprintf("disk %s of %s", v.Disk, from)
+}
+
+// warnSourceEdited warns if an existing volume is given another source or disk, which doesn't fill it.
+func (l *Ledger) warnSourceEdited(v *entry) {
+	was := l.given.Base().Index.Volumes[v.want.Address]
+	if _, exists := l.given.State.Volumes.Get(string(v.want.Address)); !exists || was == nil ||
+		describeSource(v.want) == "" || was.Disk == v.want.Disk && was.CopyOf() == v.want.CopyOf() &&
+		spec.SameSource(cmp.Or(was.Written, was.Location), cmp.Or(v.want.Written, v.want.Location)) &&
+		(v.want.Image == "" || images.Same(l.given, was.Image, v.want.Image)) {
+		return
+	}
+	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+		Summary: fmt.Sprintf("%s exists and keeps its data: it is not filled from %s",
+			v.want.Address, describeSource(v.want)),
+		Detail: []string{"A volume is filled only when it is created. To import that disk, write a new volume block."}})
+}
+
+// refuseWithoutSource refuses to create an empty volume whose block still describes a source.
+func (l *Ledger) refuseWithoutSource(want *spec.Volume) {
+	if describeSource(want) != "" || want.Disk == "" && !want.DescribesFile() || l.given.IsToBeFilled(want.Address) {
+		return
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source, Blocks: true,
+		Summary: fmt.Sprintf("%s doesn't exist, and its block has no source or image to fill it from", want.Address),
+		Detail:  []string{"Write one. For an empty volume, remove disk, format, compression and checksum."}})
+}
+
+// warnOfRefill says that a new volume gets the old content of its source in place of an earlier volume's data, and
+// marks its line so that only a person can approve it. lives counts the earlier attempts to create it.
+func (l *Ledger) warnOfRefill(want *spec.Volume, lives uint32, ch *plan.Change) {
+	if !want.HasFile() || lives == 0 || l.given.IsToBeFilled(want.Address) || l.countFailures(want.Address) >= lives {
+		return
+	}
+	ch.Anew = true
+	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source,
+		Summary: fmt.Sprintf("%s is filled again from %s: whatever a guest wrote to the earlier volume is not in it",
+			want.Address, describeSource(want)),
+		Detail: []string{fmt.Sprintf("If you need that data, don't apply: look for it with %s and %s.",
+			advise.Command("trash list"), advise.Command("backup list"))}})
+}
+
+// countFailures counts the creations of a volume that the record remembers to have ended without one.
+func (l *Ledger) countFailures(a spec.Address) uint32 {
+	if l.failures == nil {
+		l.failures = map[spec.Address]map[uint32]bool{}
+		for _, op := range l.given.State.Operations.All() {
+			if op.Action != state.CreateVolume || !op.Phase.Final() {
+				continue
+			}
+			v := op.Volume
+			if l.failures[v.Address] == nil {
+				l.failures[v.Address] = map[uint32]bool{}
+			}
+			// An operation that never began leaves its incarnation to the next.
+			failed, isKnown := l.failures[v.Address][v.Incarnation]
+			l.failures[v.Address][v.Incarnation] = (failed || !isKnown) && op.Phase != state.Done
+		}
+	}
+	lives, _ := l.given.State.Lives.Get(string(a))
+	var n uint32
+	for n < lives && l.failures[a][n+1] {
+		n++
+	}
+	return n
+}

@@ -1,0 +1,43 @@
+package planner
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// withKnownSources gives the sources of a stack's volumes what the record knows of them. Nobody reads the file of a
+// volume that exists, so its block is the same on every machine, whatever has become of that file.
+func withKnownSources(st state.State, base *spec.Index, proposed *spec.Spec, tenant string) *spec.Spec {
+	known := sync.OnceValue(func() state.Contents { return st.KnownContents(tenant) })
+	with, isCopied := *proposed, false
+	for i := range proposed.Volumes {
+		v, was := &proposed.Volumes[i], base.Volumes[proposed.Volumes[i].Address]
+		hadFile := was != nil && was.HasFile()
+		if v.Address.Tenant() != tenant || !v.HasFile() && !hadFile {
+			continue
+		}
+		if !isCopied {
+			with.Volumes, isCopied = slices.Clone(proposed.Volumes), true
+		}
+		v = &with.Volumes[i]
+		have, exists := st.Volumes.Get(string(v.Address))
+		switch file := v.File(); {
+		case exists && hadFile && v.HasFile() && hasSameFile(was, v):
+			v.Location, v.Written, v.Digest = was.Location, was.Written, was.Digest
+		case exists && hadFile && have.Making && v.Image+v.CopyOf() == "": // Its operation may have to begin again.
+			v.SetFile(was.File())
+			v.Disk = was.Disk
+		case v.HasFile() && file.Content() == "" && !spec.IsURL(v.Location) && (!exists || have.Making):
+			v.Digest = known().Of(&file)
+		}
+	}
+	return &with
+}
+
+func hasSameFile(a, b *spec.Volume) bool {
+	x, y := a.File(), b.File()
+	return spec.SameSource(x.Wording(), y.Wording())
+}
