@@ -5,6 +5,7 @@ package e2e
 import (
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -123,5 +124,47 @@ func TestImportedVolume(t *testing.T) {
 	f.shell(`qemu-img compare -f raw -F qcow2 data.raw "$0/$1"; qemu-img info "$0/$1" | grep -q 'virtual size: 16 MiB'
 		qemu-img compare -f raw -F qcow2 root.raw "$0"/np-image-*.qcow2`, pool, name)
 	f.wantInXML("instance.erp", map[string]int{name + "'/>": 1})
+	f.settled()
+}
+
+const withOwnDisks = `
+volume "disk" {
+  count  = 2
+  source = "erp.ova"
+  disk   = count.index + 1
+  size   = "16MiB"
+  pool   = pool.local
+}
+
+instance "erp" {
+  flavor = flavor.tiny
+  state  = "stopped"
+  attach {
+    volume = volume.disk[0]
+    boot   = true
+  }
+  attach { volume = volume.disk[1] }
+}
+`
+
+// TestVolumesFromAnAppliance fills a guest's volumes from an OVA, and checks that nothing else has or needs its disks.
+func TestVolumesFromAnAppliance(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 1, withOwnDisks)
+	f.via = []string{"env", "XDG_CACHE_HOME=" + f.config}
+	f.shell(`for d in 0 1; do
+			yes $d | head -c 8M > $d.raw; qemu-img convert -f raw -O vmdk -o subformat=streamOptimized $d.raw $d.vmdk
+		done
+		echo '<Envelope><References><File id="r" href="0.vmdk"/><File id="d" href="1.vmdk"/></References>
+		<DiskSection><Disk fileRef="r"/><Disk fileRef="d"/></DiskSection></Envelope>' > erp.ovf
+		tar -cf erp.ova --remove-files erp.ovf 0.vmdk 1.vmdk`)
+	f.apply()
+	pool := f.lab.Host("kvm1").Local.Outside
+	for i, v := range f.status().Volumes {
+		f.shell(`qemu-img compare -f raw -F qcow2 "$0.raw" "$1"; ! qemu-img info "$1" | grep backing`,
+			strconv.Itoa(i), filepath.Join(pool, filepath.Base(v.Path)))
+	}
+	f.shell(`rm erp.ova; ! find "$0/novaplan/images" "$1" -name '*image*' -type f | grep .`, f.config, pool)
 	f.settled()
 }

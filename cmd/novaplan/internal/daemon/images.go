@@ -171,7 +171,7 @@ func (s *server) checkSources(offered *spec.Spec, plan *planner.Plan) (errs []pl
 	volumes := sync.OnceValue(func() map[spec.Address]*spec.Volume { return spec.NewIndex(offered).Volumes })
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
-		if ch.Action != planner.ActCreateVolume {
+		if !images.IsNewVolume(ch.Action, ch.Reason.Code) {
 			continue
 		}
 		v := volumes()[ch.Address]

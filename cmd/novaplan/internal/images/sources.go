@@ -22,20 +22,23 @@ import (
 
 // filledVolumes returns the volumes that a plan fills from their own sources.
 func filledVolumes(s *spec.Spec, plan *wire.Plan) (all []*spec.Volume) {
-	var needed map[spec.Address]bool
+	isNew := map[spec.Address]bool{}
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; IsNewVolume(planner.ChangeAction(ch.Action), ch.Reason.Code) {
+			isNew[spec.Address(ch.Address)] = true
+		}
+	}
 	for i := range s.Volumes {
-		v := &s.Volumes[i]
-		if !v.HasFile() {
-			continue
-		}
-		if needed == nil {
-			needed = Needed(s, plan)
-		}
-		if needed[v.Address] {
+		if v := &s.Volumes[i]; v.HasFile() && isNew[v.Address] {
 			all = append(all, v)
 		}
 	}
 	return all
+}
+
+// IsNewVolume reports whether a line of a plan creates a volume as its block says, and not from the trash or a backup.
+func IsNewVolume(action planner.ChangeAction, reason string) bool {
+	return action == planner.ActCreateVolume && (reason == planner.ReasonNew || reason == planner.ReasonSuccessor)
 }
 
 // Files returns the images of a spec, followed by the sources of the volumes that a plan fills.
@@ -78,6 +81,8 @@ func (s Source) Refusal() planner.Message {
 	if s.IsMissing() {
 		m.Summary = fmt.Sprintf("%s doesn't exist yet, and its source %s is missing", s.File.Address, s.File.Location)
 		m.Detail = []string{"Put the file there, or apply from a folder that has it."}
+	} else if errors.Is(s.Err, disk.ErrFormat) && s.File.Format == "qcow2" {
+		m.Detail = []string{`A file whose name doesn't tell its format counts as qcow2. For a raw disk, write format = "raw".`}
 	}
 	return m
 }

@@ -160,3 +160,29 @@ func TestLookUpAsksEveryMemberAboutThePath(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// The source of a volume goes once that is filled, even if no sweep has seen it wait. A later upload is a new wish.
+func TestParcelOfAVolumeGoesOnceItIsFilled(t *testing.T) {
+	for name, c := range map[string]struct {
+		have  state.Volume
+		stays bool
+	}{
+		"being filled":  {state.Volume{Making: true}, true},
+		"filled":        {state.Volume{CreatedAt: time.Now().Add(time.Hour)}, false},
+		"filled before": {state.Volume{CreatedAt: time.Now().Add(-time.Hour)}, true},
+	} {
+		r, stores := threeStores(t, 0, 1)
+		s := stores[0]
+		if _, err := send(t, s, 0, strings.NewReader(content)); err != nil || keepParcel(t, s) != nil {
+			t.Fatal(err)
+		}
+		st := &state.State{Index: 2, Level: state.Level, Desired: state.NewDesired(&spec.Spec{
+			Volumes: []spec.Volume{{Address: "volume.a", Location: "/home/ann/a.raw", Digest: contentDigest}},
+		})}
+		st.Volumes = st.Volumes.With("volume.a", &c.have)
+		r.now.Store(st)
+		if s.sweep(); (s.Size(contentDigest) > 0) != c.stays {
+			t.Errorf("%s: the file has %d bytes", name, s.Size(contentDigest))
+		}
+	}
+}
