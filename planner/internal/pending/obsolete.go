@@ -217,7 +217,8 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 	case state.Detach:
 		return in == nil || in.Attaches(op.Volume.Address)
 	}
-	if want != nil && op.Action == state.CreateVolume && op.Kind != state.Undelete && !op.Revives() &&
+	isForRestore := op.Revives() || op.Reason.Code == plan.ReasonRequested
+	if want != nil && op.Action == state.CreateVolume && op.Kind != state.Undelete && !isForRestore &&
 		(want.IsImported() != (op.Kind == state.FromImage) || !isCopyWanted(want, op)) {
 		return true
 	}

@@ -45,6 +45,8 @@ type entry struct {
 	wait      []*draft.Job  // the jobs that its next job must wait for
 	busy      bool          // this plan must add no further job for it
 	undeleted bool          // it comes back from the trash
+
+	awaitsRestore bool // this plan creates it only to restore it
 }
 
 // markDetached notes that no instance has the volume once the jobs in wait are done.

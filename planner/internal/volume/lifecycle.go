@@ -60,6 +60,7 @@ func (l *Ledger) CreateUnattached(a spec.Address) {
 		return
 	}
 	if h := l.firstHostWithRoom(l.declaredPool(v.want), int64(v.want.Size), newFile); h != nil {
+		v.awaitsRestore = true
 		l.create(v, h)
 	}
 }
@@ -101,13 +102,15 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + draft.At(v.want.Source)}
 	detail := fmt.Sprintf("%s in %s", phrase.Size(int64(v.want.Size)), pool.Dir())
 	op, content := state.Operation{Action: state.CreateVolume, To: h.Address(), Volume: v.have}, ", empty"
-	if v.want.IsImported() {
+	if l.skipsSource(v) {
+		reason = state.Reason{Code: plan.ReasonRequested, Message: "a restore fills it, and not its source"}
+	} else if v.want.IsImported() {
 		op.Kind, content = state.FromImage, ", from "+describeSource(v.want)
 	} else if v.want.CopyOf() != "" { // snapshot.Volumes completes the job.
 		op.Kind, content = state.FromSnapshot, ", a full copy of "+describeSource(v.want)
 	}
 	if last := l.trashOf(v); last != nil && !last.Succeeded && revival == nil {
-		if l.given.Missed(address) != nil {
+		if l.given.Missed(address) != nil && !l.skipsSource(v) {
 			reason.Code = plan.ReasonSuccessor
 		}
 		detail += content + ": " + advise.Command("undelete %s", v.want.Address.Block()) +
@@ -120,7 +123,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	j := l.addJob(v, op, plan.ActCreateVolume, detail)
 	if revival != nil {
 		fillFromBackup(j, revival, l.given.ClusterID())
-	} else {
+	} else if !l.skipsSource(v) {
 		l.refuseWithoutSource(v.want)
 		l.warnOfRefill(v.want, lives, j.Change)
 	}

@@ -3,6 +3,7 @@ package volume
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -38,9 +39,21 @@ func (l *Ledger) warnSourceEdited(v *entry) {
 		Detail: []string{"A volume is filled only when it is created. To import that disk, write a new volume block."}})
 }
 
+// skipsSource reports whether a new volume is created empty although it has or had a source, because a restore is about
+// to overwrite it. The file is probably long gone.
+func (l *Ledger) skipsSource(v *entry) bool {
+	a := v.want.Address
+	if v.want.Image+v.want.CopyOf() != "" || !v.want.DescribesFile() && v.want.Disk == "" {
+		return false
+	}
+	b, isRestore := l.given.State.Backups.Get(l.given.Options.EmptyFor)
+	return v.awaitsRestore || l.given.IsToBeFilled(a) || isRestore && l.given.IsNeeded(a) &&
+		slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return spec.Address(d.Name).Local() == a.Local() })
+}
+
 // refuseWithoutSource refuses to create an empty volume whose block still describes a source.
 func (l *Ledger) refuseWithoutSource(want *spec.Volume) {
-	if describeSource(want) != "" || want.Disk == "" && !want.DescribesFile() || l.given.IsToBeFilled(want.Address) {
+	if describeSource(want) != "" || want.Disk == "" && !want.DescribesFile() {
 		return
 	}
 	l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source, Blocks: true,
@@ -51,7 +64,7 @@ func (l *Ledger) refuseWithoutSource(want *spec.Volume) {
 // warnOfRefill says that a new volume gets the old content of its source in place of an earlier volume's data, and
 // marks its line so that only a person can approve it. lives counts the earlier attempts to create it.
 func (l *Ledger) warnOfRefill(want *spec.Volume, lives uint32, ch *plan.Change) {
-	if !want.HasFile() || lives == 0 || l.given.IsToBeFilled(want.Address) || l.countFailures(want.Address) >= lives {
+	if !want.HasFile() || lives == 0 || l.countFailures(want.Address) >= lives {
 		return
 	}
 	ch.Anew = true
