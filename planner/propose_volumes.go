@@ -2,7 +2,6 @@ package planner
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -11,7 +10,7 @@ import (
 // withKnownSources gives the sources of a stack's volumes what the record knows of them. Nobody reads the file of a
 // volume that exists, so its block is the same on every machine, whatever has become of that file.
 func withKnownSources(st state.State, base *spec.Index, proposed *spec.Spec, tenant string) *spec.Spec {
-	known := sync.OnceValue(func() state.Contents { return st.KnownContents(tenant) })
+	var known state.Contents
 	with, isCopied := *proposed, false
 	for i := range proposed.Volumes {
 		v, was := &proposed.Volumes[i], base.Volumes[proposed.Volumes[i].Address]
@@ -31,7 +30,10 @@ func withKnownSources(st state.State, base *spec.Index, proposed *spec.Spec, ten
 			v.SetFile(was.File())
 			v.Disk = was.Disk
 		case v.HasFile() && file.Content() == "" && !spec.IsURL(v.Location) && (!exists || have.Making):
-			v.Digest = known().Of(&file)
+			if known == nil {
+				known = st.KnownContents(tenant)
+			}
+			v.Digest = known.Of(&file)
 		}
 	}
 	return &with

@@ -119,3 +119,51 @@ func TestOnlyARefillNeedsAPerson(t *testing.T) {
 		}
 	})
 }
+
+// A tenant's source is fetched before its operation takes a place, from where the servers allow, and within its quota.
+func TestSourcesOfATenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var refusal error
+		l, source := newLab(t, 1, false), &slowSource{}
+		images := &disk.Images{Source: source, Cache: disk.NewCache(disk.CacheOptions{})}
+		l.opts.Images, l.opts.Prefetch = reconcile.Images{Images: images}, images
+		l.opts.CheckSource = func(string) error { return refusal }
+		l.startController()
+		defer l.kill()
+		l.spec.Quotas = []spec.Quota{{Stack: "red", Limits: map[spec.Resource]int64{spec.QuotaDisk: 2048}}}
+		l.apply()
+		want := func(location string, size spec.MiB) {
+			l.spec = spec.Spec{Fleet: "default", Stack: "red", Tenant: true, Volumes: []spec.Volume{{
+				Address: "red/volume.data", Name: "data", Size: size, Pool: "pool.vms",
+				Location: location, Format: "raw",
+			}}}
+		}
+		wantRefused := func(says string) {
+			t.Helper()
+			if p := l.plan(); p.Blocked() == nil || !strings.Contains(fmt.Sprint(p.Errors), says) {
+				t.Errorf("%v, want %s", p.Errors, says)
+			}
+		}
+		want("/srv/disk.raw", 1024)
+		wantRefused("can't be read from the servers' own disks")
+		want(spec.UploadPrefix+"sha256:"+strings.Repeat("1", 64), 1024)
+		wantRefused("names an upload that stack red doesn't have")
+		want("https://images.example/slow", 4096)
+		wantRefused("quota")
+		want("https://images.example/slow", 1024)
+		refusal = disk.ErrSource
+		wantRefused("image_sources")
+
+		refusal = nil
+		l.approve()
+		if synctest.Wait(); source.waiting.Load() != 1 || l.rec.State().Volumes.Len() != 0 {
+			t.Fatalf("%d downloads\n%s", source.waiting.Load(), l.dump())
+		}
+		want("https://images.example/fast", 1024)
+		l.apply()
+		refusal = disk.ErrSource
+		if p := l.plan(); !p.Empty() || len(p.Warnings) > 0 || len(l.rec.State().AwaitedSources()) > 0 {
+			t.Errorf("afterwards: %v\n%s", p.Warnings, l.dump())
+		}
+	})
+}

@@ -76,7 +76,7 @@ const tenantMaxBytes = 256 << 30
 // fetchKey identifies fetches that can share their result.
 type fetchKey struct {
 	location, checksum, digest, format, compression string
-	block                                           spec.Address // of a volume, or of a tenant, whose login and limits are its own
+	block                                           spec.Address // of a volume, or of a tenant with its own limits
 	storedOnly                                      bool
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// importVolumeSteps create a volume from a disk of an image or of its own source. Each attempt has its own file, so that
-// a late upload can't hit the one that a guest gets. No guest gets it before the operation has ended.
+// importVolumeSteps create a volume from a disk of an image or of its own source. Each attempt has its own file, so
+// that a late upload can't hit the one that a guest gets. No guest gets it before the operation has ended.
 func importVolumeSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Convert the image's disk, upload it into a new file, compare the two, and grow the " +

@@ -28,7 +28,7 @@ var volumeTable = (&table[spec.Volume]{
 			withDefaultDoc("the only pool; libvirt's directory when there is none").
 			withDoc("pool that stores the volume"),
 		urlField("source", func(v *spec.Volume) *string { return &v.Location }).withDefaultDoc("none; it is empty").
-			withDoc("a file or URL, as for an image, that fills the volume when it is created, and isn't needed afterwards").
+			withDoc("a file or URL, as for an image, that fills the new volume and isn't needed afterwards").
 			withCheck(onVolumeFile((*arg).readImageSource)),
 		urlField("checksum", func(v *spec.Volume) *string { return &v.Checksum }).
 			withDoc("of `source`, as for an image").withCheck(onVolumeFile((*arg).readChecksum)),

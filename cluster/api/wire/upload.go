@@ -28,5 +28,5 @@ type UploadState struct {
 	Kept     bool  `json:"kept,omitempty" doc:"a majority has it, or the spec in force names it"`
 	AtPath   bool  `json:"at_path,omitempty" doc:"every server that answers has such a file at the path"`
 
-	FreeBytes int64 `json:"free_bytes,omitempty" doc:"in a lookup, the room that the server has to spare; at least 1 if known"`
+	FreeBytes int64 `json:"free_bytes,omitempty" doc:"in a lookup, the spare room of the server; at least 1 if known"`
 }

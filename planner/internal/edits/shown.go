@@ -96,7 +96,7 @@ var nicWords = map[string]string{"fixed_ip": "address", "fixed_ipv6": "IPv6 addr
 
 // isIgnored reports whether an instance's ignore_changes names an attribute, or the edit isn't the user's.
 func (r *review) isIgnored(b specdiff.Block, path string) bool {
-	if path == "content" { // The image's file was overwritten, and a warning may say so already.
+	if path == "content" && b.Address.Kind() == "image" { // Its file was overwritten, and a warning may say so already.
 		return slices.ContainsFunc(r.plan.Warnings, func(m plan.Message) bool { return m.Address == b.Address })
 	}
 	if v, isVolume := b.New.(*spec.Volume); isVolume && !v.IsImported() && v.CopyOf() == "" &&

@@ -26,8 +26,10 @@ func checkBootVolume(given *input.Given, out *draft.Draft, in *spec.Instance) bo
 	case cmp.Or(v.Image, v.Snapshot, v.SourceVolume) == "" && !v.HasFile() && !in.HasInstaller() &&
 		len(in.BootOrder) == 0:
 		m.Summary = fmt.Sprintf("%s has nothing to boot: %s would be empty", in.Address, v.Address)
-		m.Detail = []string{"Give the volume a source, an image, a snapshot or a source_volume, or the instance a cdrom.",
-			`If the empty disk is meant, such as to restore a backup onto it, write boot_order = ["disk"].`}
+		m.Detail = []string{
+			"Give the volume a source, an image, a snapshot or a source_volume, or the instance a cdrom.",
+			`If the empty disk is meant, such as to restore a backup onto it, write boot_order = ["disk"].`,
+		}
 	default:
 		return true
 	}

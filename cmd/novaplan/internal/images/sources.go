@@ -82,7 +82,7 @@ func (s Source) Refusal() planner.Message {
 		m.Summary = fmt.Sprintf("%s doesn't exist yet, and its source %s is missing", s.File.Address, s.File.Location)
 		m.Detail = []string{"Put the file there, or apply from a folder that has it."}
 	} else if errors.Is(s.Err, disk.ErrFormat) && s.File.Format == "qcow2" {
-		m.Detail = []string{`A file whose name doesn't tell its format counts as qcow2. For a raw disk, write format = "raw".`}
+		m.Detail = []string{`A file of an unknown name counts as qcow2. For a raw disk, write format = "raw".`}
 	}
 	return m
 }

@@ -30,8 +30,8 @@ func (p *Proposal) UploadImages(ctx context.Context, c *cli.Context) error {
 	return uploads.Send(ctx, c)
 }
 
-// CheckSources examines the local sources of the volumes that the plan fills, and blocks it if one is unusable. The spec
-// gets their digests, for which replan computes the plan again.
+// CheckSources examines the local sources of the volumes that the plan fills, and blocks it if one is unusable. The
+// spec gets their digests, for which replan computes the plan again.
 func (p *Proposal) CheckSources(ctx context.Context, c *cli.Context, replan func() error) error {
 	sources := images.ExamineSources(p.Spec, p.Plan, p.Location.Mode())
 	if len(sources) == 0 {
