@@ -73,6 +73,32 @@ func TestSourcesLeaveNoCopy(t *testing.T) {
 	}
 }
 
+// A server has only the parcel, which serves all disks of an appliance.
+func TestSourcesArriveAsParcels(t *testing.T) {
+	for source, c := range map[string]struct {
+		script string
+		disks  map[string]string
+	}{
+		"a.ovf":  {manifest, map[string]string{"1": "disk.raw", "2": "data.raw"}},
+		"a.vmdk": {makeESXi, map[string]string{"": "disk.raw"}},
+	} {
+		w := newWorkshop(t)
+		w.export(plainHref)
+		w.sh(c.script)
+		image, _ := w.ship(source)
+		for disk, want := range c.disks {
+			file, err := w.fetchDisk(volumeOf(image, disk))
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.sh(fmt.Sprintf("qemu-img compare %s %s", want, file.Path))
+			if file.Discard(); len(w.copies()) > 0 {
+				t.Errorf("%s has left %v", source, w.copies())
+			}
+		}
+	}
+}
+
 func TestUnusableSourcesAreRefused(t *testing.T) {
 	for says, c := range map[string]struct {
 		script, source, disk string
