@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,7 +44,79 @@ func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 			Detail: fmt.Sprintf("The machine in %s boots with %s, and its instances would not. "+
 				"Add to the properties of %s:", image.FileName(), firmware, image.Address.Local())})
 	}
-	return all
+	return append(all, lostHardware(o.Appliance, s, image)...)
+}
+
+// lostHardware returns an omission if an image's instances get other controllers or cards than their system knows. A
+// template for cloud-init is made for any hardware.
+func lostHardware(a *foreign.Appliance, s *spec.Spec, image *spec.Image) []Omission {
+	if len(a.Disks) == 0 || a.WantsCloudInit {
+		return nil
+	}
+	fit := a.Fit()
+	lacks := func(name string) bool { return lacksProperty(s, image, name, "") }
+	choosesModel := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
+		return in.Image == image.Address && len(in.NICs) > 0 && in.NICs[0].Model != ""
+	})
+	needs := map[string]bool{
+		"os_type":     a.Windows && lacks("os_type"),
+		"hw_disk_bus": (a.Windows || a.Disks[0].Controller != "") && fit.Bus != "virtio" && lacks("hw_disk_bus"),
+		"hw_vif_model": a.Windows && len(a.Cards) > 0 && fit.Models[0] != "virtio" && !choosesModel &&
+			lacks("hw_vif_model"),
+	}
+	needs["hw_scsi_model"], needs["hw_machine_type"] = needs["hw_disk_bus"], needs["hw_disk_bus"]
+	var sentences, lines []string
+	for _, p := range fit.Properties {
+		if needs[p[0]] {
+			lines = append(lines, fmt.Sprintf("%s = %q", p[0], p[1]))
+		}
+	}
+	if needs["hw_disk_bus"] || needs["hw_vif_model"] {
+		sentences = append(sentences, fmt.Sprintf("The machine in %s had other devices than the virtio ones that its "+
+			"instances get, and without their drivers it finds no disk or network.", image.FileName()))
+	} else if needs["os_type"] {
+		sentences = append(sentences, fmt.Sprintf("The machine in %s runs Windows.", image.FileName()))
+	}
+	if lost := lostCards(a, s, image); lost != "" {
+		sentences = append(sentences, lost)
+	}
+	if len(sentences) == 0 {
+		return nil
+	}
+	file := image.FileName()
+	if platform.Rooted(image.Location) {
+		file = image.Location
+	}
+	sentences = append(sentences, advise.Command("adopt %s", file)+" writes the whole instance, without an image.")
+	if len(lines) > 0 {
+		sentences = append(sentences, fmt.Sprintf("Or add to the properties of %s:", image.Address.Local()))
+	}
+	return []Omission{{Title: "Hardware differs", Detail: strings.Join(sentences, " "), Paste: strings.Join(lines, "\n")}}
+}
+
+// lostCards returns a sentence if the only instance of an image has fewer cards, or fewer MACs of its own choice, than
+// the machine had. Several instances are copies, which must not share a MAC.
+func lostCards(a *foreign.Appliance, s *spec.Spec, image *spec.Image) string {
+	var users []*spec.Instance
+	for i := range s.Instances {
+		if s.Instances[i].Image == image.Address {
+			users = append(users, &s.Instances[i])
+		}
+	}
+	if len(users) != 1 {
+		return ""
+	}
+	var cards []string
+	isLost, nics := false, users[0].NICs
+	for i, c := range a.Cards {
+		isLost = isLost || i >= len(nics) || c.MAC != "" && nics[i].MAC == ""
+		cards = append(cards, strings.TrimSpace(fmt.Sprintf("%s on %.40q", c.MAC, c.Network)))
+	}
+	if !isLost {
+		return ""
+	}
+	return fmt.Sprintf("%s lacks network cards or MACs that the machine had (%s), so its network settings may "+
+		"match nothing.", users[0].Address.Local(), phrase.List(cards, 4))
 }
 
 // leftDisks returns the indexes of the disks that are neither the root disk nor in a volume.
@@ -84,18 +159,7 @@ func identifierRune(r rune) rune {
 // missingProperties returns the lines for the firmware that the image or one of its instances should have. Whoever
 // has written another value has decided.
 func missingProperties(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (lines []string) {
-	lacks := func(name, value string) bool {
-		users, with := 0, 0
-		for i := range s.Instances {
-			if in := &s.Instances[i]; in.Image == image.Address {
-				if users++; strings.HasPrefix(in.Properties[name], value) && in.Properties[name] != "" {
-					with++
-				}
-			}
-		}
-		own := image.Properties[name]
-		return (own == "" || !strings.HasPrefix(own, value)) && (users == 0 || with < users)
-	}
+	lacks := func(name, value string) bool { return lacksProperty(s, image, name, value) }
 	if a.UEFI && lacks("hw_firmware_type", "") {
 		lines = append(lines, `hw_firmware_type = "uefi"`)
 	}
@@ -103,4 +167,19 @@ func missingProperties(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (l
 		lines = append(lines, `os_secure_boot = "required"`)
 	}
 	return lines
+}
+
+// lacksProperty reports whether an image, and one of its instances if it has any, has no such property that begins
+// with value.
+func lacksProperty(s *spec.Spec, image *spec.Image, name, value string) bool {
+	users, with := 0, 0
+	for i := range s.Instances {
+		if in := &s.Instances[i]; in.Image == image.Address {
+			if users++; strings.HasPrefix(in.Properties[name], value) && in.Properties[name] != "" {
+				with++
+			}
+		}
+	}
+	own := image.Properties[name]
+	return (own == "" || !strings.HasPrefix(own, value)) && (users == 0 || with < users)
 }

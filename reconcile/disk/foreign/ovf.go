@@ -14,11 +14,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Appliance is an exported machine, as its OVF describes it; see DMTF's DSP0243.
+// Appliance is an exported machine, as its OVF or VMX file describes it; see DMTF's DSP0243.
 type Appliance struct {
-	Disks            []Disk   // the boot disk, then the others by controller and address
-	Media            []string // the names of its ISOs
-	UEFI, SecureBoot bool
+	Machine
+	Disks []Disk   // the boot disk, then the others by controller and address
+	Media []string // the names of its ISOs
 }
 
 // Disk is a hard disk of an appliance.
@@ -26,6 +26,7 @@ type Disk struct {
 	ID                  string
 	Name                string // of its file; "" if the disk is blank
 	Format, Compression string
+	Controller          string   // its kind, in words; "" if it isn't stated
 	Capacity            int64    // in bytes; 0 if it isn't stated
 	Parts               []Member // the file, or its chunks
 	Checksum            Checksum // of the chunks together
@@ -70,7 +71,7 @@ func ParseOVF(document []byte) (*Appliance, error) {
 			}
 			continue
 		}
-		d.rank = hw.rank(n)
+		d.rank, d.Controller = hw.rank(n), hw.controllerOf(n)
 		a.Disks = append(a.Disks, d)
 	}
 	if machines := len(root.all("VirtualSystem")); machines > 1 && len(a.Disks) > 1 {
@@ -79,6 +80,7 @@ func ParseOVF(document []byte) (*Appliance, error) {
 	}
 	slices.SortStableFunc(a.Disks, func(x, y Disk) int { return slices.Compare(x.rank, y.rank) })
 	a.UEFI, a.SecureBoot = hw.uefi || hw.secureBoot, hw.secureBoot
+	a.readMachine(root)
 	return a, nil
 }
 

@@ -91,6 +91,18 @@ func (hw *hardware) rank(disk *node) []int64 {
 	}
 }
 
+// controllerOf returns the kind of a disk's controller, or "".
+func (hw *hardware) controllerOf(disk *node) string {
+	if name := strings.ToLower(disk.attr("disk-interface")); name != "" { // oVirt
+		return controllerKind(name, name)
+	}
+	parent := hw.driveOf(disk).value("Parent")
+	if controller := hw.items[parent]; parent != "" && controller != nil {
+		return controllerKind(busOf(controller), controller.value("ResourceSubType"))
+	}
+	return ""
+}
+
 // busOf returns VMware's name for the kind of a controller.
 func busOf(controller *node) string {
 	switch subtype := strings.ToLower(controller.value("ResourceSubType")); {

@@ -1,0 +1,96 @@
+package foreign
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// Fit is the hardware of QEMU on which the guest of an appliance most likely boots without new drivers.
+type Fit struct {
+	Properties [][2]string // Nova's image properties, by name and value
+	Bus        string      // of all disks, so that they keep their order
+	Models     []string    // of the cards
+	Notes      []string    // sentences on what differs from the machine's own hardware
+}
+
+// Fit chooses the hardware for an appliance that has a disk.
+func (a *Appliance) Fit() (f Fit) {
+	set := func(name, value string) { f.Properties = append(f.Properties, [2]string{name, value}) }
+	if a.Windows {
+		set("os_type", "windows")
+	}
+	if a.UEFI {
+		set("hw_firmware_type", "uefi")
+	}
+	if a.SecureBoot {
+		set("os_secure_boot", "required")
+	}
+	var scsiModel string
+	f.Bus, scsiModel = a.chooseBus()
+	set("hw_disk_bus", f.Bus)
+	if scsiModel != "" {
+		set("hw_scsi_model", scsiModel)
+	}
+	if f.Bus == "ide" {
+		set("hw_machine_type", "pc")
+	}
+	if had := a.Disks[0].Controller; f.Bus == "sata" && had != sata {
+		f.Notes = append(f.Notes, a.explainSATA(had))
+	}
+	for i, c := range a.Cards {
+		model, known := cardModels[strings.ToLower(c.Model)]
+		if !known {
+			model = "e1000"
+			f.Notes = append(f.Notes, fmt.Sprintf("Card %d becomes an e1000, which most systems can drive, because "+
+				"its model is %.40s.", i+1, cmp.Or(c.Model, "not stated")))
+		}
+		f.Models = append(f.Models, model)
+	}
+	if len(f.Models) > 0 {
+		set("hw_vif_model", f.Models[0])
+	}
+	return f
+}
+
+// cardModels maps the names of VMware and VirtualBox, and oVirt's numbers, to QEMU's cards.
+var cardModels = map[string]string{
+	"vmxnet3": "vmxnet3", "e1000": "e1000", "e1000e": "e1000e", "rtl8139": "rtl8139",
+	"virtio": "virtio", "virtio-net": "virtio", "82540em": "e1000", "82543gc": "e1000", "82545em": "e1000",
+	"vlance": "pcnet", "pcnet32": "pcnet", "am79c970a": "pcnet", "am79c973": "pcnet",
+	"0": "virtio", "1": "rtl8139", "2": "e1000", "3": "virtio",
+}
+
+// chooseBus keeps the boot disk's controller if QEMU has it and the firmware can read it, because the driver of no
+// other is sure to be loaded at boot. QEMU's "lsilogic" is another chip than VMware's, and needs another driver.
+func (a *Appliance) chooseBus() (bus, scsiModel string) {
+	const ideDrives = 4
+	// OVMF has no driver for VMware's controllers. A Windows that had SATA has loaded that driver too.
+	keepsSCSI := !a.UEFI && !(a.Windows && a.hasSATA)
+	switch had := a.Disks[0].Controller; {
+	case had == virtio:
+		return "virtio", ""
+	case had == virtioSCSI:
+		return "scsi", ""
+	case had == pvSCSI && keepsSCSI:
+		return "scsi", "vmpvscsi"
+	case had == lsiSAS && keepsSCSI:
+		return "scsi", "lsisas1068"
+	case had == ide && !a.UEFI && len(a.Disks) <= ideDrives && (a.Windows || !a.hasSATA):
+		return "ide", "" // It needs the older machine, on which Linux renames its cards.
+	}
+	return "sata", ""
+}
+
+func (a *Appliance) explainSATA(had string) string {
+	change := "Its disks move from " + had + " to SATA, from which it can boot here."
+	if had == "" {
+		change = "Its disk controller is not stated, so it gets SATA."
+	}
+	if a.Windows {
+		return change + " If Windows stops with INACCESSIBLE_BOOT_DEVICE, start it once in safe mode, " +
+			"or convert it with virt-v2v."
+	}
+	return change + " If Linux then finds no root disk, add the module ahci to its initramfs and export it again, " +
+		"or convert it with virt-v2v."
+}
