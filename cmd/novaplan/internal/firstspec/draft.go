@@ -1,5 +1,6 @@
 // Package firstspec writes spec files for hosts and guests that exist: the text of `novaplan init` and `novaplan
-// adopt`. Every block says in a comment where its values came from. It does no I/O. Begin with [New] and [Add].
+// adopt`. Every block says in a comment where its values came from. It does no I/O. Begin with [New], [Add] and
+// [AddAppliances].
 package firstspec
 
 import (
@@ -17,11 +18,13 @@ type File struct {
 
 // Draft holds the generated spec files and the messages about them.
 type Draft struct {
-	Files     []File
-	Adoptions []Adoption
-	LeftAlone []string // a sentence for each domain
-	Warnings  []string
-	Created   spec.Address // the first instance of hosts that have no guest to adopt
+	Files      []File
+	Adoptions  []Adoption
+	Imports    []Import
+	LeftAlone  []string       // a sentence for each domain or appliance
+	Unfinished []spec.Address // the blocks that the user must complete
+	Warnings   []string
+	Created    spec.Address // the first instance of hosts that have no guest to adopt
 }
 
 // Adoption is a guest that has got a block.
@@ -35,11 +38,12 @@ type Adoption struct {
 
 // Choices holds the user's options for a new folder, and the defaults found on this machine.
 type Choices struct {
-	Zones     map[string]string // by the name of a host's target
-	Image     string            // a URL, or a path from the folder
-	Subnets   []Subnet
-	PublicKey string
-	KeyFile   string // where PublicKey was found
+	Zones      map[string]string // by the name of a host's target
+	Image      string            // a URL, or a path from the folder
+	Subnets    []Subnet
+	Appliances Appliances
+	PublicKey  string
+	KeyFile    string // where PublicKey was found
 	// CanRead reports whether this machine has a host's file at the same path.
 	CanRead func(h *discover.Host, file string) bool
 }
@@ -65,7 +69,10 @@ func New(fleet *discover.Fleet, choices Choices) (*Draft, error) {
 	w.draftRawPools(guests)
 	w.writeInstances(guests)
 	w.writeCommonNetworks()
-	images, starter := w.writeStarter(choices, len(guests) == 0)
+	images, starter := w.writeStarter(choices, len(guests)+len(choices.Appliances.Machines) == 0)
+	if err := w.writeAppliances(choices.Appliances); err != nil {
+		return nil, err
+	}
 	hosts, err := file("hosts.np.hcl", &w.hosts, &w.pools, &w.networks, images)
 	if err != nil {
 		return nil, err
@@ -125,6 +132,9 @@ func usedLabels(folder Folder) labels {
 	}
 	for i := range s.Networks {
 		used[spec.NewAddress("network", s.Networks[i].Name)] = true
+	}
+	for i := range s.Volumes {
+		used[spec.NewAddress("volume", s.Volumes[i].Name)] = true
 	}
 	for i := range s.Pools {
 		used[spec.NewAddress("pool", s.Pools[i].Name)] = true

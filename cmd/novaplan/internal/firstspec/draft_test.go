@@ -188,7 +188,9 @@ func TestStarters(t *testing.T) {
 	draft, err := firstspec.New(look(t, &host{name: "kvm1"}), firstspec.Choices{PublicKey: key, KeyFile: "me.pub"})
 	must(t, err)
 	golden(t, "starter", draft)
-	for _, d := range []*firstspec.Draft{draft, firstspec.Simulated()} {
+	simulated, err := firstspec.Simulated(firstspec.Appliances{})
+	must(t, err)
+	for _, d := range []*firstspec.Draft{draft, simulated} {
 		if s := load(t, t.TempDir(), d.Files...); len(s.Instances) == 0 || s.Instances[0].Address.Block() != d.Created {
 			t.Errorf("%s is missing", d.Created)
 		}

@@ -173,9 +173,12 @@ func hasSize(f, want spec.Flavor) bool {
 	return plain && f.VCPUs == want.VCPUs && f.RAM == want.RAM && f.Disk == want.Disk
 }
 
-// flavor returns a reference to a flavor of exactly the guest's size, and writes one if there is none.
 func (w *writer) flavor(g *discover.Guest) string {
-	want, name := sizeOf(g), w.novaFlavorName(g)
+	return w.flavorOfSize(sizeOf(g), w.novaFlavorName(g))
+}
+
+// flavorOfSize returns a reference to a flavor of exactly a size, and writes one if there is none. The name may be "".
+func (w *writer) flavorOfSize(want spec.Flavor, name string) string {
 	for _, f := range w.spec.Flavors {
 		if hasSize(f, want) && !f.Address.IsDerived() && (name == "" || f.Name == name) {
 			return hcltext.Reference(f.Address)

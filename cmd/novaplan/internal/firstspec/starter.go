@@ -140,11 +140,15 @@ instance "web" {
 }
 `
 
-// Simulated returns the files of a new folder whose hosts are simulated.
-func Simulated() *Draft {
+// Simulated returns the files of a new folder whose hosts are simulated. Appliances take the place of the example.
+func Simulated(appliances Appliances) (*Draft, error) {
 	hosts := fmt.Sprintf(simulatedHost, 1) + fmt.Sprintf(simulatedHost, 2) + fmt.Sprintf(simulatedHost, 3)
-	return &Draft{Created: "instance.web", Files: []File{
-		{"hosts.np.hcl", fmt.Appendf(nil, simulatedHosts, hosts, quote(debian("").source))},
-		{"instances.np.hcl", []byte(simulatedInstances)},
-	}}
+	fleet := File{"hosts.np.hcl", fmt.Appendf(nil, simulatedHosts, hosts, quote(debian("").source))}
+	if len(appliances.Machines) == 0 {
+		return &Draft{Created: "instance.web", Files: []File{fleet, {"instances.np.hcl", []byte(simulatedInstances)}}}, nil
+	}
+	lan := spec.Network{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.20.0.0/24"}
+	d, err := AddAppliances(Folder{Spec: &spec.Spec{Networks: []spec.Network{lan}}, File: "instances.np.hcl"}, appliances)
+	d.Files = slices.Insert(d.Files, 0, fleet)
+	return d, err
 }

@@ -21,7 +21,10 @@ import (
 )
 
 // AdoptOptions holds the flags of novaplan adopt.
-type AdoptOptions struct{ DryRun, NovaComputeOff bool }
+type AdoptOptions struct {
+	DryRun, NovaComputeOff bool
+	Networks               []string // for appliances
+}
 
 // Adopt writes blocks for the named hosts' or domains' guests, or for all without names.
 func Adopt(ctx context.Context, c *cli.Context, source *planning.Source, names []string, o AdoptOptions) error {

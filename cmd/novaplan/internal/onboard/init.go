@@ -22,7 +22,7 @@ import (
 
 // Init holds the flags of novaplan init.
 type Init struct {
-	From, Zones, Networks              []string
+	From, Zones, Networks, Appliances  []string
 	Image                              string
 	Simulate, NoDoctor, NovaComputeOff bool
 }
@@ -32,27 +32,35 @@ func (o *Init) Run(ctx context.Context, c *cli.Context, dir string) (err error) 
 	if err := checkNew(dir); err != nil {
 		return err
 	}
+	appliances, err := o.readAppliances(dir)
+	if err != nil {
+		return err
+	}
 	names := SplitHosts(o.From...)
 	if len(names) == 0 && !o.Simulate {
 		if names, err = askForHosts(ctx, c); err != nil {
 			return err
 		}
 	}
-	draft := firstspec.Simulated()
-	if len(names) > 0 {
-		if draft, err = o.discover(ctx, c, dir, names); err != nil {
-			return err
-		}
-	} else if len(o.Zones) > 0 || o.Image != "" {
+	var draft *firstspec.Draft
+	switch {
+	case len(names) > 0:
+		draft, err = o.discover(ctx, c, dir, names, appliances)
+	case len(o.Zones) > 0 || o.Image != "":
 		return errors.New("-zone and -image need real hosts: name them with -from")
-	} else if len(o.Networks) > 0 || o.NovaComputeOff {
+	case len(o.Networks) > 0 || o.NovaComputeOff:
 		return errors.New("-network and -nova-compute-off need real hosts: name them with -from")
+	default:
+		draft, err = firstspec.Simulated(appliances)
+	}
+	if err != nil {
+		return err
 	}
 	if err := writeNew(ctx, dir, draft.Files); err != nil {
 		return err
 	}
 	report(c, dir, draft)
-	if len(names) > 0 && !o.NoDoctor {
+	if len(names) > 0 && !o.NoDoctor && len(draft.Unfinished) == 0 {
 		if err := checkHosts(ctx, c, dir); err != nil {
 			c.Warnf("the hosts weren't checked (%v); run `novaplan doctor`", err)
 		}
@@ -93,9 +101,9 @@ func askForHosts(ctx context.Context, c *cli.Context) ([]string, error) {
 }
 
 func (o *Init) discover(
-	ctx context.Context, c *cli.Context, dir string, names []string,
+	ctx context.Context, c *cli.Context, dir string, names []string, appliances firstspec.Appliances,
 ) (*firstspec.Draft, error) {
-	choices := firstspec.Choices{CanRead: canRead}
+	choices := firstspec.Choices{CanRead: canRead, Appliances: appliances}
 	choices.PublicKey, choices.KeyFile = findPublicKey()
 	var err error
 	choices.Zones, err = parseZones(o.Zones, names)

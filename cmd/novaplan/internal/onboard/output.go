@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -13,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/alike"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,7 +41,17 @@ func report(c *cli.Context, dir string, d *firstspec.Draft) {
 		}
 		paragraphs = append(paragraphs, t.String())
 	}
-	paragraphs = append(paragraphs, describeNotes(d.Adoptions)...)
+	noted := slices.Clone(d.Adoptions)
+	if len(d.Imports) > 0 {
+		t := c.Layout().ProseTable()
+		t.Row("GUEST", "FROM", "GETS")
+		for _, im := range d.Imports {
+			t.Row(string(im.Address), render.Printable(im.File), im.Summary)
+			noted = append(noted, firstspec.Adoption{Address: im.Address, Notes: im.Notes})
+		}
+		paragraphs = append(paragraphs, t.String())
+	}
+	paragraphs = append(paragraphs, describeNotes(noted)...)
 	paragraphs = append(paragraphs, indented("Left alone", foldLeftAlone(d.LeftAlone))...)
 	var paths []string
 	for _, file := range d.Files {
@@ -108,9 +120,20 @@ func sayNext(c *cli.Context, dir string, d *firstspec.Draft) {
 	if dir == "." {
 		plan, apply = "`novaplan plan`", "`novaplan apply`"
 	}
-	effect := "creates " + string(d.Created)
-	if len(d.Adoptions) > 0 {
-		effect = "adopts " + render.Count(len(d.Adoptions), "guest") + " without an interruption"
+	var effects []string
+	if d.Created != "" {
+		effects = append(effects, "creates "+string(d.Created))
 	}
+	if len(d.Adoptions) > 0 {
+		effects = append(effects, "adopts "+render.Count(len(d.Adoptions), "guest")+" without an interruption")
+	}
+	if len(d.Imports) > 0 {
+		effects = append(effects, "copies and starts "+render.Count(len(d.Imports), "machine")+
+			". Keep the originals off")
+	}
+	if len(d.Unfinished) > 0 {
+		plan = "write the bridge into " + phrase.Addresses(d.Unfinished) + ". Then " + plan
+	}
+	effect := strings.Join(effects, ", and ")
 	fmt.Fprintf(c.Out, "\nNext: %s shows what would be done, and %s %s.\n", plan, apply, effect)
 }

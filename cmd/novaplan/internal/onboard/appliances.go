@@ -1,0 +1,173 @@
+package onboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/firstspec"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// IsAppliance reports whether an argument names the file of an exported machine.
+func IsAppliance(name string) bool { return disk.IsMachineFile(name) }
+
+// AdoptAppliances writes the blocks of exported machines into the current folder. It connects to no host.
+func AdoptAppliances(
+	ctx context.Context, c *cli.Context, source *planning.Source, files []string, o AdoptOptions,
+) error {
+	if !specdir.HasSpec(".") {
+		return fmt.Errorf("this folder has no spec; %s writes one",
+			advise.Command("init -from HOST,HOST -appliance %s", files[0]))
+	}
+	appliances, err := readAppliances(".", files, o.Networks)
+	if err != nil {
+		return err
+	}
+	folder, err := source.Load(ctx, c, ".")
+	if err != nil {
+		return err
+	}
+	if folder.Spec.Tenant { // It can't name a file as a source.
+		return planning.HostStackOnlyError("adopt", folder.Spec.Stack)
+	}
+	draft, err := firstspec.AddAppliances(describeBlocks(folder), appliances)
+	switch {
+	case err != nil:
+		return err
+	case len(draft.Files) == 0:
+		report(c, ".", draft)
+		c.Notef("There is nothing to adopt: no file was written.")
+		return nil
+	case o.DryRun:
+		_, err = c.Verbatim().Write(draft.Files[0].Text)
+		draft.Warnings = append(draft.Warnings, draft.LeftAlone...)
+		warn(c, draft)
+		return err
+	}
+	var edits specdir.Edits
+	edits.Create(".", draft.Files[0].Name, draft.Files[0].Text)
+	if len(draft.Unfinished) == 0 {
+		source.Overlay = edits.Overlay
+		if _, err := source.Load(ctx, c, "."); err != nil {
+			c.Notef("No file was written. With -dry-run, the blocks are printed for you to edit.")
+			return err
+		}
+	}
+	return writeAdoptions(ctx, c, &specdir.Edits{}, draft)
+}
+
+// readAppliances reads the files of machines for a folder, and the values of -network. It reports all problems at once.
+func readAppliances(dir string, files, networks []string) (firstspec.Appliances, error) {
+	all := firstspec.Appliances{Networks: map[string]string{}}
+	var problems []string
+	for _, value := range networks {
+		at := strings.LastIndexByte(value, '=')
+		if at < 0 || at == len(value)-1 {
+			problems = append(problems, "-network "+value+`: want NAME=BLOCK, such as "VM Network=lan"`)
+		} else if _, twice := all.Networks[value[:at]]; twice {
+			problems = append(problems, "-network "+value+": that name has a block already")
+		} else {
+			all.Networks[value[:at]] = value[at+1:]
+		}
+	}
+	for _, file := range files {
+		a, wrong := readAppliance(dir, file)
+		for _, problem := range wrong {
+			problems = append(problems, render.Printable(spec.WithoutLogins(file)+": "+problem))
+		}
+		all.Machines = append(all.Machines, a)
+	}
+	if len(problems) > 0 {
+		return all, errors.New("no file was written:\n  " + strings.Join(problems, "\n  "))
+	}
+	return all, nil
+}
+
+func readAppliance(dir, file string) (a firstspec.Appliance, problems []string) {
+	location, err := filepath.Abs(file)
+	switch {
+	case err != nil:
+		return a, []string{err.Error()}
+	case spec.IsURL(file):
+		return a, []string{"download it first"}
+	case !IsAppliance(file):
+		return a, []string{"want a file whose name ends with .ova, .ovf or .vmx"}
+	}
+	a.File = file
+	a.Appliance, problems = disk.ReadMachine(location)
+	if len(problems) > 0 {
+		return a, problems
+	}
+	if len(a.Disks) > 1+spec.MaxVolumes {
+		problems = append(problems, fmt.Sprintf("it has %d disks, and a guest can have %d: detach some and export "+
+			"it again, or convert it with virt-v2v", len(a.Disks), 1+spec.MaxVolumes))
+	}
+	for n, d := range a.Disks {
+		var from firstspec.Content
+		if disk.IsVMX(file) {
+			from.Location = filepath.Join(filepath.Dir(location), d.Name)
+		} else if d.Name != "" {
+			from.Location, from.Disk = location, n+1
+		}
+		if from.Location != "" {
+			from.Source = pathFrom(dir, from.Location)
+		}
+		a.Sources = append(a.Sources, from)
+	}
+	return a, problems
+}
+
+// pathFrom returns an absolute path as a spec in dir writes it, which is relative if it lies in that folder.
+func pathFrom(dir, location string) string {
+	if dir, err := filepath.Abs(dir); err == nil {
+		if inside, err := filepath.Rel(dir, location); err == nil && filepath.IsLocal(inside) {
+			return filepath.ToSlash(inside)
+		}
+	}
+	return location
+}
+
+// SortArguments moves the appliances that -from names to the others. The name of a file may have spaces.
+func (o *Init) SortArguments() {
+	var hosts []string
+	for _, value := range o.From {
+		parts := strings.Split(value, ",")
+		if _, err := os.Stat(value); err == nil {
+			parts = []string{value}
+		}
+		for _, part := range parts {
+			if IsAppliance(strings.TrimSpace(part)) {
+				o.Appliances = append(o.Appliances, strings.TrimSpace(part))
+			} else {
+				hosts = append(hosts, part)
+			}
+		}
+	}
+	o.From = hosts
+}
+
+// readAppliances reads the machines of -appliance, and takes the values that concern them out of -network.
+func (o *Init) readAppliances(dir string) (firstspec.Appliances, error) {
+	var mappings []string
+	o.Networks = slices.DeleteFunc(o.Networks, func(value string) bool {
+		_, err := netip.ParsePrefix(value[strings.LastIndexByte(value, '=')+1:])
+		if err != nil && len(o.Appliances) > 0 {
+			mappings = append(mappings, value)
+			return true
+		}
+		return false
+	})
+	return readAppliances(dir, o.Appliances, mappings)
+}
