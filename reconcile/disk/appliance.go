@@ -47,7 +47,7 @@ func readAppliance(l layer, r *io.SectionReader) (*appliance, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case l.format == spec.FormatOVF && recognise(head).name != "":
+	case l.format == spec.FormatOVF && recognise(head).name != "" && !beginsLikeXML(head):
 		err = wrongFormatError("an OVF", head)
 	case l.format == spec.FormatOVF:
 		err = a.readFolder()

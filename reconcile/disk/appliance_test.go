@@ -18,7 +18,8 @@ import (
 func (w *workshop) export(file string) {
 	w.sh(makeStream + "echo other > data.raw; truncate -s 2M data.raw; " +
 		"qemu-img convert -f raw -O vmdk -o subformat=streamOptimized data.raw b.vmdk")
-	description := `<Envelope><References><File id="b" href="b.vmdk"/><File id="a" ` + file + `/></References>
+	description := `<?xml version="1.0" encoding="UTF-8"?>
+<Envelope><References><File id="b" href="b.vmdk"/><File id="a" ` + file + `/></References>
 <DiskSection><Disk diskId="b" fileRef="b"/><Disk diskId="a" fileRef="a" boot="true" format="vmdk.html"/>
 <Disk diskId="scratch" capacity="1073741824"/></DiskSection>
 <Config key="firmware" value="efi"/><Config key="uefi.secureBoot.enabled" value="true"/></Envelope>`

@@ -63,6 +63,12 @@ func isWebAnswer(head []byte) bool {
 	}, func(start string) bool { return bytes.HasPrefix(text, []byte(start)) })
 }
 
+// beginsLikeXML reports whether a file begins with a declaration or a comment, as OVFs and some web answers do.
+func beginsLikeXML(head []byte) bool {
+	text := bytes.TrimLeft(head, "\ufeff \t\r\n")
+	return bytes.HasPrefix(text, []byte("<?xml")) || bytes.HasPrefix(text, []byte("<!--"))
+}
+
 // FindPlaceholder returns a textfile.Placeholder if the file of a local image only stands in for it, and otherwise nil.
 func FindPlaceholder(image spec.Image) error {
 	if _, err := sizeOfFile(image.Location); err != nil { // Opening a pipe would block.
