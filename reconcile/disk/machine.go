@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -44,8 +45,8 @@ func ReadMachine(file string) (a *foreign.Appliance, problems []string) {
 	if a != nil {
 		problems = append(problems, a.Refusals...)
 	}
-	if len(problems) == 0 && len(a.Disks) == 0 {
-		problems = []string{"the machine has no disk"}
+	if len(problems) == 0 && (len(a.Disks) == 0 || a.Disks[0].Name == "") {
+		problems = []string{"the machine has no disk with content"}
 	}
 	if len(problems) > 0 {
 		return nil, problems
@@ -183,6 +184,9 @@ func inspectDiskOfVMX(d *foreign.Disk, file string) (problems []string) {
 	return describeNewer(LocalOrigin(image).Newer)
 }
 
+// runSuffix matches what VMware adds to a machine's name in the files of its memory.
+var runSuffix = regexp.MustCompile(`-[0-9a-f]{8}$`)
+
 // signsOfLife reports the files that VMware keeps beside a machine while that runs or is suspended.
 func signsOfLife(file string, disks []foreign.Disk) (problems []string) {
 	own := strings.ToLower(filepath.Base(file))
@@ -192,8 +196,7 @@ func signsOfLife(file string, disks []foreign.Disk) (problems []string) {
 		name := strings.ToLower(e.Name())
 		ending := filepath.Ext(name)
 		of := strings.TrimSuffix(name, ending)
-		// ESXi adds eight digits to the machine's name.
-		isOwn := of == own || of == stem || len(of) == len(stem)+9 && strings.HasPrefix(of, stem+"-") ||
+		isOwn := of == own || of == stem || runSuffix.ReplaceAllString(of, "") == stem ||
 			slices.ContainsFunc(disks, func(d foreign.Disk) bool { return strings.EqualFold(d.Name, of) })
 		switch {
 		case isOwn && ending == ".vmss":

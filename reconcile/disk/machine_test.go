@@ -82,4 +82,15 @@ func TestLostHardware(t *testing.T) {
 	if said() != "[]" {
 		t.Errorf("after the user has decided: %s", said())
 	}
+
+	// A volume's source has no properties, and matters only to an instance that boots from it.
+	image = spec.Image{Address: "volume.erp", Location: "erp.ova"}
+	s.Instances[0] = spec.Instance{Address: "instance.erp", Attach: []spec.Attach{{Volume: image.Address}}}
+	if said() != "[]" {
+		t.Errorf("for a data disk: %s", said())
+	}
+	s.Instances[0].Attach[0].Boot = true
+	if !strings.Contains(said(), "properties of instance.erp") {
+		t.Errorf("for a boot volume: %s", said())
+	}
 }

@@ -29,10 +29,10 @@ func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 				"state is meant.",
 			image.FileName(), strings.Join(o.Newer[:min(len(o.Newer), 4)], ", "))})
 	}
-	if o.Appliance == nil {
+	if o.Appliance == nil || image.IsOfVolume() && len(usersOf(s, image)) == 0 {
 		return all
 	}
-	if left := leftDisks(o.Appliance, s, image); len(left) > 0 {
+	if left := leftDisks(o.Appliance, s, image); len(left) > 0 && !image.IsOfVolume() {
 		all = append(all, describeDisks(o.Appliance, left, image))
 	}
 	if missing := missingProperties(o.Appliance, s, image); len(missing) > 0 {
@@ -42,7 +42,7 @@ func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 		}
 		all = append(all, Omission{Title: "Firmware differs", Paste: strings.Join(missing, "\n"),
 			Detail: fmt.Sprintf("The machine in %s boots with %s, and its instances would not. "+
-				"Add to the properties of %s:", image.FileName(), firmware, image.Address.Local())})
+				"Add to the properties of %s:", image.FileName(), firmware, holderOf(s, image))})
 	}
 	return append(all, lostHardware(o.Appliance, s, image)...)
 }
@@ -55,8 +55,8 @@ func lostHardware(a *foreign.Appliance, s *spec.Spec, image *spec.Image) []Omiss
 	}
 	fit := a.Fit()
 	lacks := func(name string) bool { return lacksProperty(s, image, name, "") }
-	choosesModel := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
-		return in.Image == image.Address && len(in.NICs) > 0 && in.NICs[0].Model != ""
+	choosesModel := slices.ContainsFunc(usersOf(s, image), func(in *spec.Instance) bool {
+		return len(in.NICs) > 0 && in.NICs[0].Model != ""
 	})
 	needs := map[string]bool{
 		"os_type":     a.Windows && lacks("os_type"),
@@ -87,22 +87,19 @@ func lostHardware(a *foreign.Appliance, s *spec.Spec, image *spec.Image) []Omiss
 	if platform.Rooted(image.Location) {
 		file = image.Location
 	}
-	sentences = append(sentences, advise.Command("adopt %s", file)+" writes the whole instance, without an image.")
+	sentences = append(sentences, advise.Command("adopt %s", file)+" writes the whole instance anew.")
 	if len(lines) > 0 {
-		sentences = append(sentences, fmt.Sprintf("Or add to the properties of %s:", image.Address.Local()))
+		sentences = append(sentences, fmt.Sprintf("Or add to the properties of %s:", holderOf(s, image)))
 	}
-	return []Omission{{Title: "Hardware differs", Detail: strings.Join(sentences, " "), Paste: strings.Join(lines, "\n")}}
+	return []Omission{{
+		Title: "Hardware differs", Detail: strings.Join(sentences, " "), Paste: strings.Join(lines, "\n"),
+	}}
 }
 
 // lostCards returns a sentence if the only instance of an image has fewer cards, or fewer MACs of its own choice, than
 // the machine had. Several instances are copies, which must not share a MAC.
 func lostCards(a *foreign.Appliance, s *spec.Spec, image *spec.Image) string {
-	var users []*spec.Instance
-	for i := range s.Instances {
-		if s.Instances[i].Image == image.Address {
-			users = append(users, &s.Instances[i])
-		}
-	}
+	users := usersOf(s, image)
 	if len(users) != 1 {
 		return ""
 	}
@@ -172,14 +169,28 @@ func missingProperties(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (l
 // lacksProperty reports whether an image, and one of its instances if it has any, has no such property that begins
 // with value.
 func lacksProperty(s *spec.Spec, image *spec.Image, name, value string) bool {
-	users, with := 0, 0
+	lacks := func(properties map[string]string) bool {
+		return properties[name] == "" || !strings.HasPrefix(properties[name], value)
+	}
+	users := usersOf(s, image)
+	return lacks(image.Properties) &&
+		(len(users) == 0 || slices.ContainsFunc(users, func(in *spec.Instance) bool { return lacks(in.Properties) }))
+}
+
+// usersOf returns the instances that boot from an image, or from the source of a volume.
+func usersOf(s *spec.Spec, image *spec.Image) (users []*spec.Instance) {
 	for i := range s.Instances {
-		if in := &s.Instances[i]; in.Image == image.Address {
-			if users++; strings.HasPrefix(in.Properties[name], value) && in.Properties[name] != "" {
-				with++
-			}
+		if in := &s.Instances[i]; in.BootVolume() == image.Address || s.SystemImage(in) == image.Address {
+			users = append(users, in)
 		}
 	}
-	own := image.Properties[name]
-	return (own == "" || !strings.HasPrefix(own, value)) && (users == 0 || with < users)
+	return users
+}
+
+// holderOf returns the block that has the properties for an image. A volume has none, so that is its instance.
+func holderOf(s *spec.Spec, image *spec.Image) spec.Address {
+	if users := usersOf(s, image); image.IsOfVolume() && len(users) > 0 {
+		return users[0].Address.Local()
+	}
+	return image.Address.Local()
 }

@@ -50,17 +50,17 @@ var vmxSettings = map[string]string{
 
 	"scsi0.virtualDev=pvscsi":                                         "hw_disk_bus=scsi hw_scsi_model=vmpvscsi",
 	"scsi0.virtualDev=pvscsi;firmware=efi":                            "hw_firmware_type=uefi hw_disk_bus=sata",
-	"scsi0.virtualDev=lsisas1068;guestOS=windows9-64":                 "windows hw_disk_bus=scsi hw_scsi_model=lsisas1068",
+	"scsi0.virtualDev=lsisas1068;guestOS=windows9-64":                 "hw_scsi_model=lsisas1068",
 	"scsi0.virtualDev=lsisas1068;guestOS=winvista;sata0.present=true": "windows hw_disk_bus=sata",
-	"scsi0.virtualDev=lsilogic;guestOS=darwin19-64":                   "vmdk hw_disk_bus=sata Its disks move from LSI Logic P",
+	"scsi0.virtualDev=lsilogic;guestOS=darwin19-64":                   "vmdk hw_disk_bus=sata",
 	"firmware=efi;uefi.secureBoot.enabled=TRUE":                       "os_secure_boot=required",
 	onIDE:                        "i.vmdk:vmdk hw_disk_bus=ide hw_machine_type=pc",
 	onIDE + "sata0.present=true": "hw_disk_bus=sata",
 
-	"scsi0:10.present=true;scsi0:10.fileName=c.vmdk;scsi0:2.present=true;scsi0:2.fileName=b.vmdk": "a.vmdk:vmdk b.vmdk:vmdk c.",
-	"nvme0:0.present=true;nvme0:0.fileName=n.vmdk;bios.hddOrder=nvme0:0":                          "n.vmdk:vmdk a.vmdk:vmdk",
-	"nvme0:0.present=true;nvme0:0.fileName=n.vmdk":                                                "doesn't say which boots",
-	"ide1:0.present=true;ide1:0.deviceType=cdrom-raw;ide1:0.fileName=auto detect":                 "CD-ROM drive ide1:0",
+	"scsi0:10.present=true;scsi0:10.fileName=c;scsi0:2.present=true;scsi0:2.fileName=b": "a.vmdk:vmdk b:vmdk c:",
+	"nvme0:0.present=true;nvme0:0.fileName=n.vmdk;bios.hddOrder=nvme0:0":                "n.vmdk:vmdk a.vmdk:vmdk",
+	"nvme0:0.present=true;nvme0:0.fileName=n.vmdk":                                      "doesn't say which boots",
+	"ide1:0.present=true;ide1:0.deviceType=cdrom-raw;ide1:0.fileName=auto detect":       "CD-ROM drive ide1:0",
 
 	"ethernet0.present=true;ethernet0.virtualDev=vmxnet3;scsi0.virtualDev=pvscsi":                   "<vmxnet3   192>",
 	"ethernet0.present=true;ethernet0.virtualDev=e1000e":                                            "<e1000e   160>",

@@ -126,12 +126,12 @@ func memoryUnit(text string) float64 {
 // readVirtualBox reads VirtualBox's own section, which alone has the MACs and the UUID.
 func (a *Appliance) readVirtualBox(machine *node) {
 	// Its SMBIOS has version 2.5, in which Linux reads the UUID as big-endian, and Windows as little-endian.
-	isLittle := first(machine.all("SmbiosUuidLittleEndian")).attr("enabled") == "true"
+	isLittle := isEnabled(first(machine.all("SmbiosUuidLittleEndian")))
 	a.setUUID(cmp.Or(first(machine.all("Hardware")).attr("uuid"), machine.attr("uuid")), isLittle != a.Windows)
 	listed := a.Cards
 	a.Cards = nil
 	for _, adapter := range machine.all("Adapter") {
-		if adapter.attr("enabled") != "true" {
+		if !isEnabled(adapter) {
 			continue
 		}
 		c := Card{Model: cmp.Or(adapter.attr("type"), "Am79C973"), Disconnected: adapter.attr("cable") == "false"}
@@ -149,10 +149,12 @@ func (a *Appliance) readVirtualBox(machine *node) {
 	if len(machine.all("SharedFolder")) > 0 {
 		a.drop("shared folders")
 	}
-	if slices.ContainsFunc(first(machine.all("UART")).children, func(n *node) bool { return n.attr("enabled") == "true" }) {
+	if slices.ContainsFunc(first(machine.all("UART")).children, isEnabled) {
 		a.drop("serial ports")
 	}
 }
+
+func isEnabled(n *node) bool { return n.attr("enabled") == "true" }
 
 func (a *Appliance) readProperties(root *node) {
 	var keys []string

@@ -145,10 +145,12 @@ func Simulated(appliances Appliances) (*Draft, error) {
 	hosts := fmt.Sprintf(simulatedHost, 1) + fmt.Sprintf(simulatedHost, 2) + fmt.Sprintf(simulatedHost, 3)
 	fleet := File{"hosts.np.hcl", fmt.Appendf(nil, simulatedHosts, hosts, quote(debian("").source))}
 	if len(appliances.Machines) == 0 {
-		return &Draft{Created: "instance.web", Files: []File{fleet, {"instances.np.hcl", []byte(simulatedInstances)}}}, nil
+		example := File{"instances.np.hcl", []byte(simulatedInstances)}
+		return &Draft{Created: "instance.web", Files: []File{fleet, example}}, nil
 	}
 	lan := spec.Network{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.20.0.0/24"}
-	d, err := AddAppliances(Folder{Spec: &spec.Spec{Networks: []spec.Network{lan}}, File: "instances.np.hcl"}, appliances)
+	folder := Folder{Spec: &spec.Spec{Networks: []spec.Network{lan}}, File: "instances.np.hcl"}
+	d, err := AddAppliances(folder, appliances)
 	d.Files = slices.Insert(d.Files, 0, fleet)
 	return d, err
 }

@@ -45,16 +45,22 @@ func checkOrigins(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 			}
 		}
 	}
-	return diags.Extend(checkNewerSnapshots(folder, plan))
+	return diags.Extend(checkVolumeOrigins(folder, plan))
 }
 
-// checkNewerSnapshots warns of the volumes that a plan fills from a disk which lacks its machine's latest writes.
-func checkNewerSnapshots(folder *lang.Folder, plan *wire.Plan) (diags hcl.Diagnostics) {
+// checkVolumeOrigins warns of the volumes that a plan fills from a disk which lacks its machine's latest writes, or
+// whose instance lacks that machine's hardware.
+func checkVolumeOrigins(folder *lang.Folder, plan *wire.Plan) (diags hcl.Diagnostics) {
 	told := map[string]bool{}
 	for _, v := range filledVolumes(folder.Spec, plan) {
-		if file := new(v.File()); IsLocal(file) && !told[file.Location] {
+		boots := func(in spec.Instance) bool { return in.BootVolume() == v.Address }
+		file := new(v.File())
+		if IsLocal(file) && (!told[file.Location] || slices.ContainsFunc(folder.Spec.Instances, boots)) {
+			origin := disk.LocalOrigin(*file)
+			if told[file.Location] {
+				origin.Newer = nil
+			}
 			told[file.Location] = true
-			origin := disk.Origin{Newer: disk.LocalOrigin(*file).Newer}
 			diags = diags.Extend(checkOrigin(folder, file, origin, func(spec.Address) bool { return false }))
 		}
 	}
