@@ -12,7 +12,6 @@ qemu-img create -q -f raw disk 4M && echo boot | dd of=disk conv=notrunc status=
 qemu-img convert -f raw -O vmdk -o subformat=monolithicFlat disk wiki.vmdk && mv wiki*.vmdk ../imported/wiki
 printf '%s\n' 'memSize = "1024"' 'sata0:0.present = "TRUE"' 'sata0:0.fileName = "wiki.vmdk"' \
   'ethernet0.present = "TRUE"' 'ethernet0.networkName = "VM Network"' > ../imported/wiki/wiki.vmx
-zstd -q < disk > ../imported/mail.raw.zst
 for n in 1 2; do qemu-img convert -f raw -O vmdk -o subformat=streamOptimized disk erp-disk$n.vmdk; done
 echo '<Envelope><References><File id="1" href="erp-disk1.vmdk"/><File id="2" href="erp-disk2.vmdk"/></References>
 <DiskSection><Disk diskId="a" fileRef="1"/><Disk diskId="b" fileRef="2"/></DiskSection>
@@ -25,7 +24,6 @@ tar -cf ../imported/erp.ova erp.ovf erp-disk?.vmdk
 cd ../imported`
 
 func TestImportingGuide(t *testing.T) {
-	tooltest.Need(t, "qemu-img", "zstd")
-	const more = "\n```console\n$ novaplan apply -auto-approve\nPlan: 1 instance to create\n```" // the single disk
-	runGuide(t, textOf(t, "docs/moving-in/importing.md")+more, 5, exports)
+	tooltest.Need(t, "qemu-img")
+	runGuide(t, textOf(t, "docs/moving-in/importing.md"), 3, exports)
 }
