@@ -120,7 +120,11 @@ func (im *importer) warnf(format string, args ...any) {
 
 func (w *writer) writeAppliance(a Appliance, networks map[string]spec.Network) {
 	stem, _, _ := strings.Cut(path.Base(a.Sources[0].Source), ".")
-	address := w.labels.take("instance", slug(a.Name, slug(stem, "machine")))
+	label := slug(a.Name, "vm")
+	if label == "vm" { // It has no name, or none in Latin letters.
+		label = slug(stem, "vm")
+	}
+	address := w.labels.take("instance", label)
 	w.spec.Instances = append(w.spec.Instances, spec.Instance{Address: address})
 	im := &importer{writer: w, Appliance: a, fit: a.Fit(), instance: &w.spec.Instances[len(w.spec.Instances)-1]}
 	im.notes = slices.Clone(im.fit.Notes)
