@@ -431,7 +431,7 @@ var attributeEdits = map[string]attributeEdit{
 
 // testedSeparately are attributes whose changes have tests of their own, or that are no part of a fleet.
 var testedSeparately = regexp.MustCompile(
-	`^(variable|output|module|check|moved|removed|state|scheduler|migration)\.|\.(count|for_each)$|^instance\.adopt\.|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
+	`^(variable|output|module|check|moved|removed|state|scheduler|migration)\.|\.(count|for_each)$|^instance\.(adopt\.|ignore_obstacles$)|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
 // documentedAttributes reads the tables of docs/reference/language.md, which a test in spec/lang checks against the
 // language.

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/finish"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/identity"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/internal/inplace"
@@ -43,7 +44,9 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 	}
 	if o.RecordsStops() {
 		out := draft.New(given)
-		return finish.Plan(given, oneoff.RecordStops(given, out), out)
+		hosts := oneoff.RecordStops(given, out)
+		guard.RefuseOneWayJobs(given, out)
+		return finish.Plan(given, hosts, out)
 	}
 	if given.IsEvacuation() {
 		return planEvacuation(given)

@@ -113,6 +113,7 @@ func keepSurvival(given *input.Given, p *Plan) *Plan {
 func finishPlan(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
 ) *Plan {
+	guard.RefuseOneWayJobs(given, out)
 	picker.AttachDecisions(out.Jobs)
 	picker.WarnSoftGroups(out)
 	out.Rollouts = order.Rollouts(given, out)

@@ -98,6 +98,9 @@ type Instance struct {
 	DifferentHost []Address `json:"different_host,omitempty"`
 	DependsOn     []Address `json:"depends_on,omitempty"`
 
+	// IgnoreObstacles lists the subjects of an adopted guest's obstacles that don't keep it from being shut down.
+	IgnoreObstacles []string `json:"ignore_obstacles,omitempty"`
+
 	Locked          string        `json:"locked,omitempty"` // the reason; "" is unlocked
 	ShutdownTimeout time.Duration `json:"shutdown_timeout,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention,omitempty"`

@@ -30,6 +30,8 @@ type Found struct {
 	TPM string `json:"tpm,omitempty"`
 	// Nova is set while the domain is as OpenStack Nova made it. It needs LevelRealSize.
 	Nova bool `json:"nova,omitempty"`
+	// StartJudged is set if Obstacles include those to its next start. It needs LevelDrift.
+	StartJudged bool `json:"start_judged,omitempty"`
 }
 
 // Ability is something that novaplan does with guests; see hypervisor.Ability.
@@ -51,11 +53,26 @@ type Obstacle struct {
 	Prevents Ability `json:"prevents"`
 	Why      string  `json:"why"`
 	Cure     string  `json:"cure,omitempty"`
+	// Subject is the part of the guest that it is about, as ignore_obstacles names it. Maybe is set if the host can't
+	// tell whether the ability is lacking. Both need LevelDrift.
+	Subject string `json:"subject,omitempty"`
+	Maybe   bool   `json:"maybe,omitempty"`
 }
+
+// Lack returns what the obstacle prevents: "can't move" or "may not start again".
+func (o Obstacle) Lack() string {
+	if o.Maybe {
+		return "may not " + string(o.Prevents)
+	}
+	return "can't " + string(o.Prevents)
+}
+
+// Problem returns the obstacle as a clause without its cure.
+func (o Obstacle) Problem() string { return o.Lack() + ": " + o.Why }
 
 // String returns the obstacle as a clause: "can't move: vdd is a block device (...)".
 func (o Obstacle) String() string {
-	text := "can't " + string(o.Prevents) + ": " + o.Why
+	text := o.Problem()
 	if o.Cure != "" {
 		text += " (" + o.Cure + ")"
 	}

@@ -64,6 +64,7 @@ func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 		switch c := in.compareDisks(use.Live, use.Backing); {
 		case c.lacksRoot && !adopted:
 			return c.pairs(append(c.foreign, c.own...))
+		case adopted && c.renamesDevices():
 		case c.overlaid, len(c.missing) > 0 && len(c.foreign) > 0:
 			return c.pairs(c.foreign)
 		}

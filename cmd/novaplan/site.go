@@ -75,6 +75,7 @@ may still be running.`,
 				return cli.UsageError(cmd, "-deadline must be from 10s to 24h")
 			}
 			if !approve {
+				x.warnOfOneWayGuests(cmd.Context(), x.locate(cmd, args))
 				if err := x.c.Confirm(cmd.Context(), "Shut down all guests within %s?", deadline); err != nil {
 					return err
 				}
@@ -160,6 +161,24 @@ func (x *siteCommand) start(ctx context.Context, at connect.Location) error {
 		x.c.Notef("`novaplan site start` tries the others again.")
 	}
 	return cli.ExitCode(cli.ExitFailure)
+}
+
+// warnOfOneWayGuests names the adopted guests that may not come back. The power may be failing, so it gives up soon.
+func (x *siteCommand) warnOfOneWayGuests(ctx context.Context, at connect.Location) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	_, _ = x.send(ctx, at, time.Time{}, func(s *connect.Session) (*wire.Site, error) { // The shutdown reports errors.
+		status, err := s.Status(ctx, wire.StatusRequest{})
+		if err != nil {
+			return nil, err
+		}
+		for _, in := range status.Instances {
+			if i := slices.IndexFunc(in.StartObstacles, func(o wire.StartObstacle) bool { return !o.Ignored }); i >= 0 {
+				x.c.Warnf("%s %s; `novaplan status` has the remedy", in.Address, in.StartObstacles[i].Problem)
+			}
+		}
+		return nil, nil
+	})
 }
 
 // send makes a request, and repeats it until a time if the leader changes or the command that has the record ends.

@@ -32,6 +32,7 @@ func (f *finder) addGuests() {
 			why := strings.ReplaceAll(in.Why, "; "+advise.Resolve(a), "")
 			f.add(keyOf(Frozen, a, ""), "frozen: "+why, advise.Command("resolve %s", a)+" shows its copies")
 		}
+		f.addStartObstacles(in)
 		wanted := f.shouldRun(a)
 		switch {
 		case o != nil && !o.Reachable && wanted && a.Tenant() != "":

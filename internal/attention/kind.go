@@ -31,6 +31,7 @@ const (
 	FenceDevice      Kind = "fence_device"
 	PoolFilling      Kind = "pool_filling"
 	CopyHeld         Kind = "copy_held"
+	CannotStart      Kind = "cannot_start"
 	BackupFailing    Kind = "backup_failing"
 	BackupOverdue    Kind = "backup_overdue"
 	BackupDamaged    Kind = "backup_damaged"
@@ -93,6 +94,7 @@ var kinds = []traits{
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
 	{PoolFilling, warning, shortDelay, "the pool has room again"},
 	{CopyHeld, warning, shortDelay, "the copy was purged"},
+	{CannotStart, warning, longDelay, "nothing is known to keep it from starting again"},
 	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
 	{BackupOverdue, warning, shortDelay, "no backup is overdue any more"},
 	{BackupDamaged, warning, shortDelay, "none of its backups is known to be damaged"},

@@ -58,6 +58,7 @@ var table = []row{
 	{"priority", 11, Setting, keepWithAll, value(func(b *block) *int { return &b.Priority })},
 	{"display", 5, Setting | Hardware, keepByName, value(func(b *block) *spec.Display { return &b.Display })},
 	{"locked", 1, Setting, keepByName, value(func(b *block) *string { return &b.Locked })},
+	{"ignore_obstacles", 13, Setting, keepWithAll, list(func(b *block) *[]string { return &b.IgnoreObstacles })},
 	{"rescue_image", 4, Setting, keepWithAll, value(func(b *block) *spec.Address { return &b.RescueImage })},
 	{"update", 1, Setting, keepWithAll, nested(func(b *block) **spec.Update { return &b.Update }).withLines(
 		line{".max_parallel", func(b *block) any { return b.Update.Interruptions() }},

@@ -114,6 +114,8 @@ type FoundDisk struct {
 	ChainDiffers bool `json:"chain_differs,omitempty"`
 	// Ceph is the login of an RBD image, without its key.
 	Ceph *CephLogin `json:"ceph,omitempty"`
+	// LookedUp is set if libvirt finds Path anew at each start, by a volume's name that isn't the device's.
+	LookedUp bool `json:"-"`
 	// Allocated holds the bytes that the file and then each of its backing files take, as far as they could be read.
 	Allocated []int64 `json:"-"`
 	// Preallocated is set for a qcow2 file whose holes a live copy reads and sends as if they were data.
@@ -144,7 +146,7 @@ type Manager struct {
 // Ability is something that novaplan does with guests.
 type Ability string
 
-// The abilities that a domain may lack. Every domain can be stopped and started.
+// The abilities that a domain may lack. Every domain can be stopped.
 const (
 	CanMove       Ability = "move"           // to another host, in any way; without it, not live either
 	CanMoveLive   Ability = "migrate live"   // without it, the guest moves only while it is off
@@ -155,6 +157,10 @@ const (
 	CanSnapshot   Ability = "snapshot" // and back up
 	CanSetCPUs    Ability = "change vCPUs"
 	CanSetRAM     Ability = "change memory"
+
+	CanStart            Ability = "be started once it is off" // without it, the guest might get another's disk
+	CanStartAgain       Ability = "start again"
+	CanStartAfterReboot Ability = "start after its host's reboot"
 )
 
 // Obstacle is the reason why a domain lacks an ability.
@@ -162,4 +168,7 @@ type Obstacle struct {
 	Prevents Ability `json:"prevents"`
 	Why      string  `json:"why"`            // a clause: "vdd is the block device /dev/loop0"
 	Cure     string  `json:"cure,omitempty"` // the remedy
+	// Subject is the part of the guest that it is about, such as "vdb" or "tpm". Obstacles to a start have one.
+	Subject string `json:"subject,omitempty"`
+	Maybe   bool   `json:"maybe,omitempty"` // the host can't tell whether the ability is lacking
 }

@@ -75,6 +75,7 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	lacksImages := !slices.ContainsFunc(in.Disks, state.Disk.IsInCeph) && // Older versions didn't record them.
 		slices.ContainsFunc(d.Disks, func(file string) bool { return state.Disk{Path: file}.IsInCeph() })
 	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 || lacksImages ||
+		a.judgesStarts() && !in.Found.StartJudged ||
 		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
 	return in.Generation, a.record.Busy(in.Address) == nil &&
 		(changed || !brief && (len(in.Found.Obstacles) > 0 || a.record.ModeOf(h) == spec.ModeDrain))
@@ -83,6 +84,11 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 // tracksAutostart reports whether the record's level supports the fields that noteAutostart sets. A new one can.
 func (a Adoptions) tracksAutostart() bool {
 	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
+}
+
+// judgesStarts reports whether the record's level supports obstacles to starts, and leaves Cinder's files alone.
+func (a Adoptions) judgesStarts() bool {
+	return a.record.Level == 0 || a.record.Level >= state.LevelDrift
 }
 
 // noteAutostart adds the guest's autostart flags to an inspection.
@@ -110,7 +116,7 @@ func (ob Observer) inspectDomains(
 		if err == nil {
 			err = ob.measurePooled(ctx, conn, found.Disks)
 		}
-		seen := ob.convertFound(&found)
+		seen := ob.convertFound(domains[i].UUID, &found)
 		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
 		seen.Generation = generation
 		if err != nil {
@@ -131,7 +137,7 @@ func (ob Observer) isShared(file string) bool {
 	})
 }
 
-func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
+func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *planner.Inspection {
 	seen := &planner.Inspection{
 		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
@@ -141,7 +147,7 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 	} else if f.TPM != "" {
 		f.Obstacles = append(f.Obstacles, hypervisor.TPMStaysBehind())
 	}
-	guest := portability.Guest{Found: *f, Adopted: true, IsShared: ob.isShared}
+	guest := portability.Guest{Domain: hypervisor.Domain{UUID: uuid}, Found: *f, Adopted: true, IsShared: ob.isShared}
 	for i, d := range f.Disks {
 		if portability.PoolOfDevice(ob.Pools, d) != nil {
 			guest.Pooled = append(guest.Pooled, d.Path)
@@ -153,6 +159,11 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		guest.Plugged = append(guest.Plugged, n.MAC)
 	}
 	seen.Found.Obstacles = portability.ToRecord(guest.Obstacles())
+	seen.Found.StartJudged = ob.Adoptions.judgesStarts()
+	if !seen.Found.StartJudged {
+		seen.Found.Obstacles = slices.DeleteFunc(seen.Found.Obstacles,
+			func(o state.Obstacle) bool { return o.Subject != "" })
+	}
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
 		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.
@@ -160,7 +171,8 @@ func (ob Observer) convertFound(f *hypervisor.Found) *planner.Inspection {
 		}
 		disk := state.Disk{
 			Role: state.DiskData, Path: d.Path, Format: d.Format, Bytes: d.Bytes, CDROM: d.CDROM, Found: true,
-			Borrowed: d.Block && !slices.Contains(guest.Pooled, d.Path) || d.CDROM || d.ReadOnly || d.Shareable,
+			Borrowed: d.Block && !slices.Contains(guest.Pooled, d.Path) || d.CDROM || d.ReadOnly || d.Shareable ||
+				seen.Found.StartJudged && hypervisor.IsCinderFile(d.Path),
 		}
 		if i == root {
 			disk.Role = string(hypervisor.DiskRoot)

@@ -201,6 +201,9 @@ func (r *Runner) bootOn(ctx context.Context, host spec.Address) error {
 	if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 		return err
 	}
+	if err := r.checkSameDevices(ctx, host); err != nil {
+		return err
+	}
 	if err := r.reserveAddresses(ctx, host); err != nil {
 		return err
 	}

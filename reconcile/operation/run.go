@@ -105,6 +105,9 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 	if err := r.retryUnanswered(ctx, func() error { return r.firmware().SalvageAtDest(ctx) }); err != nil {
 		return err
 	}
+	if err := r.retryUnanswered(ctx, func() error { return r.checkMayShutDown(ctx) }); err != nil {
+		return err
+	}
 	return r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) })
 }
 
@@ -243,6 +246,7 @@ func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 	for try := 1; ; try++ {
 		began := time.Now()
 		err := f()
+		r.hadDevicesOpen = r.hadDevicesOpen && !isSilent(err) // The host may be rebooting.
 		if !renewed && time.Since(began) > r.times.Patience {
 			deadline, renewed = time.Now().Add(r.times.Patience), true
 		}

@@ -34,6 +34,8 @@ type Runner struct {
 	resumed      bool // an earlier run began the operation, so any step may have taken effect
 	shutdownSent bool // the guest was asked to shut down
 	watchesDisks bool // reading the domain fails if it has other disks than recorded
+	// hadDevicesOpen is set if this run has seen the guest run on its defined disks, and its host has answered since.
+	hadDevicesOpen bool
 
 	recordedAtStart *state.Instance // or nil; see instanceIn
 

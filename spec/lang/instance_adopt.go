@@ -21,6 +21,13 @@ var adoptBlock = nestBlock(
 	func(i *spec.Instance) { i.Adopt = nil },
 	func(_ *arg, i *spec.Instance, _ string, a spec.Adopt) { i.Adopt = &a })
 
+var ignoreObstaclesField = newField("ignore_obstacles", "list of strings", func(a *arg, i *spec.Instance) {
+	if list, ok := a.textList(); ok && len(list) > 0 {
+		i.IgnoreObstacles = list
+	}
+}).withDoc("lets an adopted guest be shut down despite these " +
+	"[obstacles to its next start](../moving-in/adoption.md#will-it-start-again)")
+
 var uuidParts = regexp.MustCompile(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
 
 // parseUUID accepts the spellings that libvirt and Windows use, and returns the one that libvirt prints.
@@ -46,6 +53,10 @@ func checkUUID(a *arg, adopt *spec.Adopt) {
 // checkAdopted refuses attributes that can't apply to an adopted guest, and sets defaults that leave it unchanged.
 func (c *checker) checkAdopted(i *spec.Instance) {
 	if i.Adopt == nil {
+		if len(i.IgnoreObstacles) > 0 {
+			c.fail("ignore_obstacles", "Only for an adopted guest",
+				"A guest that novaplan has made has no obstacles to its start. Remove ignore_obstacles.")
+		}
 		return
 	}
 	const noDrive = "it has no config drive"

@@ -152,6 +152,7 @@ var instanceTable = (&table[spec.Instance]{
 			withDoc("is created and started after these instances, and stopped before them"),
 		newField("locked", "bool, or the reason as a string", setLocked).
 			withDefaultDoc("false").withDoc("refuses all changes except recovery"),
+		ignoreObstaclesField,
 		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
 			withDefaultDoc(`"60s"`).withDoc("how long to wait for a clean shutdown before cutting the power; " +
 			"the default grows to 1s for each GiB of memory"),

@@ -203,6 +203,8 @@ type Instance struct {
 
 	RecordedStop *RecordedStop `json:"recorded_stop,omitempty" doc:"keeps it off, whatever its block says"`
 
+	StartObstacles []StartObstacle `json:"start_obstacles,omitempty" doc:"why an adopted guest may not start again"`
+
 	Outdated []string `json:"outdated,omitempty" doc:"those of user_data, keypair and image that await a rebuild"`
 
 	RebuildObjection string `json:"rebuild_objection,omitempty" doc:"if it is outdated, why no rebuild is advised now"`
@@ -214,6 +216,14 @@ type Instance struct {
 	NoAddress string `json:"no_address,omitempty" doc:"why a running guest's address isn't known, and what would help"`
 	// Usage is set only by `novaplan status -usage`.
 	Usage *Usage `json:"usage,omitempty"`
+}
+
+// StartObstacle is a reason why an adopted guest may not start again, now or after its host's reboot.
+type StartObstacle struct {
+	Subject string `json:"subject" doc:"the part of the guest, as ignore_obstacles names it"`
+	Problem string `json:"problem" doc:"for people"`
+	Remedy  string `json:"remedy"`
+	Ignored bool   `json:"ignored,omitempty" doc:"its block lists it in ignore_obstacles"`
 }
 
 // NIC is one network interface.

@@ -117,7 +117,13 @@ func (a *adopter) adopt(g guest) {
 	a.future.Put(g.host.Ordinal, j.Occupant)
 	details := []string{"no interruption"}
 	for _, o := range b.Found.Obstacles {
-		details = append(details, o.String())
+		if !slices.Contains(state.StartAbilities(), o.Prevents) {
+			details = append(details, o.String())
+		}
+	}
+	if found := a.given.State.RecordedStartObstacles(b).Heeded(g.block); len(found) > 0 {
+		a.draft.Warn(plan.Message{Code: plan.CodeAdopted, Address: b.Address, Source: g.block.Source,
+			Summary: fmt.Sprintf("%s %s", b.Address, found[0].Lack()), Detail: found.Remedies()})
 	}
 	a.draft.Add(j, &plan.Change{
 		Address: b.Address, Name: b.Address.Short(), Action: plan.ActAdopt, To: b.Host, Reason: reason, Details: details,

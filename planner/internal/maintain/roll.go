@@ -41,6 +41,7 @@ func (b *board) planRoll() {
 	}
 	b.undo(0)
 	r.reportUnmovable(hosts, o.StopUnmovable)
+	r.checkComebacks(hosts)
 }
 
 // checkHosts refuses hosts that can't be read, or have running guests about which the plan can't decide.
@@ -284,5 +285,24 @@ func (r *roller) checkStoppable(g *guest) {
 	if is != string(spec.Running) {
 		r.refuse(plan.CodeUnmovable, fmt.Sprintf("%s can't move, and isn't stopped because it is %s", g.Address(), is),
 			fmt.Sprintf("Change that in its block, or leave %s out.", g.Host.Name()))
+	}
+}
+
+// checkComebacks refuses the guests that stay on their hosts, running or not, and may not start after a reboot.
+func (r *roller) checkComebacks(hosts []int) {
+	for _, i := range hosts {
+		for _, g := range r.guests[i] {
+			found := r.given.State.RecordedStartObstacles(g.Have).Heeded(g.Want)
+			if !g.isActive() { // It loses only what the reboot takes from it.
+				found = slices.DeleteFunc(found, func(o state.Obstacle) bool {
+					return o.Prevents == state.CanStartAgain
+				})
+			}
+			if len(found) > 0 && (r.unmovable[g] != "" || !g.isActive()) {
+				r.draft.Fail(plan.Message{Code: plan.CodeAdopted, Address: g.Address(), Source: g.Source(),
+					Summary: fmt.Sprintf("%s stays on %s, and %s", g.Address(), g.Host.Name(), found[0].Lack()),
+					Detail:  found.Explain(), Blocks: true})
+			}
+		}
 	}
 }

@@ -128,20 +128,29 @@ func (h *host) findNeed(
 }
 
 func lookUpNeed(rpc *golibvirt.Libvirt, n foundxml.Need) (err error) {
-	kind, usage, byUsage := strings.Cut(n.Name, " ")
-	switch id, _ := uuid.Parse(n.Name); {
-	case n.Kind == foundxml.NeedFilter:
+	switch n.Kind {
+	case foundxml.NeedFilter:
 		_, err = rpc.NwfilterLookupByName(n.Name)
-	case n.Kind == foundxml.NeedNetwork:
+	case foundxml.NeedNetwork:
 		_, err = rpc.NetworkLookupByName(n.Name)
-	case !byUsage:
-		_, err = rpc.SecretLookupByUUID(golibvirt.UUID(id))
-	case kind == "ceph":
-		_, err = rpc.SecretLookupByUsage(int32(golibvirt.SecretUsageTypeCeph), usage)
 	default:
-		_, err = rpc.SecretLookupByUsage(int32(golibvirt.SecretUsageTypeIscsi), usage)
+		_, err = lookUpSecret(rpc, n.Name)
 	}
 	return err
+}
+
+// lookUpSecret finds a secret by the name of a foundxml.NeedSecret.
+func lookUpSecret(rpc *golibvirt.Libvirt, name string) (golibvirt.Secret, error) {
+	kind, usage, byUsage := strings.Cut(name, " ")
+	switch id, _ := uuid.Parse(name); {
+	case !byUsage:
+		return rpc.SecretLookupByUUID(golibvirt.UUID(id))
+	case kind == "ceph":
+		return rpc.SecretLookupByUsage(int32(golibvirt.SecretUsageTypeCeph), usage)
+	case kind == "passphrase":
+		return rpc.SecretLookupByUsage(int32(golibvirt.SecretUsageTypeVolume), usage)
+	}
+	return rpc.SecretLookupByUsage(int32(golibvirt.SecretUsageTypeIscsi), usage)
 }
 
 // lacksInQEMU asks for an emulator, or for what the host's usual one offers to a machine like the guest's.

@@ -89,7 +89,7 @@ func (h *host) locateVolumes(ctx context.Context, def *foundDefinition) error {
 			prevent(found, disk.Target+" is "+def.lostVolumes[disk.Target]+", which has no path",
 				"see `virsh pool-info`", hypervisor.CanMove, hypervisor.CanSnapshot)
 		case foundxml.IsDevice(disk.Path):
-			disk.Block = true
+			disk.Block, disk.LookedUp = true, named.Volume != path.Base(disk.Path)
 		}
 	}
 	return nil
@@ -166,12 +166,18 @@ func (h *host) measureDisk(
 
 // checkOpenDisk names a file that was deleted while the guest has it open. unread is the error of readChain.
 func checkOpenDisk(found *hypervisor.Found, disk *hypervisor.FoundDisk, unread error) {
+	o := hypervisor.Obstacle{Prevents: hypervisor.CanStartAgain, Subject: disk.Target}
 	switch {
 	case errors.Is(unread, errBrokenChain):
-		prevent(found, disk.Target+" stands on "+disk.Backing[len(disk.Backing)-1]+", which can't be opened again",
-			"merge it into the disk with `virsh blockpull` before the guest stops", hypervisor.CanMoveCold)
+		o.Why = disk.Target + " stands on " + disk.Backing[len(disk.Backing)-1] + ", which can't be opened again"
+		o.Subject, o.Cure = "backing-file", "merge it into the disk with `virsh blockpull` before the guest stops"
+		prevent(found, o.Why, o.Cure, hypervisor.CanMoveCold)
 	case isFileMissing(unread) && disk.CDROM:
-		prevent(found, disk.Target+" is "+disk.Path+", which doesn't exist any more",
-			"eject it with `virsh change-media --eject --live --config`", hypervisor.CanMove)
+		o.Why = disk.Target + " is " + disk.Path + ", which doesn't exist any more"
+		o.Cure = "eject it with `virsh change-media --eject --live --config`"
+		prevent(found, o.Why, o.Cure, hypervisor.CanMove)
+	default:
+		return
 	}
+	found.Obstacles = append(found.Obstacles, o)
 }

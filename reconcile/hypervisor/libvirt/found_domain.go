@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
@@ -20,6 +21,9 @@ func (h *host) inspectDomain(ctx context.Context, dom golibvirt.Domain) (hypervi
 	}
 	found := def.Found
 	if err := h.sampleDevices(ctx, found.Disks); err != nil {
+		return found, err
+	}
+	if err := h.checkStart(ctx, uuid.UUID(dom.UUID).String(), def.text, &found); err != nil {
 		return found, err
 	}
 	if err = h.checkSnapshots(ctx, dom, &found); err != nil || live == nil {

@@ -63,7 +63,7 @@ func (f *Fleet) FolderOf(file string) *Folder {
 
 // Owns reports whether a disk is a file that its guest alone writes to.
 func Owns(d hypervisor.FoundDisk) bool {
-	return d.Path != "" && !d.Block && !d.CDROM && !d.ReadOnly && !d.Shareable
+	return d.Path != "" && !d.Block && !d.CDROM && !d.ReadOnly && !d.Shareable && !hypervisor.IsCinderFile(d.Path)
 }
 
 // listFolders fills in Folders, without their files.

@@ -152,7 +152,8 @@ func (g *Guest) checkNames(ctx context.Context, to *Destination, all *refusals) 
 func (g *Guest) checkFiles(ctx context.Context, to *Destination, all *refusals) error {
 	isKnown := func(file string) bool { return to.Knows != nil && to.Knows(file) }
 	for _, d := range g.Found.Disks {
-		if d.Path == "" || d.Block || g.IsShared(d.Path) || slices.Contains(g.Volumes, d.Path) || isKnown(d.Path) {
+		if d.Path == "" || d.Block || g.IsShared(d.Path) || slices.Contains(g.Volumes, d.Path) || isKnown(d.Path) ||
+			hypervisor.IsCinderFile(d.Path) { // See cinderObstacles.
 			continue
 		}
 		sample, err := to.Host.SampleFile(ctx, d.Path)

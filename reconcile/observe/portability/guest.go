@@ -1,5 +1,5 @@
-// Package portability decides whether a guest can move, and where to. `init`, `adopt`, the planner and the operations
-// all ask it, so that none promises what another refuses.
+// Package portability decides whether a guest can move, where to, and whether it can start again. `init`, `adopt`, the
+// planner and the operations all ask it, so that none promises what another refuses.
 //
 // [Guest.Obstacles] holds wherever the guest goes, and [Guest.ObstaclesAt] adds what one host lacks. [Plan] asks both
 // for every move of a plan. Nothing here changes a host.
@@ -103,7 +103,7 @@ func (g *Guest) Obstacles() []hypervisor.Obstacle {
 				Why: "it has no network for Neutron's port " + n.MAC, Cure: "apply a nic block with that mac"})
 		}
 	}
-	return all
+	return append(all, g.startObstacles()...)
 }
 
 // VolumeObstacles is Obstacles for the move of one attached volume to another pool.
@@ -123,6 +123,9 @@ func isOwn(d hypervisor.FoundDisk) bool {
 func (g *Guest) diskObstacles(d hypervisor.FoundDisk) (all []hypervisor.Obstacle) {
 	if g.isBorrowedDevice(d) {
 		return deviceObstacles(d)
+	}
+	if g.Adopted && hypervisor.IsCinderFile(d.Path) {
+		return g.cinderObstacles(d)
 	}
 	var why, cure string
 	add := func(ability hypervisor.Ability, applies bool) {
@@ -173,7 +176,9 @@ func (g *Guest) NotInCopies() (clauses []string) {
 // ToRecord converts obstacles to the form that the record and the planner have.
 func ToRecord(obstacles []hypervisor.Obstacle) (all []state.Obstacle) {
 	for _, o := range obstacles {
-		all = append(all, state.Obstacle{Prevents: state.Ability(o.Prevents), Why: o.Why, Cure: o.Cure})
+		all = append(all, state.Obstacle{
+			Prevents: state.Ability(o.Prevents), Why: o.Why, Cure: o.Cure, Subject: o.Subject, Maybe: o.Maybe,
+		})
 	}
 	return all
 }

@@ -41,7 +41,11 @@ func (w *writer) writeInstances(guests []*discover.Guest) {
 
 func (w *writer) writeInstance(g *discover.Guest, address spec.Address) {
 	t, host := &w.instances, w.hostOf(g.Host)
-	ties := slices.Concat(g.Found.Obstacles, w.unsaidSharing(g))
+	ties := slices.DeleteFunc(slices.Concat(g.Found.Obstacles, w.unsaidSharing(g)), func(o hypervisor.Obstacle) bool {
+		return slices.ContainsFunc(g.Found.NICs, func(n hypervisor.FoundNIC) bool { // A start plugs it in elsewhere.
+			return n.MAC == o.Subject && !w.isLoosePort(g, n) && !strings.HasPrefix(n.Source, "brq")
+		})
+	})
 	// The planner sees to the others without a pin.
 	obstacles := slices.Concat(ties, w.lonelyNetworks(g), w.loosePorts(g), w.overlayMTUs(g, address), g.Unwelcome)
 	if g.Domain.Power == hypervisor.PowerSaved {
@@ -122,8 +126,10 @@ func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	case cold:
 		can = append(can, "migrate with a restart")
 	}
-	if len(can) == 0 {
+	if len(can) == 0 && has(hypervisor.CanStart) && has(hypervisor.CanStartAgain) {
 		can = append(can, "only stop and start")
+	} else if len(can) == 0 {
+		can = append(can, "only keep it as it is")
 	}
 	if has(hypervisor.CanSnapshot) {
 		can = append(can, "snapshot")
@@ -144,6 +150,9 @@ func explain(obstacles []hypervisor.Obstacle) (sentences []string) {
 			}
 		}
 		sentence := "Can't " + strings.Join(lacks, " or ") + ": " + o.Why + "."
+		if o.Maybe {
+			sentence = "May not" + strings.TrimPrefix(sentence, "Can't")
+		}
 		if o.Cure != "" {
 			sentence += " Remedy: " + o.Cure + "."
 		}

@@ -112,7 +112,8 @@ func (w *writer) poolOf(f *discover.Folder) *spec.Pool {
 func (w *writer) unsaidSharing(g *discover.Guest) (obstacles []hypervisor.Obstacle) {
 	for _, d := range g.Found.Disks {
 		f := w.fleet.FolderOf(d.Path)
-		if f == nil || !discover.Owns(d) || len(f.SharedWith(g.Host)) == 0 || w.poolOf(f) != nil && w.poolOf(f).Shared {
+		isWritten := discover.Owns(d) || hypervisor.IsCinderFile(d.Path)
+		if f == nil || !isWritten || len(f.SharedWith(g.Host)) == 0 || w.poolOf(f) != nil && w.poolOf(f).Shared {
 			continue
 		}
 		o := hypervisor.Obstacle{

@@ -113,6 +113,10 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if o := have.DeviceObstacle(); o != nil && out.Note == "" && out.State != string(spec.Stopped) {
 		out.Note = o.String()
 	}
+	for _, o := range planner.StartObstacles(v.st, v.observed, have) {
+		out.StartObstacles = append(out.StartObstacles,
+			wire.StartObstacle{Subject: o.Subject, Problem: o.Problem(), Remedy: o.Cure, Ignored: o.IsIgnoredBy(want)})
+	}
 	showRecordedStop(&out, have.RecordedStop)
 	return out
 }

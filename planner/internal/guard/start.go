@@ -1,0 +1,68 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// ObstaclesToShutdown returns those of a guest's start obstacles that keep an operation from shutting it down. A roll
+// stops a guest in order to reboot its host, so all of them count then.
+func ObstaclesToShutdown(op *state.Operation, all state.Obstacles, want *spec.Instance) state.Obstacles {
+	if op.Action == state.Stop && op.Reason.Code == plan.ReasonRoll {
+		return all.Heeded(want)
+	}
+	return all.Heeded(want).ToShutdown(op)
+}
+
+// RefuseOneWayJobs drops the jobs that would shut down an adopted guest which can't start again, or start one on a
+// device that may be another's. It sees the jobs of all phases. Those that wait for a dropped job are dropped too.
+func RefuseOneWayJobs(given *input.Given, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		if j.Approved || j.Dropped || j.Recording || j.Op.Action != state.StartUp && !j.Op.ShutsDown() {
+			continue
+		}
+		in, ok := given.State.Instances.Get(string(j.Op.Instance))
+		if !ok {
+			continue
+		}
+		all, want := given.State.RecordedStartObstacles(in), given.Index.Instances[in.Address]
+		found := ObstaclesToShutdown(&j.Op, all, want)
+		m := plan.Message{Code: plan.CodeAdopted, Address: in.Address, Blocks: len(given.Options.Asks) > 0}
+		if o := all.To(state.CanStart); o != nil && j.Op.Action == state.StartUp {
+			m.Summary = fmt.Sprintf("%s isn't started: %s", in.Address, o.Why)
+			m.Detail = []string{"Remedy: " + o.Cure + "."}
+		} else if len(found) > 0 && j.Change != nil && j.Change.Interrupts {
+			m.Summary = fmt.Sprintf("%s isn't shut down for its %s, because it %s",
+				in.Address, j.Noun(), found[0].Lack())
+			m.Detail = found.Explain()
+		} else {
+			continue
+		}
+		if want != nil {
+			m.Source = want.Source
+		}
+		out.Fail(m)
+		dropWithFollowers(out, j)
+	}
+}
+
+// dropWithFollowers drops a job and those that wait for it, and reports the other objects that this holds up.
+func dropWithFollowers(out *draft.Draft, first *draft.Job) {
+	first.Dropped = true
+	for _, j := range out.Jobs {
+		if j.Dropped || j.Approved || !slices.Contains(j.After, first) {
+			continue
+		}
+		if a := j.Op.Subject(); a != first.Op.Subject() {
+			out.Fail(plan.Message{Code: plan.CodeTransition, Address: a, Summary: fmt.Sprintf(
+				"%s: its %s is left out, because it waits for %s", a, j.Noun(), first.Op.Subject())})
+		}
+		dropWithFollowers(out, j)
+	}
+}
