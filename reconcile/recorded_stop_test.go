@@ -130,6 +130,7 @@ func TestRecordedStopDuringARollout(t *testing.T) {
 			l.newImage()
 			l.failBoots(1)
 			l.approve()
+			time.Sleep(time.Second) // A stop in the instant in which the rebuild begins counts as the older of the two.
 			for l.boots()[0] < 2 {
 				time.Sleep(time.Second)
 			}
