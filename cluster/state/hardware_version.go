@@ -7,9 +7,16 @@ type HardwareVersion uint8
 // HardwareRoomy is the version of guests that are created from LevelRealSize on.
 const HardwareRoomy HardwareVersion = 1
 
+// HardwareSCSITargets is the version of guests that are created from LevelDrift on. It differs only on LSI's SAS
+// controllers and VMware's, where each disk is a target of its own and, if Linux needs that, has a WWN.
+const HardwareSCSITargets HardwareVersion = 2
+
 // NewHardwareVersion returns the version for a guest that is created now. An empty record gets the newest level.
 func (st State) NewHardwareVersion() HardwareVersion {
-	if st.Level == 0 || st.Level >= LevelRealSize {
+	switch {
+	case st.Level == 0 || st.Level >= LevelDrift:
+		return HardwareSCSITargets
+	case st.Level >= LevelRealSize:
 		return HardwareRoomy
 	}
 	return 0

@@ -229,6 +229,8 @@ type Definition struct {
 	Pinning Pinning `json:",omitzero"`
 	// NewHardware selects the defaults of state.HardwareRoomy. Older guests keep the machine that they were made with.
 	NewHardware bool `json:",omitempty"`
+	// SCSITargets likewise selects those of state.HardwareSCSITargets.
+	SCSITargets bool `json:",omitempty"`
 	// PCI has the addresses that devices keep; see Domain.PCIToKeep.
 	PCI PCIAddresses `json:",omitempty"`
 	// A domain keeps its edits in a new definition, unless DropEdits is set; see HandEdit.IsKept. Edits, if there are

@@ -90,8 +90,9 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		SPICE: r.servesSPICE(inst, properties), Found: foundDocument(inst), Tuning: inst.Setup.OrNone().Tuning,
 		Renames: append(r.restoredFiles(inst), r.formerFiles(inst)...), DropMACs: r.droppedMACs(inst),
 		NewHardware: inst.HasNewHardware(), PCI: r.knownPCI(inst),
-		AnySockets: topology.Threads > 0 && spec.LeavesSockets(properties, flavor),
-		CPUChoice:  inst.CPUChoice(flavor), SMBIOSUUID: inst.Setup.OrNone().SMBIOSUUID,
+		SCSITargets: inst.HardwareVersion >= state.HardwareSCSITargets,
+		AnySockets:  topology.Threads > 0 && spec.LeavesSockets(properties, flavor),
+		CPUChoice:   inst.CPUChoice(flavor), SMBIOSUUID: inst.Setup.OrNone().SMBIOSUUID,
 	}, nil
 }
 

@@ -38,7 +38,7 @@ func TestVolumesKeepTheirPorts(t *testing.T) {
 
 func TestDisksOnLSISASHaveTargetsAndWWNs(t *testing.T) {
 	def := minimal()
-	def.Properties = map[string]string{"hw_disk_bus": "scsi", "hw_scsi_model": "lsisas1068"}
+	def.SCSITargets, def.Properties = true, map[string]string{"hw_disk_bus": "scsi", "hw_scsi_model": "lsisas1068"}
 	def.Disks = append(ownDisks(hypervisor.DiskRoot), volumeOn("scsi", 1), volumeOn("scsi", 8))
 	def.Patch = []hypervisor.XMLEdit{{Add: "/domain/devices/disk[serial='root']", XML: "<wwn>5000000000000001</wwn>"}}
 	text := placed(t, def)
@@ -58,6 +58,21 @@ func TestDisksOnLSISASHaveTargetsAndWWNs(t *testing.T) {
 	want := []string{"0:0 5000000000000001", "0:1 53bfc269594ef649", "1:1 5147e82faca64a02"}
 	if !slices.Equal(got, want) || strings.Count(text, `model="lsisas1068"`) != 2 {
 		t.Errorf("the disks are %q, want %q on two controllers", got, want)
+	}
+}
+
+func TestOlderGuestsKeepTheirSCSIDisks(t *testing.T) {
+	for _, model := range []string{"lsisas1068", "lsisas1078", "vmpvscsi"} {
+		def := minimal()
+		def.NewHardware, def.Properties = true, map[string]string{"hw_disk_bus": "scsi", "hw_scsi_model": model}
+		def.Disks = ownDisks(hypervisor.DiskRoot, hypervisor.DiskSwap)
+		if text := placed(t, def); strings.Contains(text, "<wwn>") || strings.Contains(text, `type="drive"`) {
+			t.Errorf("its disks on %s have changed:\n%s", model, text)
+		}
+		def.Disks = append(def.Disks, volumeOn("scsi", 2))
+		if text := placed(t, def); strings.Count(text, `type="drive"`) != 1 || !strings.Contains(text, `target="2"`) {
+			t.Errorf("want a target on %s for the new volume alone:\n%s", model, text)
+		}
 	}
 }
 

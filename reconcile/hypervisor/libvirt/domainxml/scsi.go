@@ -33,7 +33,8 @@ func (d *devices) addSCSIControllers(def hypervisor.Definition) {
 }
 
 // wireSCSI returns a domain's XML in which the disks and drives on SCSI have what the model of their controller needs.
-// It comes after the patch, and leaves what that has set.
+// It comes after the patch, and leaves what that has set. An older guest knows its disks as they are, so in that one
+// only the volumes with a bus are wired.
 func wireSCSI(text string, def hypervisor.Definition) string {
 	model := imageProperties(def.Properties).getOr("hw_scsi_model", "")
 	if def.Stamp.Adopted || !slices.Contains([]string{"vmpvscsi", "lsisas1068", "lsisas1078"}, model) {
@@ -46,7 +47,10 @@ func wireSCSI(text string, def hypervisor.Definition) string {
 	var edits []xmlpatch.Splice
 	for _, disk := range root.Child("devices").All("disk") {
 		name := disk.Child("target").Attr("dev")
-		if disk.Child("target").Attr("bus") != "scsi" || IsPatched(disk.Child("alias").Attr("name")) {
+		index := spec.DiskIndex(name)
+		isVolume := func(d hypervisor.Disk) bool { return d.Bus == "scsi" && d.Slot == index }
+		if disk.Child("target").Attr("bus") != "scsi" || IsPatched(disk.Child("alias").Attr("name")) ||
+			!def.SCSITargets && !slices.ContainsFunc(def.Disks, isVolume) {
 			continue
 		}
 		var added strings.Builder
@@ -55,7 +59,7 @@ func wireSCSI(text string, def hypervisor.Definition) string {
 			added.WriteString("<wwn>" + wwnOf(cmp.Or(disk.Child("serial").Text(), name)) + "</wwn>")
 		}
 		// libvirt would make the disks units of one target, but these controllers take one disk for each target.
-		if index := spec.DiskIndex(name); !disk.Has("address") {
+		if !disk.Has("address") {
 			fmt.Fprintf(&added, `<address type="drive" controller="%d" bus="0" target="%d" unit="0"/>`,
 				index/disksPerController, index%disksPerController)
 		}
