@@ -76,6 +76,19 @@ func TestOlderGuestsKeepTheirSCSIDisks(t *testing.T) {
 	}
 }
 
+func TestRescuedRootDiskGetsAControllerOfItsModel(t *testing.T) {
+	def := minimal()
+	def.NewHardware, def.Properties = true, map[string]string{"hw_disk_bus": "scsi", "hw_scsi_model": "vmpvscsi"}
+	def.Disks = ownDisks(hypervisor.DiskRescue, hypervisor.DiskRoot)
+	for slot := 1; slot <= 6; slot++ {
+		def.Disks = append(def.Disks, volumeOn("scsi", slot))
+	}
+	text := placed(t, def)
+	if got := describeDisks(t, text); !strings.Contains(got, "root sdh") || strings.Count(text, `"vmpvscsi"`) != 2 {
+		t.Errorf("the disks are %s, want the root disk on a second controller:\n%s", got, text)
+	}
+}
+
 func withSlot() hypervisor.Definition {
 	def := minimal()
 	def.Machine, def.Disks = "pc-q35-7.2", ownDisks(hypervisor.DiskRoot)

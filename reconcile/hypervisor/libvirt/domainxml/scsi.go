@@ -15,13 +15,16 @@ import (
 // disksPerController is the number of names, from sda on, that libvirt gives to each SCSI controller.
 const disksPerController = 7
 
-// addSCSIControllers adds a controller of the guest's model for the volumes that the first has no place for. libvirt
-// would choose another model.
+// addSCSIControllers adds a controller of the guest's model for the disks and drives that the first has no place for,
+// because volumes with a bus have taken its names. libvirt would choose another model.
 func (d *devices) addSCSIControllers(def hypervisor.Definition) {
+	if !slices.ContainsFunc(def.Disks, func(one hypervisor.Disk) bool { return one.Bus != "" }) {
+		return
+	}
 	last := 0
-	for _, one := range def.Disks {
-		if one.Bus == "scsi" {
-			last = max(last, one.Slot/disksPerController)
+	for _, one := range d.Disks {
+		if one.Target.Bus == "scsi" {
+			last = max(last, spec.DiskIndex(one.Target.Dev)/disksPerController)
 		}
 	}
 	for index := 1; index <= last; index++ {
