@@ -152,3 +152,23 @@ func TestSlotsAreRefusedWhereNoGuestSeesThem(t *testing.T) {
 		t.Errorf("on the older PC: %v", err)
 	}
 }
+
+// A definition has no baseline if its controller has ended between the two calls that make it.
+func TestOwnArgumentsAreNoHandEdit(t *testing.T) {
+	const (
+		id   = "564d1a2b-0102-0304-0506-0708090a0b0c"
+		asks = `{"nics":[{"mac":"m","slot":192}],"setup":{"smbios_uuid":"` + id + `"}}`
+		args = `<qemu:commandline><qemu:arg value="-smbios"/><qemu:arg value="type=1,uuid=` + id + `"/>` +
+			`<qemu:arg value="-global"/><qemu:arg value="ICH9-LPC.acpi-pci-hotplug-with-bridge-support=off"/>` +
+			`</qemu:commandline><os `
+	)
+	for record, want := range map[string]string{
+		asks: "", changed(t, asks, "564d", "0000"): "qemu:commandline",
+		changed(t, asks, `"m",`, `"m"},{`): "qemu:commandline",
+	} {
+		text := changed(t, printed, "<domain ", "<domain xmlns:qemu='urn:q' ", "<os ", args, `"{}"`, "'"+record+"'")
+		if got := editedPaths(domainxml.ParseDump(text).Edits(libvirt9)); got != want {
+			t.Errorf("with the record %s, the edits are %q, want %q", record, got, want)
+		}
+	}
+}

@@ -39,7 +39,8 @@ func guessBaseline(o outline, record string) facts {
 	wanted := has.without(func(at string) bool {
 		shape := shapeOf(at)
 		words, isForeign := foreignParts[shape]
-		isUsual := has[at] == "=none" || shape == "devices/watchdog" && o.mayBeOurWatchdog(at)
+		isUsual := has[at] == "=none" || shape == "devices/watchdog" && o.mayBeOurWatchdog(at) ||
+			shape == "qemu:commandline" && isOurCommandLine(o.nodes[at].Element, record)
 		return (isForeign || parentOf(at) == "/domain/metadata") && !isUsual && !isPatched(shape) &&
 			!slices.ContainsFunc(words, func(word string) bool { return strings.Contains(record, word) })
 	})

@@ -3,6 +3,7 @@ package domainxml
 import (
 	"encoding/xml"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,12 @@ import (
 
 const qemuNamespace = "http://libvirt.org/schemas/domain/qemu/1.0"
 
+// The values of the arguments that novaplan passes. A UUID follows the first.
+const (
+	smbiosValue        = "type=1,uuid="
+	nativeHotplugValue = "ICH9-LPC.acpi-pci-hotplug-with-bridge-support=off"
+)
+
 func hasSlot(nic hypervisor.NIC) bool { return nic.Slot != 0 }
 
 // commandLineElement returns QEMU's further arguments, or nil. libvirt joins them with any that a patch adds.
@@ -23,11 +30,11 @@ func commandLineElement(def hypervisor.Definition) *rawXML {
 	if def.SMBIOSUUID != "" {
 		// libvirt refuses a <sysinfo> with another UUID than the domain's, and a guest with the recent <hwuuid> couldn't
 		// move to an older host. These arguments come after libvirt's own -uuid, and QEMU takes the last.
-		args = append(args, "-smbios", "type=1,uuid="+def.SMBIOSUUID)
+		args = append(args, "-smbios", smbiosValue+def.SMBIOSUUID)
 	}
 	if slices.ContainsFunc(def.NICs, hasSlot) {
 		// Linux reads a port's slot number only if it hot-plugs through the port itself, and not through ACPI.
-		args = append(args, "-global", "ICH9-LPC.acpi-pci-hotplug-with-bridge-support=off")
+		args = append(args, "-global", nativeHotplugValue)
 	}
 	if len(args) == 0 {
 		return nil
@@ -38,6 +45,21 @@ func commandLineElement(def hypervisor.Definition) *rawXML {
 	}
 	return element
 }
+
+// isOurCommandLine reports whether commandLineElement has written all of an element, given the record of the stamp.
+func isOurCommandLine(element *xmlpatch.Element, record string) bool {
+	isForeign := func(arg *xmlpatch.Element) bool {
+		value := arg.Attr("value")
+		if id, ok := strings.CutPrefix(value, smbiosValue); ok {
+			return !strings.Contains(record, `"smbios_uuid":"`+id+`"`)
+		}
+		return value != "-smbios" && value != "-global" && (value != nativeHotplugValue || !nicSlot.MatchString(record))
+	}
+	return !slices.ContainsFunc(element.All("*:arg"), isForeign) && !element.Has("*:env")
+}
+
+// nicSlot matches the slot of a NIC in a record. Volumes and drives have slots too, but no MAC address.
+var nicSlot = regexp.MustCompile(`"mac":[^{}]*"slot":`)
 
 // checkSlots refuses numbered slots where the guest wouldn't see them.
 func checkSlots(def hypervisor.Definition, host capsxml.Platform) error {
