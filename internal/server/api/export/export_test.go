@@ -277,6 +277,31 @@ func TestExportAfterALostRecord(t *testing.T) {
 	}
 }
 
+func TestShelvedServerThatWasFoundKeepsItsConfigDrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		web := f.server("web")
+		f.want(web, f.server("db"))
+		p := f.edit(web.Address)
+		p.Task, p.Block.Instance = state.TaskShelve, new(*p.Block.Instance)
+		p.Block.Instance.State = spec.Shelved
+		f.want(p)
+		f.stop()
+		f.start()
+		f.must(f.ctl.Takeover(t.Context(), f.hosts(), nil, "test"))
+		f.apply(f.hosts())
+		found := f.export().Spec.Instances
+		if len(found) != 2 {
+			t.Fatalf("the export has %d instances, want 2", len(found))
+		}
+		for _, in := range found {
+			if in.ConfigDrive.Type == spec.NoConfigDrive {
+				t.Errorf("%s, which is %s, has lost its config drive", in.Address, in.State)
+			}
+		}
+	})
+}
+
 func TestDeletedServerIsResealedAndRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)

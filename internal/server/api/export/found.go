@@ -99,7 +99,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 	for _, d := range have.AttachedVolumes() {
 		in.Attach = append(in.Attach, d.Volume.Block())
 	}
-	if have.Found == nil {
+	if have.Found == nil && power != spec.Shelved { // The record of a shelved guest has no disks.
 		in.ConfigDrive.Type = spec.NoConfigDrive // unless it has one
 	}
 	for _, d := range have.Disks {
