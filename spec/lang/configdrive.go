@@ -78,10 +78,14 @@ func (c *checker) checkWithoutDrive(i *spec.Instance) {
 		nic := &i.NICs[n]
 		network := lookupElement[spec.Network](c.ev, nic.Network)
 		if network != nil && network.CIDR != "" && network.DHCP == "" && nic.FixedIP == "" {
+			harm := "its port security drops what comes from any other"
+			if nic.PortSecurity == spec.PortSecurityOff || network.Unfiltered() != "" {
+				harm = "another guest may be given the one that it uses"
+			}
 			c.ev.warnOnce(c.nicRange(i, nic, "network"), "The guest isn't told its address", fmt.Sprintf(
-				"%s gets an address from the cidr of %s, and its port security drops what comes from any other. Without "+
-					"a config drive, nothing tells it that address. Write the one that its system uses as fixed_ip.",
-				i.Address, network.Address))
+				"%s gets an address from the cidr of %s, and %s. Without a config drive, nothing tells it the "+
+					"assigned address. Write the one that its system uses as fixed_ip.",
+				i.Address, network.Address, harm))
 		}
 	}
 }

@@ -113,3 +113,13 @@ instance "adopted" {
   smbios_uuid = "564d1a2b-0102-0304-0506-0708090a0b0c"
   adopt { uuid = "11111111-0102-0304-0506-0708090a0b0c" }
 }
+
+instance "unfiltered" {
+  flavor = flavor.s
+  image  = image.os
+  config_drive { type = "none" }
+  nic {
+    network       = network.lan
+    port_security = false
+  }
+}
