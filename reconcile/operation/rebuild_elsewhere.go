@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -73,11 +74,35 @@ func hasFreshDisks(ctx context.Context, r *Runner) (bool, error) {
 	return r.disksExist(ctx, r.op.To, r.journal().DestDisks())
 }
 
-func createFreshDisks(ctx context.Context, r *Runner) error {
-	for _, d := range r.journal().Disks(hypervisor.DiskConfig) {
-		r.setConfigDrive(r.withDriveType(d))
-		r.noteFirstBoot()
+// chooseDrive adds or drops the config drive of a guest that gets a new system, as its block says by now.
+func chooseDrive(ctx context.Context, r *Runner) error {
+	j := r.journal()
+	has, wants := len(j.Disks(hypervisor.DiskConfig)) > 0, r.newDriveKind().Type != spec.NoConfigDrive
+	isChosen := len(j.Attempts()) > 0 || j.IsCommitted(journal.StepNoDrive) || j.IsCommitted(journal.StepNewDrive)
+	if has == wants || isChosen || r.inst.IsVolumeBacked() || r.env.Record.State().Level < state.LevelDrift {
+		return nil
 	}
+	step := journal.StepNoDrive
+	if wants {
+		step = journal.StepNewDrive
+	}
+	if err := r.commitStep(ctx, step); err != nil {
+		return err
+	}
+	r.inst.Disks = r.journal().WithChosenDrive().Disks
+	return nil
+}
+
+func createFreshDisks(ctx context.Context, r *Runner) error {
+	if err := chooseDrive(ctx, r); err != nil {
+		return err
+	}
+	for _, d := range r.journal().Disks(hypervisor.DiskConfig) {
+		if r.newDriveKind().Type != spec.NoConfigDrive {
+			r.setConfigDrive(r.withDriveType(d))
+		}
+	}
+	r.noteFirstBoot()
 	return r.createDestFiles(ctx, func(_ int, to state.Disk) error {
 		var image Image
 		switch hypervisor.DiskRole(to.Role) {

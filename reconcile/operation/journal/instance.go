@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // LoneVolume returns a made-up instance whose only disk is the operation's volume. It stands in as the working copy for
@@ -59,7 +60,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		}
 		return &before, nil
 	case found && op.Kind == state.RebuildElsewhere: // Its rescue disk and resize copies are lost too.
-		return recorded.OnItsOwn().Confirmed(), nil
+		return Journal{Op: &op, Instance: recorded.OnItsOwn().Confirmed()}.WithChosenDrive(), nil
 	case found && op.Kind == state.RestoreElsewhere:
 		return withRestoredFormats(op, recorded), nil
 	case found && (op.Action == state.Attach || op.Action == state.Detach):
@@ -69,6 +70,20 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return &c, nil
 	}
 	return nil, fmt.Errorf("%s is not in the record", op.Instance)
+}
+
+// WithChosenDrive returns a copy of the instance that follows StepNoDrive or StepNewDrive. A new drive has no file at
+// the source, which a rebuild doesn't read.
+func (j Journal) WithChosenDrive() *state.Instance {
+	c := *j.Instance
+	isDrive := func(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
+	switch {
+	case j.IsCommitted(StepNoDrive):
+		c.Disks = slices.DeleteFunc(slices.Clone(c.Disks), isDrive)
+	case j.IsCommitted(StepNewDrive) && !slices.ContainsFunc(c.Disks, isDrive):
+		c.Disks = append(slices.Clip(c.Disks), j.NewDisk(hypervisor.DiskConfig, mib))
+	}
+	return &c
 }
 
 // rebuiltInstance returns the recorded instance with the fields that a rebuild replaces.

@@ -17,6 +17,13 @@ const StepFingerprints = "fingerprints "
 // the undo.
 const StepUndoing = "undoing: "
 
+// A rebuild on another host commits one of these steps before its first attempt, if the guest is to lose or get
+// its config drive. The spec may change again while the operation is open, but its disks must not.
+const (
+	StepNoDrive  = "no config drive"
+	StepNewDrive = "new config drive"
+)
+
 // A migration commits these steps.
 const (
 	// StepProbe is followed by the token of the probe files that may exist in the instance's shared pools.
