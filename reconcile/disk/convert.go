@@ -99,7 +99,7 @@ func (c conversion) ensure(ctx context.Context, progress Progress) (File, error)
 		return File{}, err
 	}
 	defer os.RemoveAll(work)
-	limited, progress, cancel := withPace(ctx, "converting", convertTimeout, progress)
+	limited, progress, cancel := withPace(ctx, "converting", convertTimeout+timeToRead(ctx), progress)
 	defer cancel()
 	made, err := c.run(limited, work, progress)
 	if err != nil && limited.Err() != nil {

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -164,8 +166,10 @@ func (l layer) leastRoom(disk string) int64 {
 	}
 	const samples = 256
 	full, sample := 0.0, make([]byte, blockBytes)
+	// Evenly spaced samples would all hit the tables that even an empty file system has at round offsets.
+	scatter, stride := rand.New(rand.NewPCG(0, 0)), r.Size()/samples
 	for i := range int64(samples) {
-		if n, _ := r.ReadAt(sample, r.Size()/samples*i); bytes.Count(sample[:n], []byte{0}) < n {
+		if n, _ := r.ReadAt(sample, stride*i+scatter.Int64N(stride+1)); bytes.Count(sample[:n], []byte{0}) < n {
 			full++
 		}
 	}
@@ -198,6 +202,14 @@ type fillKey struct{}
 func WithFill(ctx context.Context, bytes int64) (_ context.Context, end context.CancelFunc) {
 	ctx, end = context.WithCancel(ctx)
 	return context.WithValue(ctx, fillKey{}, fill{ctx, bytes}), end
+}
+
+// timeToRead returns how long a conversion may take to read the disk of WithFill. Its zeros are no progress, because
+// they aren't written.
+func timeToRead(ctx context.Context) time.Duration {
+	const slowest = 16 * mib // bytes per second
+	f, _ := ctx.Value(fillKey{}).(fill)
+	return time.Duration(f.bytes/slowest) * time.Second
 }
 
 // fillRoom is the room that the volumes which are being filled may take in a store.

@@ -8,9 +8,11 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -139,6 +141,49 @@ func TestConversionWithoutRoomIsRefusedEarly(t *testing.T) {
 	}
 	if _, err := w.fetchDisk(volumeOf(w.image("disk.raw"), "")); err != nil {
 		t.Error(err)
+	}
+}
+
+// An empty ext4 has a bitmap at the start of every 2 GiB, and zeros nearly everywhere else.
+func TestEmptyFileSystemNeedsLittleRoom(t *testing.T) {
+	const size, spacing = 512 << 30, 2 << 30
+	f, err := os.Create(filepath.Join(t.TempDir(), "ext4.raw"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if runtime.GOOS != "linux" || f.Truncate(size) != nil {
+		t.Skip("it takes a large sparse file")
+	}
+	for at := int64(0); at < size; at += spacing {
+		if _, err := f.WriteAt([]byte{0xff}, at); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if room := (layer{file: f, size: size, format: "raw"}).leastRoom(""); room > mib {
+		t.Errorf("it needs at least %d MiB", room/mib)
+	}
+}
+
+// At 1 Gbit/s it takes ten hours to read 4 TiB, even if all are zeros and nothing is written.
+func TestLargeEmptyDiskHasTimeToConvert(t *testing.T) {
+	w := newWorkshop(t)
+	w.sh("to qcow2 a.qcow2; truncate -s 20M a.qcow2; gzip -1 a.qcow2")
+	v := volumeOf(spec.Image{Location: filepath.Join(w.dir, "a.qcow2.gz"), Format: "qcow2", Compression: "gz"}, "")
+	for bytes, isInTime := range map[int64]bool{4 << 40: true, 1 << 30: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore(t)
+			s.opts.MaxBytes = DefaultMaxBytes
+			s.freeSpace = func(string) (int64, error) {
+				<-time.After(5 * time.Hour)
+				return 1 << 50, nil
+			}
+			ctx, end := WithFill(t.Context(), bytes)
+			defer end()
+			if _, err := (&Images{Source: s}).FetchDisk(ctx, v.File(), "", nil); (err == nil) != isInTime {
+				t.Errorf("%d bytes: %v", bytes, err)
+			}
+		})
 	}
 }
 
