@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -163,13 +164,22 @@ var errChanged = errors.New("has changed since the plan was made; plan again")
 
 // Send uploads the files that the servers lack. It only warns of a failure if the plan can do without the file.
 func (u Uploads) Send(ctx context.Context, c *cli.Context) error {
+	var sent []spec.Image
+	renewed := time.Now()
+	renew := func() {
+		if time.Since(renewed) > renewAfter {
+			u.renew(ctx, c, sent)
+			renewed = time.Now()
+		}
+	}
 	for i := range u.files {
 		f := &u.files[i]
 		if u.tooOld || !f.isDue() {
 			continue
 		}
-		switch err := u.send(ctx, c, f); {
+		switch err := u.send(ctx, c, f, renew); {
 		case err == nil:
+			sent = append(sent, f.image)
 			for k := range u.files { // Two images may have one file.
 				u.files[k].Kept = u.files[k].Kept || u.files[k].image.Content() == f.image.Content()
 			}
@@ -189,7 +199,26 @@ func (u Uploads) Send(ctx context.Context, c *cli.Context) error {
 	return nil
 }
 
-func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile) error {
+// renewAfter is well within the day for which the servers keep an upload that no spec in force names.
+const renewAfter = 6 * time.Hour
+
+// renew has the servers keep uploaded files for another day, because the next ones may take longer than that. It sends
+// only what they lack.
+func (u Uploads) renew(ctx context.Context, c *cli.Context, sent []spec.Image) {
+	for _, image := range sent {
+		parcel, err := disk.OpenParcel(image)
+		if err == nil {
+			err = u.server.Upload(ctx, image.Content(), parcel.SectionReader, func(int64) {})
+			parcel.Close()
+		}
+		if err != nil && ctx.Err() == nil {
+			c.Warnf("the servers may drop the upload of %s before the others are done: %v", image.Location, err)
+		}
+	}
+}
+
+// send uploads one file, and calls meanwhile between its requests.
+func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile, meanwhile func()) error {
 	if store := NewIdentifier(c).Store; store != nil { // It remembers digests, so this seldom reads the file.
 		progress, done := showProgress(c, "Reading "+f.image.Location+" once, to compute its checksum")
 		digest, err := store.Digest(ctx, f.image, progress)
@@ -207,6 +236,7 @@ func (u Uploads) send(ctx context.Context, c *cli.Context, f *localFile) error {
 	progress, done := showProgress(c, "Uploading "+f.title())
 	told := false
 	err = u.server.Upload(ctx, f.image.Content(), parcel.SectionReader, func(sent int64) {
+		meanwhile()
 		switch {
 		case sent < parcel.Size():
 			progress(sent, parcel.Size())

@@ -1,10 +1,22 @@
 package images
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,4 +41,45 @@ func TestAnImageThatNobodyHasNamesItsGuest(t *testing.T) {
 	if !strings.Contains(got, "instance.b needs it") || !strings.Contains(got, "novaplan apply") {
 		t.Error(got)
 	}
+}
+
+// The servers drop an upload after a day without its spec, and the second disk of a machine may take longer.
+func TestEarlierUploadsOutlastALongOne(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		pipe := client.NewPipe()
+		u := Uploads{server: client.New(pipe.Dial)}
+		for _, name := range []string{"system", "data"} {
+			content := fmt.Appendf(nil, "%-512s", name)
+			image := spec.Image{
+				Address: spec.NewAddress("volume", name), Location: filepath.Join(t.TempDir(), name), Format: "raw",
+				Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(content)),
+			}
+			if err := os.WriteFile(image.Location, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			u.files = append(u.files, localFile{image: image, size: 512, needed: true})
+		}
+		begun := time.Now()
+		var firstKept atomic.Int64 // when, since begun
+		server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			answer := wire.UploadState{Received: 512, Stored: true}
+			if strings.Contains(r.URL.Path, u.files[0].image.Digest) {
+				answer.Kept = true
+				firstKept.Store(int64(time.Since(begun)))
+			} else {
+				answer.Kept = (<-time.After(100 * time.Second)).Sub(begun) > 28*time.Hour
+			}
+			_ = json.NewEncoder(w).Encode(answer)
+		})}
+		go func() { _ = server.Serve(pipe) }()
+		defer server.Close()
+		if err := u.Send(t.Context(), &cli.Context{Err: io.Discard}); err != nil {
+			t.Fatal(err)
+		}
+		if age := time.Since(begun) - time.Duration(firstKept.Load()); age > 12*time.Hour {
+			t.Errorf("the servers last heard of the first file %v ago", age)
+		}
+	})
 }
