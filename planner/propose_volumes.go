@@ -10,7 +10,7 @@ import (
 // withKnownSources gives the sources of a stack's volumes what the record knows of them. Nobody reads the file of a
 // volume that exists, so its block is the same on every machine, whatever has become of that file.
 func withKnownSources(st state.State, base *spec.Index, proposed *spec.Spec, tenant string) *spec.Spec {
-	var known state.Contents
+	awaited := st.AwaitedSources()
 	with, isCopied := *proposed, false
 	for i := range proposed.Volumes {
 		v, was := &proposed.Volumes[i], base.Volumes[proposed.Volumes[i].Address]
@@ -30,13 +30,22 @@ func withKnownSources(st state.State, base *spec.Index, proposed *spec.Spec, ten
 			v.SetFile(was.File())
 			v.Disk = was.Disk
 		case v.HasFile() && file.Content() == "" && !spec.IsURL(v.Location) && (!exists || have.Making):
-			if known == nil {
-				known = st.KnownContents(tenant)
-			}
-			v.Digest = known.Of(&file)
+			v.Digest = findDigest(awaited, &file)
 		}
 	}
 	return &with
+}
+
+// findDigest returns the digest of an awaited source that is written like a file, or "". An image of that name doesn't
+// count: the servers may keep its upload for years, and would prefer that to the file as it is now.
+func findDigest(awaited []spec.Image, file *spec.Image) string {
+	for i := range awaited {
+		if other := &awaited[i]; other.Address.Tenant() == file.Address.Tenant() && other.Content() != "" &&
+			other.Wording() == file.Wording() {
+			return other.Content()
+		}
+	}
+	return ""
 }
 
 func hasSameFile(a, b *spec.Volume) bool {
