@@ -23,6 +23,8 @@ func checkBootVolume(given *input.Given, out *draft.Draft, in *spec.Instance) bo
 	case image != nil && v.Size < image.MinDisk:
 		m.Summary = fmt.Sprintf("%s can't boot from %s: that has %d MiB, and min_disk of %s is %d MiB",
 			in.Address, v.Address, v.Size, v.Image, image.MinDisk)
+	case given.AwaitsRestore(v.Address), given.Options.RestoreAll != nil && given.FormerAt(v.Address) != nil:
+		return true // A backup has its system.
 	case cmp.Or(v.Image, v.Snapshot, v.SourceVolume) == "" && !v.HasFile() && !in.HasInstaller() &&
 		len(in.BootOrder) == 0:
 		m.Summary = fmt.Sprintf("%s has nothing to boot: %s would be empty", in.Address, v.Address)

@@ -365,6 +365,14 @@ func (g *Given) IsToBeFilled(a spec.Address) bool {
 		})
 }
 
+// AwaitsRestore reports whether a backup that the plan's options name is to fill a new volume. Unlike for IsToBeFilled,
+// that may be one of this fleet.
+func (g *Given) AwaitsRestore(volume spec.Address) bool {
+	b, isKnown := g.State.Backups.Get(g.Options.EmptyFor)
+	isOfIt := func(d state.BackupDisk) bool { return spec.Address(d.Name).Local() == volume.Local() }
+	return g.IsToBeFilled(volume) || isKnown && g.IsNeeded(volume) && slices.ContainsFunc(b.Disks, isOfIt)
+}
+
 // awaitsOtherRestore reports whether something that the target of a restore can do without is still to be restored.
 func (g *Given) awaitsOtherRestore(a spec.Address) bool {
 	return g.Options.EmptyFor != "" && g.FormerAt(a) != nil && !g.State.Exists(a) && !g.IsNeeded(a)

@@ -124,7 +124,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	if revival != nil {
 		fillFromBackup(j, revival, l.given.ClusterID())
 	} else if !l.skipsSource(v) {
-		l.refuseWithoutSource(v.want)
+		l.checkWithoutSource(v.want)
 		l.warnOfRefill(v.want, lives, j.Change)
 	}
 	guard.WarnOfBlank(l.given, l.draft, address, v.want.Source)

@@ -3,7 +3,6 @@ package volume
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -46,25 +45,33 @@ func (l *Ledger) skipsSource(v *entry) bool {
 	if v.want.Image+v.want.CopyOf() != "" || !v.want.DescribesFile() && v.want.Disk == "" {
 		return false
 	}
-	b, isRestore := l.given.State.Backups.Get(l.given.Options.EmptyFor)
-	return v.awaitsRestore || l.given.IsToBeFilled(a) || isRestore && l.given.IsNeeded(a) &&
-		slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return spec.Address(d.Name).Local() == a.Local() })
+	return v.awaitsRestore || l.given.AwaitsRestore(a)
 }
 
-// refuseWithoutSource refuses to create an empty volume whose block still describes a source.
-func (l *Ledger) refuseWithoutSource(want *spec.Volume) {
-	if describeSource(want) != "" || want.Disk == "" && !want.DescribesFile() {
-		return
+// checkWithoutSource refuses to create an empty volume whose block still describes a source. It warns if the block has
+// lost its source altogether, which is harmless only while the volume exists.
+func (l *Ledger) checkWithoutSource(want *spec.Volume) {
+	m := plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source}
+	switch was := l.given.Base().Index.Volumes[want.Address]; {
+	case describeSource(want) != "":
+	case want.Disk != "" || want.DescribesFile():
+		m.Summary = fmt.Sprintf("%s doesn't exist, and its block has no source or image to fill it from", want.Address)
+		m.Detail = []string{"Write one. For an empty volume, remove disk, format, compression and checksum."}
+		m.Blocks = true
+		l.draft.Fail(m)
+	case was != nil && was.HasFile():
+		m.Summary = fmt.Sprintf("%s doesn't exist, and is created empty: its block no longer has the source %s",
+			want.Address, new(was.File()).FileName())
+		m.Detail = []string{"If it is to have that data, put the line back, and keep the file until the volume exists."}
+		l.draft.Warn(m)
 	}
-	l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: want.Address, Source: want.Source, Blocks: true,
-		Summary: fmt.Sprintf("%s doesn't exist, and its block has no source or image to fill it from", want.Address),
-		Detail:  []string{"Write one. For an empty volume, remove disk, format, compression and checksum."}})
 }
 
 // warnOfRefill says that a new volume gets the old content of its source in place of an earlier volume's data, and
-// marks its line so that only a person can approve it. lives counts the earlier attempts to create it.
+// marks its line so that only a person can approve it. lives counts the earlier attempts to create it, but not those
+// in a lost fleet.
 func (l *Ledger) warnOfRefill(want *spec.Volume, lives uint32, ch *plan.Change) {
-	if !want.HasFile() || lives == 0 || l.countFailures(want.Address) >= lives {
+	if !want.HasFile() || l.given.Options.RestoreAll == nil && (lives == 0 || l.countFailures(want.Address) >= lives) {
 		return
 	}
 	ch.Anew = true
@@ -75,7 +82,7 @@ func (l *Ledger) warnOfRefill(want *spec.Volume, lives uint32, ch *plan.Change) 
 			advise.Command("trash list"), advise.Command("backup list"))}})
 }
 
-// countFailures counts the creations of a volume that the record remembers to have ended without one.
+// countFailures counts the imports of a volume that the record remembers to have ended without one.
 func (l *Ledger) countFailures(a spec.Address) uint32 {
 	if l.failures == nil {
 		l.failures = map[spec.Address]map[uint32]bool{}
@@ -87,9 +94,10 @@ func (l *Ledger) countFailures(a spec.Address) uint32 {
 			if l.failures[v.Address] == nil {
 				l.failures[v.Address] = map[uint32]bool{}
 			}
-			// An operation that never began leaves its incarnation to the next.
+			// An operation that never began leaves its incarnation to the next. A failed undelete is no failed import.
 			failed, isKnown := l.failures[v.Address][v.Incarnation]
-			l.failures[v.Address][v.Incarnation] = (failed || !isKnown) && op.Phase != state.Done
+			l.failures[v.Address][v.Incarnation] = (failed || !isKnown) && op.Phase != state.Done &&
+				op.Kind == state.FromImage
 		}
 	}
 	lives, _ := l.given.State.Lives.Get(string(a))
