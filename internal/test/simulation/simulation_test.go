@@ -115,6 +115,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s.workload.layout = layouts[seed%uint64(len(layouts))]
 	s.editPercent = []int{30, 12, 4}[seed%3]
 	s.workload.fromNova = seed%29 >= 23
+	s.workload.imports = seed%17 >= 12
 	s.workload.setTPMs(seed%3 == 0)
 	if seed%2 == 0 {
 		s.workload.divide()

@@ -30,6 +30,7 @@ type volume struct {
 	size   spec.MiB
 	pool   spec.Address
 	image  spec.Address // that it is filled from, if any
+	url    string       // of its own source, if any
 	boots  bool         // its holder boots from it, so it stays
 
 	source     *volume // that it is a copy of, if any
@@ -76,6 +77,9 @@ func (w *workload) addStorage(fullEvery int) {
 		{name: "files", of: app, wanted: true, size: 1024, pool: "pool.share", image: "image.debian"},
 		{name: "system", of: boot, size: 1024, pool: "pool.share", image: "image.debian", boots: true},
 	}, backup: &spec.Backup{Interval: time.Hour, Keep: 2, Folder: "legacy", Key: "backup_key.main"}}
+	if files := w.storage.volumes[2]; w.imports {
+		files.image, files.url = "", "https://images.example/files.qcow2"
+	}
 }
 
 // endSchedules removes what makes work fall due as time passes, so that a plan can stay empty.
@@ -151,6 +155,9 @@ func (v *volume) addTo(s *spec.Spec) {
 	s.Volumes = append(s.Volumes, spec.Volume{
 		Address: v.address(), Name: v.name, Size: v.size, Pool: v.pool, Image: v.image, TrashRetention: retention,
 	})
+	if v.url != "" {
+		s.Volumes[len(s.Volumes)-1].SetFile(spec.Image{Location: v.url, Format: "qcow2"})
+	}
 	if v.source != nil {
 		v.addSource(s, &s.Volumes[len(s.Volumes)-1])
 	}

@@ -50,6 +50,7 @@ type workload struct {
 	blocks    []*block
 	layout    layout
 	fromNova  bool // the guests that are adopted have Nova's names and folders
+	imports   bool // a volume is filled from a source of its own, and not from an image
 	modes     [hostCount]spec.Mode
 	moved     []spec.Moved
 	edits     int
