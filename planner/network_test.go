@@ -212,3 +212,13 @@ func TestANetworkWithAnotherMTUThanItsBridge(t *testing.T) {
 		}
 	}
 }
+
+// The guests of a network may all belong to other stacks, so the plan that writes its MTU has to warn.
+func TestANewMTUIsComparedWithoutGuests(t *testing.T) {
+	s := onNetwork(fleetSpec(2), func(n *spec.Network) { n.MTU = 1400 })
+	w := newTestFleet(t, s)
+	w.obs.Hosts["host.h2"].MTUs = map[string]int{"br0": 1500}
+	if got := messageText(w.plan(s, Options{}).Warnings, CodeMTU); !strings.Contains(got, "br0 on h2 has 1500") {
+		t.Errorf("the plan says %q", got)
+	}
+}

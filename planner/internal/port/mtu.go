@@ -19,8 +19,8 @@ type mtuCheck struct {
 	warned map[spec.Address]bool // networks
 }
 
-// WarnMTUs warns where the plan brings a NIC to a bridge with another MTU. A bridge takes the least MTU of its ports
-// unless its own is pinned, which no host tells.
+// WarnMTUs warns where the plan gives a network another MTU than its bridge has, or brings a NIC to such a bridge. A
+// bridge takes the least MTU of its ports unless its own is pinned, which no host tells.
 func WarnMTUs(given *input.Given, out *draft.Draft) {
 	c := mtuCheck{given, out, map[spec.Address]bool{}}
 	for _, j := range out.Jobs {
@@ -40,6 +40,23 @@ func WarnMTUs(given *input.Given, out *draft.Draft) {
 				c.checkAdoption(in, nic, n)
 			case op.Action == state.Migrate && op.Kind != state.Live:
 				c.checkRestart(in, nic, n, host)
+			}
+		}
+	}
+	c.checkNewMTUs()
+}
+
+// checkNewMTUs looks at the networks that get an MTU now. Their guests may all be in other stacks, whose plans are
+// silent about it.
+func (c mtuCheck) checkNewMTUs() {
+	for i := range c.given.Spec.Networks {
+		n := &c.given.Spec.Networks[i]
+		if n.MTU == 0 || n.Macvtap != "" {
+			continue
+		}
+		if old := c.given.BaseNetwork(n.Address); old == nil || old.MTU != n.MTU {
+			for h := range c.given.Spec.Hosts {
+				c.checkNetwork(n, &c.given.Spec.Hosts[h])
 			}
 		}
 	}
