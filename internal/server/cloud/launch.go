@@ -120,6 +120,12 @@ func (v *View) putsFor(l *Launch, block *spec.Instance, n int) (made []spec.Addr
 		if isWindows && l.Hostname == "" {
 			in.Name = spec.ComputerName(in.Name)
 		}
+		if i > 0 && l.Password.Text == "" { // No answer has one password for all, so each gets its own.
+			in.AdminPass, err = v.sealPassword(l.Password, isWindows)
+			if err != nil {
+				return nil, nil, err
+			}
+		}
 		p.Block.Instance, p.Task, p.Attributes = &in, string(TaskSchedule), l.Attributes
 		SetAttribute(&p, AttrReservation, reservation)
 		SetAttribute(&p, AttrLaunchIndex, strconv.Itoa(i))

@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"crypto/rsa"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+	"golang.org/x/crypto/ssh"
 
 	"github.com/novaplan/novaplan/internal/test/cloudtest"
 )
@@ -94,6 +96,25 @@ image "windows" {
 		data := must(t, a.GetPasswordData, &sdk.GetPasswordDataInput{InstanceId: &a.run(in)[0]}).PasswordData
 		equal(t, "a password for "+image, data != nil && *data != "", hasPassword)
 	}
+
+	// The instances of one request don't share a password.
+	key := must(t, a.CreateKeyPair, &sdk.CreateKeyPairInput{KeyName: new("own")}).KeyMaterial
+	private, err := ssh.ParseRawPrivateKey([]byte(*key))
+	if err != nil {
+		t.Fatal(err)
+	}
+	in, passwords := a.launch(2), map[string]bool{}
+	in.KeyName = new("own")
+	windows := &sdk.DescribeImagesInput{Filters: filter("name", "windows")}
+	in.ImageId = must(t, a.DescribeImages, windows).Images[0].ImageId
+	for _, id := range a.run(in) {
+		data := must(t, a.GetPasswordData, &sdk.GetPasswordDataInput{InstanceId: &id}).PasswordData
+		encrypted, _ := base64.StdEncoding.DecodeString(*data)
+		//lint:ignore SA1019 EC2's clients do this.
+		password, _ := rsa.DecryptPKCS1v15(nil, private.(*rsa.PrivateKey), encrypted)
+		passwords[string(password)] = true
+	}
+	equal(t, "different passwords", len(passwords), 2)
 }
 
 func TestClientToken(t *testing.T) {
