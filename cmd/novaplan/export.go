@@ -33,7 +33,9 @@ From then on you manage the stack through that folder. Clients still see their s
 IDs and names, but their changes are refused with status 409. Use -files-only to look at the files
 without handing the stack over.
 
-User data is written in plain text, to files that only you can read. See docs/servers/stacks.md.`,
+User data is written in plain text, to files that only you can read. Passwords are left out, and
+clients can't fetch them after the handover, so fetch those of Windows servers first. See
+docs/servers/stacks.md.`,
 		Example: "  novaplan export shop\n  novaplan export -files-only shop preview",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
