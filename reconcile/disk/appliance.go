@@ -22,6 +22,7 @@ type appliance struct {
 	whole  *io.SectionReader   // the content of source
 	folder *os.Root            // nil for an OVA
 	files  map[string]*os.File // the folder's open files, by name
+	pieces joined              // the content of a split vmdk, which is the only disk
 }
 
 // openAppliance reads the description of an uncompressed OVA or OVF. The caller closes the result.
@@ -49,12 +50,15 @@ func readAppliance(l layer, r *io.SectionReader) (*appliance, error) {
 		return nil, err
 	case l.format == spec.FormatOVF && recognise(head).name != "" && !beginsLikeXML(head):
 		err = wrongFormatError("an OVF", head)
-	case l.format == spec.FormatOVF:
+	case l.isFolder():
 		err = a.readFolder()
 	case recognise(head).kind != "ova":
 		err = wrongFormatError("an OVA, which is a tar archive", head)
 	default:
 		a.Appliance, err = foreign.OVA(r)
+	}
+	if err == nil && a.Disks[0].IsSplit() {
+		err = a.openPieces(&a.Disks[0])
 	}
 	if err != nil {
 		a.close()
@@ -63,10 +67,35 @@ func readAppliance(l layer, r *io.SectionReader) (*appliance, error) {
 	return a, nil
 }
 
-// readFolder reads an OVF, and opens the files of its disks. No name or link leads out of its folder.
+// openPieces checks the pieces of a split vmdk, and joins what they hold.
+func (a *appliance) openPieces(d *foreign.Disk) error {
+	for n, m := range d.Parts {
+		piece, err := d.Piece(n, a.fileOf(m))
+		if err != nil {
+			return err
+		}
+		a.pieces, d.Capacity = append(a.pieces, piece), d.Capacity+piece.Size()
+		if d.Capacity > foreign.MaxVirtual {
+			return fmt.Errorf("the disk is larger than the limit of %d TiB", foreign.MaxVirtual>>40)
+		}
+	}
+	return nil
+}
+
+// readFolder reads an OVF or a split vmdk, and opens the files of its disks. No name or link leads out of its folder.
 func (a *appliance) readFolder() error {
 	description, err := io.ReadAll(io.LimitReader(a.source.reader(), foreign.MaxDescription+1))
 	if err != nil {
+		return err
+	}
+	dir, name := filepath.Split(a.source.file.Name())
+	a.folder, err = os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	a.files = map[string]*os.File{}
+	if a.source.format == splitVMDK {
+		a.Appliance, err = foreign.SplitVMDK(name, string(description), a.openFile)
 		return err
 	}
 	a.Appliance, err = foreign.ParseOVF(description)
@@ -76,12 +105,6 @@ func (a *appliance) readFolder() error {
 	if len(a.Disks) == 0 {
 		return errors.New("the OVF describes no disk")
 	}
-	dir, name := filepath.Split(a.source.file.Name())
-	a.folder, err = os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	a.files = map[string]*os.File{}
 	var manifest []byte
 	m, err := a.openFile(strings.TrimSuffix(name, filepath.Ext(name)) + ".mf")
 	if err == nil {
@@ -100,8 +123,7 @@ func (a *appliance) openFile(name string) (foreign.Member, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return foreign.Member{}, err
 	case err != nil:
-		return foreign.Member{}, fmt.Errorf("%.80q can't be opened within the OVF's folder: %v",
-			name, errors.Unwrap(err))
+		return foreign.Member{}, fmt.Errorf("%.80q can't be opened within its folder: %v", name, errors.Unwrap(err))
 	case !info.Mode().IsRegular(): // Opening a pipe would block.
 		return foreign.Member{}, fmt.Errorf("%.80q is no regular file", name)
 	case a.files[name] == nil:
@@ -131,16 +153,23 @@ func (a *appliance) part(m foreign.Member) layer {
 	return layer{file: a.source.file, offset: a.source.offset + m.Offset, size: m.Size}
 }
 
-// content returns the file of a disk, with its chunks joined.
+// fileOf returns the content of a file of the appliance.
+func (a *appliance) fileOf(m foreign.Member) *io.SectionReader {
+	if a.folder != nil {
+		return a.part(m).reader()
+	}
+	return io.NewSectionReader(a.whole, m.Offset, m.Size)
+}
+
+// content returns the file of a disk, with its chunks joined. For a split vmdk, that is a raw disk.
 func (a *appliance) content(d foreign.Disk) *io.SectionReader {
+	if d.IsSplit() {
+		return io.NewSectionReader(a.pieces, 0, d.Capacity)
+	}
 	var parts joined
 	var size int64
 	for _, m := range d.Parts {
-		part := io.NewSectionReader(a.whole, m.Offset, m.Size)
-		if a.folder != nil {
-			part = a.part(m).reader()
-		}
-		parts, size = append(parts, part), size+m.Size
+		parts, size = append(parts, a.fileOf(m)), size+m.Size
 	}
 	return io.NewSectionReader(parts, 0, size)
 }
@@ -239,7 +268,7 @@ func (a *appliance) take(ctx context.Context, s *Store, d foreign.Disk, work str
 		return layer{}, err
 	}
 	format, compression := a.packing(d)
-	if len(d.Parts) > 1 || compression != "" {
+	if len(d.Parts) > 1 || compression != "" || d.IsSplit() {
 		return s.unpack(ctx, a.content(d), format, compression, work, progress)
 	}
 	l := a.part(d.Parts[0])

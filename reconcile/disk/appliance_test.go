@@ -74,7 +74,7 @@ func TestUnusableAppliancesAreRefused(t *testing.T) {
 		`names the disk "a.vmdk", which isn't`:       {plainHref, "rm a.vmdk"},
 		`"/a.vmdk", and no file outside`:             {`href="/a.vmdk"`, ""},
 		`"%2e%2e/a.vmdk", and no file outside`:       {`href="%2e%2e/a.vmdk"`, ""},
-		"within the OVF's folder":                    {plainHref, "mv a.vmdk ..; ln -s ../a.vmdk"},
+		"within its folder":                          {plainHref, "mv a.vmdk ..; ln -s ../a.vmdk"},
 		"is cut off: it has":                         {`href="disk.raw" size="99999999999"`, ""},
 		"is no regular file":                         {plainHref, "rm a.vmdk; mkfifo a.vmdk"},
 		`backing file`: {`href="a.qcow2"`,

@@ -13,17 +13,18 @@ import (
 type digester func(f *os.File, id fileVersion) (string, error)
 
 // identify returns the digest by which pools know an image, and a function that fails if its files have changed since.
-// The digest is that of its file f, with two exceptions. That of an OVF covers its disks. And a local OVA of which
-// earlier versions took the wrong disk has another, because pools may still hold that disk under the file's.
+// The digest is that of its file f, with two exceptions. That of an OVF or a split vmdk covers the files beside it. And
+// a local OVA of which earlier versions took the wrong disk has another, because pools may still hold that disk under
+// the file's.
 func identify(image spec.Image, f *os.File, id fileVersion, digestOf digester) (string, func() error, error) {
 	digest, err := digestOf(f, id)
 	unchanged := func() error { return id.checkUnchanged(f.Name()) }
-	if err != nil || !image.IsAppliance() || image.IsCompressed() || image.Location != f.Name() ||
-		image.Checksum != "" {
+	l := sourceLayer(f, id.Size, image)
+	if err != nil || !l.isAppliance() || image.IsCompressed() || image.Location != f.Name() || image.Checksum != "" {
 		return digest, unchanged, err
 	}
-	a, err := openAppliance(sourceLayer(f, id.Size, image))
-	if err != nil && image.Format == spec.FormatOVF {
+	a, err := openAppliance(l)
+	if err != nil && l.isFolder() {
 		return "", nil, err
 	}
 	if err != nil {

@@ -15,7 +15,9 @@ import (
 
 const (
 	// flatVMDK is the format of the data of an ESXi disk, which is a raw disk.
-	flatVMDK        = "flat vmdk"
+	flatVMDK = "flat vmdk"
+	// splitVMDK is the format of a local descriptor whose pieces lie beside it. It is read like an OVF.
+	splitVMDK       = "split vmdk"
 	descriptorMagic = "# Disk DescriptorFile"
 )
 
@@ -34,8 +36,16 @@ func sourceLayer(f *os.File, size int64, image spec.Image) layer {
 	}
 	if l.format == "vmdk" && (spec.IsFlatVMDK(image.FileName()) || spec.IsFlatVMDK(f.Name())) {
 		l.format = flatVMDK
+	} else if f.Name() == image.Location && isSplit(image) {
+		l.format = splitVMDK
 	}
 	return l
+}
+
+// isSplit reports whether an image is the local descriptor of a vmdk whose data is in pieces.
+func isSplit(image spec.Image) bool {
+	return image.Format == "vmdk" && !image.IsCompressed() && platform.Rooted(image.Location) &&
+		foreign.IsSplit(readDescriptor(image.Location))
 }
 
 func (l layer) reader() *io.SectionReader { return io.NewSectionReader(l.file, l.offset, l.size) }
@@ -57,7 +67,10 @@ func (l layer) inspect() (virtual int64, err error) {
 	return a.inspect()
 }
 
-func (l layer) isAppliance() bool { return (&spec.Image{Format: l.format}).IsAppliance() }
+func (l layer) isAppliance() bool { return l.format == "ova" || l.isFolder() }
+
+// isFolder reports whether the layer only describes files that lie beside it.
+func (l layer) isFolder() bool { return l.format == spec.FormatOVF || l.format == splitVMDK }
 
 func inspectPacked(r *io.SectionReader, format, compression string) (int64, error) {
 	if compression == "" {
@@ -97,7 +110,10 @@ func dataPath(image spec.Image) (string, error) {
 		return path, nil
 	}
 	text := readDescriptor(path)
-	if text == "" {
+	if foreign.IsSplit(text) && image.Checksum != "" {
+		return "", fmt.Errorf("%w: the disk is in pieces, which its checksum wouldn't cover: remove checksum", ErrImage)
+	}
+	if text == "" || foreign.IsSplit(text) {
 		return path, nil
 	}
 	flat := strings.TrimSuffix(path, filepath.Ext(path)) + "-flat.vmdk"

@@ -16,7 +16,8 @@ import (
 )
 
 // Parcel is a local image as the one file in which it travels to the servers, which keep it under the image's digest.
-// That is the image's own file, the data of an ESXi disk, or an OVA that is made of an OVF and the files beside it.
+// That is the image's own file, the data of an ESXi disk, or an OVA that is made of an OVF and the files beside it. A
+// split vmdk is packed like an OVF.
 type Parcel struct {
 	*io.SectionReader
 	Close func()
@@ -37,12 +38,13 @@ func OpenParcel(image spec.Image) (*Parcel, error) {
 	}
 	closeFile := func() { _ = f.Close() } // It was only read.
 	id, err := readFileVersion(f)
-	if err == nil && image.Format != spec.FormatOVF {
+	l := sourceLayer(f, id.Size, image)
+	if err == nil && !l.isFolder() {
 		return &Parcel{io.NewSectionReader(f, 0, id.Size), closeFile}, nil
 	}
 	var a *appliance
 	if err == nil {
-		a, err = openAppliance(sourceLayer(f, id.Size, image))
+		a, err = openAppliance(l)
 	}
 	if err != nil {
 		closeFile()
@@ -65,7 +67,7 @@ func (a *appliance) pack() (*io.SectionReader, error) {
 	name := filepath.Base(a.source.file.Name())
 	stem := strings.TrimSuffix(name, filepath.Ext(name))
 	names, files := []string{name}, []*os.File{a.source.file}
-	if !strings.EqualFold(filepath.Ext(name), ".ovf") {
+	if a.source.format == spec.FormatOVF && !strings.EqualFold(filepath.Ext(name), ".ovf") {
 		names[0] = stem + ".ovf"
 	}
 	if f := a.files[stem+".mf"]; f != nil {
@@ -147,7 +149,9 @@ func (s *Store) verifyParcel(
 	image.Location = image.FileName() // No path, so that nothing beside it is looked at.
 	if image.Format == "vmdk" && !image.IsCompressed() {
 		withFile(path, func(_ *os.File, r *io.SectionReader) {
-			if head, err := readHead(r); err == nil && recognise(head).kind != "vmdk" {
+			if head, err := readHead(r); err == nil && recognise(head).kind == "ova" { // It was split.
+				image.Format = "ova"
+			} else if err == nil && recognise(head).kind != "vmdk" {
 				image.Location = strings.TrimSuffix(image.Location, filepath.Ext(image.Location)) + "-flat.vmdk"
 			}
 		})

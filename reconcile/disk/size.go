@@ -44,6 +44,9 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 		if image.Format == spec.FormatOVF {
 			return sizeOfAppliance(image)
 		}
+		if isSplit(image) {
+			return sizeOfParcel(image)
+		}
 		return sizeOfFile(path)
 	}
 	if want, err := parseChecksum(image.Checksum); err == nil {
@@ -85,6 +88,15 @@ func sizeOfAppliance(image spec.Image) (size int64, err error) {
 		size += m.Size
 	}
 	return size, nil
+}
+
+func sizeOfParcel(image spec.Image) (int64, error) {
+	p, err := OpenParcel(image)
+	if err != nil {
+		return 0, err
+	}
+	defer p.Close()
+	return p.Size(), nil
 }
 
 func sizeOfFile(path string) (int64, error) {

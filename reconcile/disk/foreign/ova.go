@@ -33,6 +33,9 @@ func OVA(r *io.SectionReader) (*Appliance, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if a, err := ar.splitVMDK(); a != nil || err != nil { // That is how it travels to the servers.
+		return a, err
+	}
 	description, err := ar.readSmall(".ovf")
 	var a *Appliance
 	if err == nil && len(description) > 0 {

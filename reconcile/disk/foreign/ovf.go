@@ -32,7 +32,8 @@ type Disk struct {
 	Checksum            Checksum // of the chunks together
 
 	chunkSize, size int64
-	rank            []int64 // The disk with the least boots.
+	pieces          []extent // of a split vmdk, one for each of Parts
+	rank            []int64  // The disk with the least boots.
 }
 
 var errUnreadable = errors.New("the OVF can't be read")

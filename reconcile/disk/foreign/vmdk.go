@@ -82,7 +82,7 @@ func checkEmbedded(r *io.SectionReader, head []byte) error {
 	case err != nil:
 		return err
 	case len(extents) != 1:
-		return errors.New("the file is one piece of a split vmdk: " + joinExtents)
+		return errors.New("the file is one piece of a split vmdk: make its descriptor the source, as a local file")
 	case extents[0].kind != "SPARSE":
 		return fmt.Errorf("the disk keeps its data in %q, which is never opened: %s", extents[0].file, joinExtents)
 	}
