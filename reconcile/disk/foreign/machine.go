@@ -151,9 +151,10 @@ func (m *Machine) setUUID(text string, isSwapped bool) {
 }
 
 // setVMwareUUID is setUUID for VMware, which puts the bytes into the SMBIOS table as they are written. Windows reads
-// the first fields as little-endian, and Linux does from SMBIOS 2.6 on, which came with hardware version 13.
+// the first fields as little-endian, and Linux does from SMBIOS 2.6 on, which a machine has with UEFI, or from
+// hardware version 12 on.
 func (m *Machine) setVMwareUUID(text string, version int64, smbios27 string) {
-	isNew := strings.EqualFold(smbios27, "true") || version >= 13 && !strings.EqualFold(smbios27, "false")
+	isNew := strings.EqualFold(smbios27, "true") || (m.UEFI || version >= 12) && !strings.EqualFold(smbios27, "false")
 	m.setUUID(text, m.Windows || isNew)
 }
 

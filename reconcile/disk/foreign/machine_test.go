@@ -44,7 +44,8 @@ var vmxSettings = map[string]string{
 	"guestOS = arm-debian12-64":              "is an ARM machine",
 
 	vmxUUID + "virtualHW.version=11":                             asIs,
-	vmxUUID + "virtualHW.version=13":                             swapped,
+	vmxUUID + "virtualHW.version=11;firmware=efi":                swapped,
+	vmxUUID + "virtualHW.version=12":                             swapped,
 	vmxUUID + "virtualHW.version=19;acpi.smbiosVersion2.7=FALSE": asIs,
 	vmxUUID + "virtualHW.version=8;guestOS=winnetstandard":       swapped,
 
