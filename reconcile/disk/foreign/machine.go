@@ -28,7 +28,7 @@ type Machine struct {
 
 	vmware, hasSATA, hasUSB bool
 	pciSlots                []int64 // VMware's slot numbers that are taken
-	unplacedPCIe            int     // how many PCI Express controllers state no slot number
+	unplacedPCIe            int     // how many SCSI controllers on PCI Express state no slot number
 }
 
 // Card is a network card of a machine.
@@ -72,7 +72,7 @@ func controllerKind(bus, model string) string {
 // addController records what a controller means for the choice of a bus, and for the slots of the cards.
 func (m *Machine) addController(kind string, slot int64) {
 	m.hasSATA = m.hasSATA || kind == sata
-	if slot == 0 && (kind == lsiSAS || kind == pvSCSI || kind == "NVMe") {
+	if slot == 0 && (kind == lsiSAS || kind == pvSCSI) {
 		m.unplacedPCIe++
 	}
 	m.pciSlots = append(m.pciSlots, slot)
@@ -93,7 +93,7 @@ func (m *Machine) addCard(c Card, mac string) {
 }
 
 // placeCards turns VMware's slot numbers into those that the guest sees. A card without one gets the slot that VMware
-// would give it: the next free one of its bus, after the disk controllers.
+// would give it: the next free one of its bus, after the SCSI controllers and before those for NVMe.
 func (m *Machine) placeCards() {
 	if !m.vmware {
 		return

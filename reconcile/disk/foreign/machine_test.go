@@ -64,6 +64,7 @@ var vmxSettings = map[string]string{
 	"ide1:0.present=true;ide1:0.deviceType=cdrom-raw;ide1:0.fileName=auto detect":       "CD-ROM drive ide1:0",
 
 	"ethernet0.present=true;ethernet0.virtualDev=vmxnet3;scsi0.virtualDev=pvscsi":                   "<vmxnet3   192>",
+	"ethernet0.present=true;ethernet0.virtualDev=vmxnet3;nvme0.present=true":                        "<vmxnet3   160>",
 	"ethernet0.present=true;ethernet0.virtualDev=e1000e":                                            "<e1000e   160>",
 	"ethernet0.present=true;ethernet0.virtualDev=vmxnet;usb.present=true":                           "<e1000   33>",
 	"ethernet4.present=true;ethernet4.pciSlotNumber=1184;ethernet4.networkName=VM Network":          "VM Network  161>",
