@@ -161,10 +161,11 @@ func (m *Machine) setVMwareUUID(text string, version int64, smbios27 string) {
 var cloudInitKey = regexp.MustCompile(`(?i)^(guestinfo\.)?(user-?data|metadata|public-keys)$`)
 
 // setProperties records the settings that the guest has read from VMware. Their values may be secrets, and are never
-// shown. A guest that cloud-init has set up already would take a config drive for the start of a new life.
+// shown. A guest that cloud-init has set up already would take a config drive for the start of a new life. An
+// export may lack the values, but only a machine that was in use has MACs, so the cards must have been read.
 func (m *Machine) setProperties(keys []string, valueOf func(key string) string) {
 	forCloudInit := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !cloudInitKey.MatchString(k) })
-	m.WantsCloudInit = len(forCloudInit) > 0 &&
+	m.WantsCloudInit = len(forCloudInit) > 0 && !slices.ContainsFunc(m.Cards, func(c Card) bool { return c.MAC != "" }) &&
 		!slices.ContainsFunc(forCloudInit, func(key string) bool { return valueOf(key) != "" })
 	if len(keys) > 0 {
 		m.notef("The guest no longer gets its vApp and guestinfo properties (%.200s). If it reads them at each boot, "+

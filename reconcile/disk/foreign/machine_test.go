@@ -76,6 +76,8 @@ var vmxSettings = map[string]string{
 	"scsi0:0.sharing=multi-writer":      "may be shared",
 	"guestinfo.userdata=":               "cloud-init=true",
 	"guestinfo.userdata=I2Nsb3VkLWNvbg": "cloud-init=false",
+
+	"guestinfo.userdata=;ethernet0.present=true;ethernet0.address=00:50:56:00:00:01": "cloud-init=false",
 }
 
 func TestVMX(t *testing.T) {

@@ -187,6 +187,9 @@ func (w *writer) poolForImports() string {
 	return "pool = " + hcltext.Reference(best.Address) + remark("one of several pools") + "\n"
 }
 
+const getsDrive = "It looks like a template for cloud-init, so it gets a config drive. If it has been in use, " +
+	`write config_drive { type = "none" }, or it gets new host keys and network settings.`
+
 // writeIdentity writes what decides whether the guest takes itself for the same machine.
 func (im *importer) writeIdentity() {
 	other := slices.IndexFunc(im.spec.Instances, func(in spec.Instance) bool {
@@ -208,9 +211,9 @@ func (im *importer) writeIdentity() {
 		im.body.linef(`config_drive { type = "none" }%s`, remark("with a drive, cloud-init would renew its host keys"))
 	case len(im.spec.Keypairs) == 1:
 		im.body.linef("keypair = %s", hcltext.Reference(im.spec.Keypairs[0].Address))
-		im.notef("It asks for cloud-init, so it gets a config drive.")
+		im.notef(getsDrive)
 	default:
-		im.notef("It asks for cloud-init, so it gets a config drive. Add a keypair or user_data to log in.")
+		im.notef(getsDrive + " Otherwise add a keypair or user_data to log in.")
 	}
 }
 
