@@ -83,7 +83,9 @@ func (im *importer) networkOf(c foreign.Card, chosen map[string]spec.Network) sp
 	if n, found := im.findNetwork(c.Network); found {
 		return n
 	}
-	if len(im.spec.Networks) == 1 {
+	// A machine with several networks may be a router or a firewall, whose sides must not be joined.
+	isElsewhere := func(other foreign.Card) bool { return other.Network != c.Network }
+	if len(im.spec.Networks) == 1 && !slices.ContainsFunc(im.Cards, isElsewhere) {
 		im.notef("Its network %.80q becomes %s, because the folder has no other.",
 			c.Network, im.spec.Networks[0].Address)
 		return im.spec.Networks[0]
