@@ -265,6 +265,10 @@ func (im *importer) noteLosses() {
 	} else if im.UEFI {
 		im.notef("Its UEFI variables (NVRAM) and boot entries are not imported, so it starts the disk's default loader.")
 	}
+	if im.Windows && len(im.Disks) > 1 {
+		im.notef("Windows may take its other disks for new ones and keep them offline. Bring them online in its " +
+			"Disk Management.")
+	}
 	im.notes = append(im.notes, im.Notes...)
 	if len(im.Media) > 0 {
 		im.notef("It had %.200s in a drive. If that is needed, make it an image, and add a cdrom block.",

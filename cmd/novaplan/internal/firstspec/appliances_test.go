@@ -48,6 +48,9 @@ func TestAppliancesInANewFolder(t *testing.T) {
 	if len(s.Instances) != len(machines) || len(s.Volumes) != 2*len(machines) || draft.Created != "" {
 		t.Fatalf("%d instances, %d volumes and %q", len(s.Instances), len(s.Volumes), draft.Created)
 	}
+	if n := strings.Count(fmt.Sprint(draft.Imports), "keep them offline"); n != 4 {
+		t.Errorf("%d machines are told that Windows may keep disks offline", n)
+	}
 	var uuids, drives int
 	for _, in := range s.Instances {
 		if in.SMBIOSUUID != "" {
