@@ -165,7 +165,8 @@ var cloudInitKey = regexp.MustCompile(`(?i)^(guestinfo\.)?(user-?data|metadata|p
 // export may lack the values, but only a machine that was in use has MACs, so the cards must have been read.
 func (m *Machine) setProperties(keys []string, valueOf func(key string) string) {
 	forCloudInit := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !cloudInitKey.MatchString(k) })
-	m.WantsCloudInit = len(forCloudInit) > 0 && !slices.ContainsFunc(m.Cards, func(c Card) bool { return c.MAC != "" }) &&
+	hasMACs := slices.ContainsFunc(m.Cards, func(c Card) bool { return c.MAC != "" })
+	m.WantsCloudInit = len(forCloudInit) > 0 && !hasMACs &&
 		!slices.ContainsFunc(forCloudInit, func(key string) bool { return valueOf(key) != "" })
 	if len(keys) > 0 {
 		m.notef("The guest no longer gets its vApp and guestinfo properties (%.200s). If it reads them at each boot, "+
