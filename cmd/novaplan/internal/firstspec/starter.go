@@ -149,7 +149,8 @@ func Simulated(appliances Appliances) (*Draft, error) {
 		return &Draft{Created: "instance.web", Files: []File{fleet, example}}, nil
 	}
 	lan := spec.Network{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.20.0.0/24"}
-	folder := Folder{Spec: &spec.Spec{Networks: []spec.Network{lan}}, File: "instances.np.hcl"}
+	known := &spec.Spec{Hosts: []spec.Host{{URI: "sim://kvm1"}}, Networks: []spec.Network{lan}}
+	folder := Folder{Spec: known, File: "instances.np.hcl"}
 	d, err := AddAppliances(folder, appliances)
 	d.Files = slices.Insert(d.Files, 0, fleet)
 	return d, err
