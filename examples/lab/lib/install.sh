@@ -8,7 +8,7 @@ LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-ut
 declare -A LAB_EXTRAS=(
   [ceph]='qemu-block-extra libvirt-daemon-driver-storage-rbd ceph-common ceph-mon ceph-osd ceph-mgr'
   [fencing]='fence-agents ipmitool openipmi'
-  [releases]='mmdebstrap debian-archive-keyring'
+  [releases]='mmdebstrap debian-archive-keyring gdisk'
 )
 
 # Debian starts no sshd on a machine that has this file.

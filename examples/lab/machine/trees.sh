@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# The two Debian 13 trees from which the disks are made. Raise a name's number when its packages change.
+# The Debian trees from which the disks are made. Raise a name's number when its packages change.
 
 HOST_TREE=trixie-host1
 GUEST_TREE=trixie-guest2
+APPLIANCE_TREE=bookworm-appliance1
 
 # build_host_tree NAME DIR ORIGIN
 build_host_tree() {
@@ -28,4 +29,22 @@ build_bootable_tree() {
       printf "%s\n" MODULES=list COMPRESS=gzip RESUME=none >conf.d/lab &&
       printf "%s\n" virtio_pci virtio_blk virtio_scsi sd_mod ext4 >modules' \
     trixie "$2" "$3 trixie main"
+}
+
+# build_appliance_tree NAME DIR ORIGIN: a Debian 12 server, with the generic kernel and the signed loaders. To boot
+# sooner, its initrd has only those of Debian's usual disk drivers that a virtual machine can need.
+# shellcheck disable=SC2016 # mmdebstrap expands the hook
+build_appliance_tree() {
+  local packages=linux-image-amd64,grub-efi-amd64,grub-efi-amd64-signed,shim-signed,efibootmgr,zstd
+  packages+=,systemd-sysv,udev,kmod,iproute2,ifupdown,procps,e2fsprogs,openssh-server,cloud-init
+  local unused options=()
+  for unused in sound net/{wireless,mac80211,bluetooth} \
+    drivers/{gpu,media,staging,iio,infiniband,comedi,net/wireless}; do
+    options+=(--dpkgopt="path-exclude=/lib/modules/*/kernel/$unused/*")
+  done
+  bootstrap --include="$packages" --dpkgopt=force-confold --dpkgopt='path-exclude=/usr/share/man/*' "${options[@]}" \
+    --essential-hook='mkdir -p "$1/etc/initramfs-tools/conf.d" && cd "$1/etc/initramfs-tools" &&
+      printf "%s\n" MODULES=list RESUME=none >conf.d/lab &&
+      printf "%s\n" vmw_pvscsi mptsas mptspi ahci ata_piix virtio_pci virtio_blk virtio_scsi sd_mod ext4 >modules' \
+    bookworm "$2" "$3 bookworm main"
 }

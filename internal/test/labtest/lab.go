@@ -221,6 +221,17 @@ func (l *Lab) GuestImage() string {
 	return strings.TrimSpace(out)
 }
 
+// Appliance returns the folder of a Debian server as vSphere exports it. The first call on a machine builds it, which
+// takes minutes. examples/lab/machine/appliance.sh describes the files.
+func (l *Lab) Appliance() string {
+	l.t.Helper()
+	out, err := runNamedScript(l.t.Context(), "machines", "appliance")
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return strings.TrimSpace(out)
+}
+
 // UseSSH makes the programs that this test starts log in with the lab's key, so that SSHURI works.
 // It sets PATH, so parallel tests can't use it.
 func (l *Lab) UseSSH() {
@@ -264,18 +275,23 @@ func (l *Lab) mustDo(command string, args ...string) {
 }
 
 func runScript(ctx context.Context, command string, args ...string) (string, error) {
+	return runNamedScript(ctx, "lab", command, args...)
+}
+
+// runNamedScript runs one of the scripts in examples/lab.
+func runNamedScript(ctx context.Context, script, command string, args ...string) (string, error) {
 	path, err := scriptPath()
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, path, append([]string{command}, args...)...)
+	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(path), script), append([]string{command}, args...)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	// If the script is killed, don't wait for its children.
 	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
-		return stdout.String(), fmt.Errorf("lab %s %s: %w: %s",
-			command, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+		return stdout.String(), fmt.Errorf("%s %s %s: %w: %s",
+			script, command, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return stdout.String(), nil
 }
