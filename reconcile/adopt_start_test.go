@@ -146,11 +146,33 @@ func TestGuestOfAnEarlierLevelIsJudgedAfterTheUpgrade(t *testing.T) {
 	})
 }
 
-func TestCindersFileIsNeitherCopiedNorTrashed(t *testing.T) {
+const cindersFile = "/var/lib/nova/mnt/0123456789abcdef0123456789abcdef/volume-9d0e8c55-0000-4000-8000-000000000001"
+
+func TestCindersFileIsBackedUpAndOutlastsARestore(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		def := stranger(1)
-		file := "/var/lib/nova/mnt/0123456789abcdef0123456789abcdef/volume-9d0e8c55-0000-4000-8000-000000000001"
-		def.Disks[1].Path = file
+		def.Name, def.Disks[1].Path = "vm", cindersFile
+		l.wantAdopted(def)
+		l.keepBackups()
+		l.do(backUp)
+		if all := l.rec.State().BackupsOf(def.UUID); len(all) == 0 || len(all[0].Disks) != 2 {
+			t.Fatalf("want a backup of both disks\n%s", l.dump())
+		}
+		l.do(restoreLatest)
+		if l.domainOf(def).Disks[1] == cindersFile {
+			t.Fatalf("it wasn't restored\n%s", l.dump())
+		}
+		l.emptyTrashBothWays()
+		if !l.fileIsThere(cindersFile) || l.fileIsThere(def.Disks[0].Path) || l.rec.State().Trash.Len() > 0 {
+			t.Errorf("want an empty trash, and only the old root disk deleted\n%s", l.dump())
+		}
+	})
+}
+
+func TestCindersFileIsNeitherMovedNorDeleted(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := stranger(1)
+		def.Disks[1].Path = cindersFile
 		l.wantAdopted(def)
 		l.apply()
 		l.setMode(1, spec.ModeDrain)
@@ -160,7 +182,7 @@ func TestCindersFileIsNeitherCopiedNorTrashed(t *testing.T) {
 		l.spec.Instances = nil
 		l.apply()
 		l.emptyTrashBothWays()
-		if !l.fileIsThere(file) || l.fileIsThere(def.Disks[0].Path) {
+		if !l.fileIsThere(cindersFile) || l.fileIsThere(def.Disks[0].Path) {
 			t.Errorf("want only its root disk deleted\n%s", l.dump())
 		}
 	})

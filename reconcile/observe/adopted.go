@@ -86,7 +86,7 @@ func (a Adoptions) tracksAutostart() bool {
 	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
 }
 
-// judgesStarts reports whether the record's level supports obstacles to starts, and leaves Cinder's files alone.
+// judgesStarts reports whether the record's level supports obstacles to starts.
 func (a Adoptions) judgesStarts() bool {
 	return a.record.Level == 0 || a.record.Level >= state.LevelDrift
 }
@@ -171,8 +171,7 @@ func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *planner.Inspe
 		}
 		disk := state.Disk{
 			Role: state.DiskData, Path: d.Path, Format: d.Format, Bytes: d.Bytes, CDROM: d.CDROM, Found: true,
-			Borrowed: d.Block && !slices.Contains(guest.Pooled, d.Path) || d.CDROM || d.ReadOnly || d.Shareable ||
-				seen.Found.StartJudged && hypervisor.IsCinderFile(d.Path),
+			Borrowed: d.Block && !slices.Contains(guest.Pooled, d.Path) || d.CDROM || d.ReadOnly || d.Shareable,
 		}
 		if i == root {
 			disk.Role = string(hypervisor.DiskRoot)

@@ -155,6 +155,9 @@ func (p *purge) adviseOn(s state.HeldSnapshot) string {
 
 func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 	for _, d := range trash.Files() {
+		if hypervisor.IsCinderFile(d.Path) { // It is Cinder's to delete.
+			continue
+		}
 		pool := trash.PoolOf(d)
 		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: reach.IsShared(p.st, pool)}
 		f.Abandoned = d.Role == "scratch"

@@ -40,7 +40,7 @@ func (b *Bin) List(ctx context.Context) []planner.TrashItem {
 		files, known := taken[key]
 		for _, d := range w.Disks {
 			switch {
-			case d.Borrowed:
+			case d.Borrowed, hypervisor.IsCinderFile(d.Path):
 			case d.Pool.Path != "": // Its pool wasn't listed.
 				sum += d.Bytes
 			default:

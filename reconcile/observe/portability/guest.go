@@ -125,7 +125,7 @@ func (g *Guest) diskObstacles(d hypervisor.FoundDisk) (all []hypervisor.Obstacle
 		return deviceObstacles(d)
 	}
 	if g.Adopted && hypervisor.IsCinderFile(d.Path) {
-		return g.cinderObstacles(d)
+		all = g.cinderObstacles(d)
 	}
 	var why, cure string
 	add := func(ability hypervisor.Ability, applies bool) {

@@ -35,10 +35,10 @@ func (g *Guest) startObstacles() (all []hypervisor.Obstacle) {
 	return all
 }
 
-// cinderObstacles returns the obstacles that come with a file of Cinder, which novaplan neither copies nor deletes.
+// cinderObstacles returns the obstacles that come with a file of Cinder, which must stay on its share.
 func (g *Guest) cinderObstacles(d hypervisor.FoundDisk) []hypervisor.Obstacle {
 	why := d.Target + " is a volume of Cinder on the share at " + path.Dir(d.Path)
-	all := []hypervisor.Obstacle{{Prevents: hypervisor.CanSnapshot, Subject: d.Target, Why: why,
+	all := []hypervisor.Obstacle{{Prevents: hypervisor.CanChangePool, Subject: d.Target, Why: why,
 		Cure: "once Cinder no longer manages it and its folder is a shared pool, rename the file while the " +
 			"guest is off, also with `virsh edit`"}}
 	if g.IsShared(d.Path) {
