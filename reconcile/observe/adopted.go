@@ -77,8 +77,16 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 || lacksImages ||
 		a.judgesStarts() && !in.Found.StartJudged ||
 		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
+	mayHavePassed := slices.ContainsFunc(in.Found.Obstacles, func(o state.Obstacle) bool { return !isDefined(o, d) })
 	return in.Generation, a.record.Busy(in.Address) == nil &&
-		(changed || !brief && (len(in.Found.Obstacles) > 0 || a.record.ModeOf(h) == spec.ModeDrain))
+		(changed || !brief && (mayHavePassed || a.record.ModeOf(h) == spec.ModeDrain))
+}
+
+// isDefined reports whether an obstacle lasts as long as the domain's definition does. Nearly all of Nova's guests have
+// two such: a fixed topology, and a port of Neutron.
+func isDefined(o state.Obstacle, d *hypervisor.Domain) bool {
+	return o.Prevents == state.CanSetCPUs || o.Prevents == state.CanSetRAM ||
+		o.Subject != "" && slices.Contains(d.MACs, o.Subject)
 }
 
 // tracksAutostart reports whether the record's level supports the fields that noteAutostart sets. A new one can.
