@@ -119,6 +119,7 @@ func TestStopLooksAtTheHostAgain(t *testing.T) {
 		l.spec.Instances[0].State = spec.Stopped
 		l.approve()
 		l.renameDevice(def, "/dev/sdb")
+		l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "InspectDomain", Times: 1})
 		time.Sleep(time.Minute)
 		l.checkPowerOf(def, hypervisor.PowerRunning)
 		if op := l.lastOperation(state.Stop); !strings.Contains(op.Error, "is left running") {

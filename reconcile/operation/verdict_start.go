@@ -40,7 +40,11 @@ func (r *Runner) checkMayShutDown(ctx context.Context) error {
 			"run %s first", ErrInvalid, r.inst.Address, advise.Command("reboot %s", r.inst.Address))
 	}
 	all := state.Obstacles(r.inst.Found.Obstacles)
-	if g, err := r.inspectGuest(ctx); err == nil {
+	g, err := r.inspectGuest(ctx)
+	if isUnanswered(err) { // One lost answer must not disarm the guard.
+		g, err = r.inspectGuest(ctx)
+	}
+	if err == nil {
 		all = portability.ToRecord(g.Obstacles())
 	} else { // A guest on failing storage must still be stoppable.
 		r.warn(fmt.Sprintf("whether %s can start again is judged by the last look at it: %v", r.inst.Address, err))
