@@ -188,3 +188,23 @@ func TestCindersFileIsNeitherMovedNorDeleted(t *testing.T) {
 		}
 	})
 }
+
+func TestProjectsGuestIsNotAdvisedToEditABlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newClientLab(t, 2, false)
+		l.lead()
+		defer func() { l.crash() }()
+		l.wantAdoptedOn("/dev/sdb")
+		l.apply()
+		l.wantTransfer("shop")
+		if p := l.plan(); !strings.Contains(fmt.Sprint(p.Warnings), "can't get ignore_obstacles once it is in stack") {
+			t.Errorf("the transfer warns of %v", p.Warnings)
+		}
+		l.apply()
+		roll, _, err := l.c.Plan(t.Context(), nil, planner.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
+		l.must(err)
+		if said := fmt.Sprint(roll.Errors); !strings.Contains(said, "virsh edit") || strings.Contains(said, "ignore_") {
+			t.Errorf("a roll has the errors %s", said)
+		}
+	})
+}

@@ -79,9 +79,17 @@ func (o *Operation) ShutsDown() bool {
 	return o.Action.Interrupts() && o.Action != Pause
 }
 
-// Heeded returns the obstacles that an instance's block, which may be nil, doesn't ignore.
+// OnlyWarns reports whether the obstacle is a doubt about the host of a tenant's guest, whose block may be nil. The
+// host's operator can't settle that with ignore_obstacles, and would never get to roll the host.
+func (o Obstacle) OnlyWarns(want *spec.Instance) bool {
+	return want != nil && want.Address.Tenant() != "" && o.Maybe && o.Prevents == CanStartAfterReboot
+}
+
+// Heeded returns the obstacles that lead to a refusal, given the instance's block, which may be nil.
 func (all Obstacles) Heeded(want *spec.Instance) Obstacles {
-	return slices.DeleteFunc(slices.Clone(all), func(o Obstacle) bool { return o.IsIgnoredBy(want) })
+	return slices.DeleteFunc(slices.Clone(all), func(o Obstacle) bool {
+		return o.IsIgnoredBy(want) || o.OnlyWarns(want)
+	})
 }
 
 // ToShutdown returns those results of StartObstacles that keep an operation from shutting a running guest down.
@@ -111,8 +119,12 @@ func (all Obstacles) Remedies() (lines []string) {
 	return lines
 }
 
-// Explain returns Remedies, and a line that says how to go ahead in spite of the obstacles.
-func (all Obstacles) Explain() []string {
+// Explain returns Remedies, and a line that says how to go ahead in spite of the obstacles of an instance. API clients
+// have no block to edit.
+func (all Obstacles) Explain(instance spec.Address) []string {
+	if instance.Tenant() != "" {
+		return append(all.Remedies(), "That takes the operator of its host.")
+	}
 	var subjects []string
 	for _, o := range all {
 		if quoted := `"` + o.Subject + `"`; !slices.Contains(subjects, quoted) {

@@ -65,3 +65,15 @@ func TestOnlyAKernelNameMayBeRenamedUnderARunningGuest(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyADoubtAboutTheHostOfATenantsGuestIsNotHeeded(t *testing.T) {
+	all := Obstacles{
+		{Prevents: CanStartAfterReboot, Subject: "vdb", Maybe: true}, {Prevents: CanStartAfterReboot, Subject: "vdc"},
+		{Prevents: CanStartAgain, Subject: "tpm", Maybe: true},
+	}
+	for address, want := range map[spec.Address]int{"instance.a": 3, "shop/instance.a": 2} {
+		if got := all.Heeded(&spec.Instance{Address: address}); len(got) != want {
+			t.Errorf("%s: %v", address, got)
+		}
+	}
+}

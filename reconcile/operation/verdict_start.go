@@ -55,7 +55,8 @@ func (r *Runner) checkMayShutDown(ctx context.Context) error {
 	}
 	want := st.Desired.Index.Instances[r.addressIn(st)]
 	if found := planner.ObstaclesToShutdown(&op, st.StartObstacles(r.inst, all), want); len(found) > 0 {
-		return fmt.Errorf("%w: %s is left running. %s", ErrInvalid, r.inst.Address, strings.Join(found.Explain(), " "))
+		return fmt.Errorf("%w: %s is left running. %s", ErrInvalid, r.inst.Address,
+			strings.Join(found.Explain(r.inst.Address), " "))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func RefuseOneWayJobs(given *input.Given, out *draft.Draft) {
 		} else if len(found) > 0 && j.Change != nil && j.Change.Interrupts {
 			m.Summary = fmt.Sprintf("%s isn't shut down for its %s, because it %s",
 				in.Address, j.Noun(), found[0].Lack())
-			m.Detail = found.Explain()
+			m.Detail = found.Explain(in.Address)
 		} else {
 			continue
 		}

@@ -292,16 +292,20 @@ func (r *roller) checkStoppable(g *guest) {
 func (r *roller) checkComebacks(hosts []int) {
 	for _, i := range hosts {
 		for _, g := range r.guests[i] {
-			found := r.given.State.RecordedStartObstacles(g.Have).Heeded(g.Want)
-			if !g.isActive() { // It loses only what the reboot takes from it.
-				found = slices.DeleteFunc(found, func(o state.Obstacle) bool {
-					return o.Prevents == state.CanStartAgain
-				})
+			found := slices.DeleteFunc(r.given.State.RecordedStartObstacles(g.Have), func(o state.Obstacle) bool {
+				// A guest that is off loses only what the reboot takes from it.
+				return o.IsIgnoredBy(g.Want) || !g.isActive() && o.Prevents == state.CanStartAgain
+			})
+			if len(found) == 0 || g.isActive() && r.unmovable[g] == "" {
+				continue
 			}
-			if len(found) > 0 && (r.unmovable[g] != "" || !g.isActive()) {
-				r.draft.Fail(plan.Message{Code: plan.CodeAdopted, Address: g.Address(), Source: g.Source(),
-					Summary: fmt.Sprintf("%s stays on %s, and %s", g.Address(), g.Host.Name(), found[0].Lack()),
-					Detail:  found.Explain(), Blocks: true})
+			m := plan.Message{Code: plan.CodeAdopted, Address: g.Address(), Source: g.Source(),
+				Summary: fmt.Sprintf("%s stays on %s, and %s", g.Address(), g.Host.Name(), found[0].Lack()),
+				Detail:  found.Explain(g.Address()), Blocks: len(found.Heeded(g.Want)) > 0}
+			if m.Blocks {
+				r.draft.Fail(m)
+			} else {
+				r.draft.Warn(m)
 			}
 		}
 	}

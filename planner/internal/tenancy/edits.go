@@ -89,6 +89,7 @@ func ShowTransfers(given *input.Given, out *draft.Draft) {
 	warnOfIdleTransfers(given, out)
 	for _, tr := range given.Desired.Proposal.Transfers {
 		checkInterfaces(given, out, tr)
+		warnOfStartObstacles(given, out, tr)
 		why := fmt.Sprintf("goes to the API clients of stack %s%s", tr.To.Tenant(), draft.At(tr.Source))
 		out.AddChange(&plan.Change{
 			Address: tr.From, Name: tr.From.Short(), Action: plan.ActUpdate,
@@ -96,6 +97,22 @@ func ShowTransfers(given *input.Given, out *draft.Draft) {
 			Reason:     state.Reason{Code: plan.ReasonSettings, Message: why},
 			Weakens:    []string{"the operators of stack " + tr.To.Tenant() + " can use, stop and delete it"},
 		})
+	}
+}
+
+// warnOfStartObstacles names a guest's obstacles while its block can still get ignore_obstacles.
+func warnOfStartObstacles(given *input.Given, out *draft.Draft, tr state.Transfer) {
+	in, ok := given.State.Instances.Get(string(tr.To))
+	if !ok {
+		return
+	}
+	want := given.Index.Instances[tr.To]
+	found := slices.DeleteFunc(given.State.RecordedStartObstacles(in),
+		func(o state.Obstacle) bool { return o.IsIgnoredBy(want) })
+	if len(found) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeAdopted, Address: tr.From, Source: tr.Source, Detail: found.Remedies(),
+			Summary: fmt.Sprintf("%s %s, and can't get ignore_obstacles once it is in stack %s",
+				tr.From, found[0].Lack(), tr.To.Tenant())})
 	}
 }
 
