@@ -116,6 +116,8 @@ type FoundDisk struct {
 	Ceph *CephLogin `json:"ceph,omitempty"`
 	// LookedUp is set if libvirt finds Path anew at each start, by a volume's name that isn't the device's.
 	LookedUp bool `json:"-"`
+	// SavedPath is the path that the guest's saved memory has for the disk, if that differs. It resumes on that one.
+	SavedPath string `json:"-"`
 	// Allocated holds the bytes that the file and then each of its backing files take, as far as they could be read.
 	Allocated []int64 `json:"-"`
 	// Preallocated is set for a qcow2 file whose holes a live copy reads and sends as if they were data.

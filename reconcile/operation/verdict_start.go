@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -69,7 +70,8 @@ func (r *Runner) checkSameDevices(ctx context.Context, host spec.Address) error 
 	}
 	h, d, err := r.readUnchecked(ctx, host)
 	isRecorded := slices.ContainsFunc(r.inst.Disks, func(d state.Disk) bool { return state.IsKernelName(d.Path) })
-	if err != nil || !isRecorded && !slices.ContainsFunc(d.Disks, state.IsKernelName) {
+	isSaved := d.Power == hypervisor.PowerSaved && slices.ContainsFunc(r.inst.Disks, state.Disk.IsBorrowedDevice)
+	if err != nil || !isRecorded && !isSaved && !slices.ContainsFunc(d.Disks, state.IsKernelName) {
 		return err
 	}
 	g, err := portability.Inspect(ctx, h, r.inst)

@@ -88,6 +88,44 @@ func TestNovasGuestsReturnOrAreNamed(t *testing.T) {
 	}
 }
 
+// TestLastingNameOfADeviceIsChecked slips in the remedy for /dev/sdb, and then saves the guest that still runs on it.
+func TestLastingNameOfADeviceIsChecked(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := &fleet{t: t, lab: labtest.Up(t, 1), dir: t.TempDir(), config: t.TempDir()}
+	sh := func(script string) { f.lab.Exec("kvm1", "sh", "-ec", script) }
+	replace := func(command, from, to string) {
+		sh("EDITOR='sed -i s," + from + "," + to + ",' script -qec 'virsh " + command + " db' /dev/null")
+	}
+	f.mapLUN("b")("kvm1")
+	sh("rm -f /dev/other; mv " + lunPath + " /dev/other")
+	f.mapLUN("a")("kvm1")
+	sh("rm -f /dev/sdb; mv " + lunPath + " /dev/sdb; ln -s /dev/sdb " + lunPath)
+	sh(`echo "<domain type='qemu'><name>db</name><memory unit='MiB'>32</memory><os><type machine='pc'>hvm</type></os>
+		<devices><disk type='block'><source dev='/dev/sdb'/><target dev='vda'/></disk></devices></domain>" |
+		virsh define /dev/stdin; virsh start db`)
+	f.run("init", "-no-doctor", "-from", f.lab.Hosts[0].URI).ok()
+	f.apply()
+
+	name := "/dev/sdb"
+	for _, slip := range []string{"/dev/missing", "/dev/other"} {
+		replace("edit", name, slip)
+		f.run("reboot", "-hard", "-auto-approve", "instance.db").exits(1).says(slip + " at its next start")
+		name = slip
+	}
+	replace("edit", name, lunPath)
+	f.apply()
+	f.checkNamed()
+
+	sh("virsh managedsave db")
+	f.run("apply", "-auto-approve").exits(1).says("/dev/sdb in its saved memory")
+	replace("managedsave-edit", "/dev/sdb", lunPath)
+	f.apply()
+	if state := f.lab.Virsh("kvm1", "domstate", "db"); !strings.Contains(state, "running") {
+		t.Errorf("it is %s", state)
+	}
+}
+
 // startAsNova starts guests without a system, each with one thing that Nova prepares, and returns their names.
 func (f *fleet) startAsNova(sh func(string) string) (names []string) {
 	const disk = "<disk type='%s'><driver type='raw'/>%s<target dev='vdb'/></disk>"

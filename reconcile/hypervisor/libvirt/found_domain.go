@@ -23,10 +23,17 @@ func (h *host) inspectDomain(ctx context.Context, dom golibvirt.Domain) (hypervi
 	if err := h.sampleDevices(ctx, found.Disks); err != nil {
 		return found, err
 	}
-	if err := h.checkStart(ctx, uuid.UUID(dom.UUID).String(), def.text, &found); err != nil {
+	id := uuid.UUID(dom.UUID).String()
+	if err := h.checkStart(ctx, id, def.text, &found); err != nil {
 		return found, err
 	}
-	if err = h.checkSnapshots(ctx, dom, &found); err != nil || live == nil {
+	if err := h.checkSnapshots(ctx, dom, &found); err != nil {
+		return found, err
+	}
+	if live == nil {
+		return found, h.noteSavedDevices(ctx, dom, found.Disks)
+	}
+	if err := h.checkNewDevices(ctx, id, &found, live.Disks); err != nil {
 		return found, err
 	}
 	checkLiveDisks(&found, live.Disks)

@@ -1,6 +1,8 @@
 package libvirt
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -33,6 +35,78 @@ func (h *host) checkStart(ctx context.Context, id, text string, found *hyperviso
 	}
 	return err
 }
+
+// checkNewDevices compares each block device that a running guest has open with the one that its definition names
+// instead. A slip in the lasting name would otherwise show only after the shutdown.
+func (h *host) checkNewDevices(
+	ctx context.Context, id string, found *hypervisor.Found, live []hypervisor.FoundDisk,
+) error {
+	for _, now := range live {
+		next := diskAt(found.Disks, now.Target)
+		if next == nil || next.Path == now.Path || !isLocalDevice(next) || !isLocalDevice(&now) {
+			continue
+		}
+		differs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (bool, error) {
+			return beginDifferently(rpc, now.Path, next.Path)
+		})
+		if err != nil && !reply.Is(err) {
+			return err
+		}
+		if err != nil || differs {
+			found.Obstacles = append(found.Obstacles, hypervisor.Obstacle{
+				Prevents: hypervisor.CanStartAgain, Maybe: true, Subject: now.Target,
+				Why: fmt.Sprintf("%s is %s now and %s at its next start, which is missing or doesn't begin with the "+
+					"same data", now.Target, now.Path, next.Path),
+				Cure: "correct the name with `virsh edit " + id + "`",
+			})
+		}
+	}
+	return nil
+}
+
+// beginDifferently tries several times, because the guest may write to its device between two looks.
+func beginDifferently(rpc *golibvirt.Libvirt, one, other string) (bool, error) {
+	for range 3 {
+		a, errOne := peekDevice(rpc, one)
+		b, errOther := peekDevice(rpc, other)
+		if err := cmp.Or(errOne, errOther); err != nil || bytes.Equal(a, b) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// noteSavedDevices fills in the hypervisor.FoundDisk.SavedPath of a domain that isn't active.
+func (h *host) noteSavedDevices(ctx context.Context, dom golibvirt.Domain, disks []hypervisor.FoundDisk) error {
+	if !slices.ContainsFunc(disks, func(d hypervisor.FoundDisk) bool { return isLocalDevice(&d) }) {
+		return nil
+	}
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		if isSaved, err := rpc.DomainHasManagedSaveImage(dom, 0); err != nil || isSaved == 0 {
+			return "", err
+		}
+		return rpc.DomainManagedSaveGetXMLDesc(dom, 0)
+	})
+	if err != nil || text == "" {
+		return err
+	}
+	saved, err := foundxml.Describe(text)
+	for _, was := range saved.Disks {
+		if d := diskAt(disks, was.Target); d != nil && d.Path != was.Path {
+			d.SavedPath = was.Path
+		}
+	}
+	return err
+}
+
+func diskAt(disks []hypervisor.FoundDisk, target string) *hypervisor.FoundDisk {
+	if i := slices.IndexFunc(disks, func(d hypervisor.FoundDisk) bool { return d.Target == target }); i >= 0 {
+		return &disks[i]
+	}
+	return nil
+}
+
+func isLocalDevice(d *hypervisor.FoundDisk) bool { return foundxml.IsDevice(d.Path) && !d.CDROM }
 
 // judgeStartNeed returns the zero Obstacle if the host meets a need, and nothing suggests that a reboot changes that.
 func (h *host) judgeStartNeed(

@@ -24,6 +24,11 @@ func (g *Guest) startObstacles() (all []hypervisor.Obstacle) {
 					"while the guest runs",
 					g.Domain.UUID, d.Path)})
 		}
+		if state.IsKernelName(d.SavedPath) && !d.CDROM && !d.LookedUp {
+			all = append(all, hypervisor.Obstacle{Prevents: hypervisor.CanStart, Subject: d.Target,
+				Why:  d.Target + " is " + d.SavedPath + " in its saved memory, a name that may pass to another device",
+				Cure: "put " + d.Path + " in its place with `virsh managedsave-edit " + g.Domain.UUID + "`"})
+		}
 	}
 	for _, n := range g.Found.NICs {
 		if n.Neutron {
