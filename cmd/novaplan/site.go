@@ -132,6 +132,9 @@ func (x *siteCommand) shutDown(ctx context.Context, at connect.Location, end tim
 		code = cli.ExitCode(cli.ExitForced)
 	}
 	err = x.print(site, summary)
+	for _, address := range site.MayNotStart {
+		x.c.Warnf("%s may not start again; `novaplan status` has the remedy", address)
+	}
 	switch {
 	case has(state.SiteServer):
 		x.c.Notef("Give the guests with servers time to go off. Nothing starts until they run again.")

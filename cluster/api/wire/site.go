@@ -18,6 +18,8 @@ type Site struct {
 	StayOff  bool          `json:"stay_off,omitempty"`
 	Guests   int           `json:"guests" doc:"those that ran before a shutdown, or run again after a start"`
 	Problems []SiteProblem `json:"problems,omitempty" doc:"a shutdown lists the gravest 500"`
+
+	MayNotStart []string `json:"may_not_start,omitempty" doc:"after a shutdown, the guests with start_obstacles"`
 }
 
 // SiteProblem is a guest or host that did not go down or come back in order.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -61,11 +62,26 @@ func (h *Handler) switchSite(
 	if s := h.Planner.State().Site; s != nil {
 		answer.Stage, answer.StayOff = string(s.Stage), s.StayOff
 	}
+	if verb == "shutdown" {
+		answer.MayNotStart = listOneWayGuests(h.Planner.State())
+	}
 	for _, p := range result.Problems {
 		answer.Problems = append(answer.Problems,
 			wire.SiteProblem{Address: string(p.Address), Outcome: p.Outcome, Detail: p.Detail})
 	}
 	return respond(answer)
+}
+
+// listOneWayGuests names the adopted guests that may not come back. It goes by the record, as the hosts may be off.
+func listOneWayGuests(st state.State) (all []string) {
+	for _, in := range st.Instances.All() {
+		isOpen := func(o state.Obstacle) bool { return !o.IsIgnoredBy(st.Desired.Index.Instances[in.Address]) }
+		if slices.ContainsFunc(st.RecordedStartObstacles(in), isOpen) {
+			all = append(all, string(in.Address))
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func (h *Handler) locateServers(ctx context.Context) planner.Servers {

@@ -124,6 +124,10 @@ func TestLastingNameOfADeviceIsChecked(t *testing.T) {
 	if state := f.lab.Virsh("kvm1", "domstate", "db"); !strings.Contains(state, "running") {
 		t.Errorf("it is %s", state)
 	}
+
+	replace("edit", lunPath, "/dev/sdb")
+	f.apply()
+	f.run("site", "shutdown", "-auto-approve", "-deadline", "10s").says("instance.db may not start again")
 }
 
 // startAsNova starts guests without a system, each with one thing that Nova prepares, and returns their names.
