@@ -2,6 +2,8 @@ package discover
 
 import (
 	"context"
+	"path"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
@@ -27,10 +29,19 @@ func (f *Fleet) judgeMoves(ctx context.Context, to []*portability.Destination, d
 			}
 			judged.IsShared = func(file string) bool {
 				folder := f.FolderOf(file)
-				return shared[file] || folder != nil && len(folder.SharedWith(g.Host)) > 0
+				return shared[file] || isInSharedPool(declared, file) ||
+					folder != nil && len(folder.SharedWith(g.Host)) > 0
 			}
 			g.Found.Obstacles, g.Unwelcome = judged.Obstacles(), f.findRefusal(ctx, judged, i, to)
 		}
+	})
+}
+
+// isInSharedPool reports whether a file is in the folder of a pool with shared = true. No migration copies such a file,
+// whether or not the other hosts have mounted the folder yet.
+func isInSharedPool(declared []spec.Pool, file string) bool {
+	return slices.ContainsFunc(declared, func(p spec.Pool) bool {
+		return p.Shared && p.Traits().Files && spec.CanonicalPath(p.Path) == path.Dir(file)
 	})
 }
 
