@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"path"
 	"time"
 )
 
@@ -173,4 +174,9 @@ type Obstacle struct {
 	// Subject is the part of the guest that it is about, such as "vdb" or "tpm". Obstacles to a start have one.
 	Subject string `json:"subject,omitempty"`
 	Maybe   bool   `json:"maybe,omitempty"` // the host can't tell whether the ability is lacking
+}
+
+// AdviseMounting is the cure for a host that lacks a file to which a guest writes, and which no migration copies.
+func AdviseMounting(file string) string {
+	return "mount the storage that holds " + path.Dir(file) + " there; a copy won't do, because the guest writes to it"
 }

@@ -35,6 +35,9 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 				ErrInvalid, r.inst.Address)
 		}
 	}
+	if err := r.ruleOutPostCopyForTPM(ctx); err != nil {
+		return err
+	}
 	copied := map[hypervisor.Pool][]state.Disk{}
 	for i, d := range r.inst.Disks {
 		if !d.Found || !r.journal().IsCopied(d) {
@@ -52,6 +55,20 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 		}
 	}
 	return r.commitStep(ctx, "room")
+}
+
+// ruleOutPostCopyForTPM keeps a guest whole at the source until the destination has taken its TPM. Whether the secret
+// there opens an encrypted state shows only at the switch, and after a switch to post-copy there is no way back.
+func (r *Runner) ruleOutPostCopyForTPM(ctx context.Context) error {
+	if r.op.Kind != state.Live || !r.allowsPostCopy() {
+		return nil
+	}
+	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if err != nil || d == nil || !d.ForeignTPM || d.Migrating {
+		return err
+	}
+	r.warn("it moves without post-copy, which would lose the guest if the destination can't open the state of its TPM")
+	return r.commitStep(ctx, stepNoPostCopy)
 }
 
 // checkRoomToMigrate fails if the destination lacks room for disks, or the source for the flatCopy of d.

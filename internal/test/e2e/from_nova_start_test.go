@@ -151,15 +151,21 @@ func (f *fleet) startAsNova(sh func(string) string) (names []string) {
 			"<model type='virtio'/></interface>"},
 	} {
 		names = append(names, guest[0])
-		sh(fmt.Sprintf(`truncate -s 4M images/%[2]s; echo "<domain type='qemu'><name>instance-0000000%[1]d</name>
-			<memory unit='MiB'>32</memory><os><type machine='pc'>hvm</type></os><features><acpi/></features>
-			<metadata><nova:instance xmlns:nova='http://openstack.org/xmlns/libvirt/nova/1.1'>
-			<nova:name>%[2]s</nova:name></nova:instance></metadata><devices><disk type='file'>
-			<source file='/var/lib/libvirt/images/%[2]s'/><target dev='vda'/></disk>%[3]s</devices></domain>" |
-			virsh define /dev/stdin; virsh start instance-0000000%[1]d`, i, guest[0], guest[1]))
+		f.startOneAsNova(i, guest[0], guest[1])
 	}
 	sh("virsh secret-undefine " + tpmSecret)
 	return names
+}
+
+// startOneAsNova starts a guest without a system on kvm1, with a local disk and one more device.
+func (f *fleet) startOneAsNova(number int, name, device string) {
+	f.shellOn("kvm1", fmt.Sprintf(`truncate -s 4M images/%[2]s
+		echo "<domain type='qemu'><name>instance-0000000%[1]d</name>
+		<memory unit='MiB'>32</memory><os><type machine='pc'>hvm</type></os><features><acpi/></features>
+		<metadata><nova:instance xmlns:nova='http://openstack.org/xmlns/libvirt/nova/1.1'>
+		<nova:name>%[2]s</nova:name></nova:instance></metadata><devices><disk type='file'>
+		<source file='/var/lib/libvirt/images/%[2]s'/><target dev='vda'/></disk>%[3]s</devices></domain>" |
+		virsh define /dev/stdin; virsh start instance-0000000%[1]d`, number, name, device))
 }
 
 // checkNamed fails unless exactly these guests need attention because they may not start again.

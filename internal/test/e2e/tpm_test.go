@@ -111,9 +111,15 @@ func (f *fleet) tpmFolder(host, id string) string {
 func (f *fleet) tpmIdentity(host, id string) []string {
 	f.t.Helper()
 	content, err := os.ReadFile(filepath.Join(f.tpmFolder(host, id), "tpm2", "tpm2-00.permall"))
+	f.must(err)
+	return f.endorsementKey(content)
+}
+
+func (f *fleet) endorsementKey(content []byte) []string {
+	f.t.Helper()
 	_, key, _ := bytes.Cut(content, []byte("\x30\x82\x01\x0a\x02\x82\x01\x01\x00")) // begins an RSA key of 2048 bits
 	if len(key) < 256 {
-		f.t.Fatalf("%s has no TPM with an endorsement key: %v", host, err)
+		f.t.Fatal("the state of the TPM has no endorsement key")
 	}
 	return []string{fmt.Sprintf("%x", key[:256])}
 }

@@ -41,6 +41,9 @@ func (h *host) checkArrival(ctx context.Context, a hypervisor.Arrival) ([]hyperv
 		if err != nil {
 			return nil, err
 		}
+		if n.Kind == foundxml.NeedSecret && n.Name == foundxml.TPMSecret(text) {
+			cure = adviseOnSecret(a.UUID, "that host", foundxml.StartNeed{Need: n, Usage: "vtpm"})
+		}
 		if why != "" {
 			prevent(&lacks, why, cure, hypervisor.CanMove)
 		}
@@ -50,7 +53,6 @@ func (h *host) checkArrival(ctx context.Context, a hypervisor.Arrival) ([]hyperv
 
 // findDisks looks for the files of the disks that a guest doesn't bring along.
 func (h *host) findDisks(ctx context.Context, guest *foundDefinition, brought []string, lacks *hypervisor.Found) error {
-	const cure = "put it on shared storage, or copy it there with `cp -p` or `rsync -t`"
 	for _, disk := range guest.Disks {
 		if slices.Contains(brought, disk.Target) || slices.Contains(brought, disk.Path) || disk.Block {
 			continue
@@ -64,20 +66,31 @@ func (h *host) findDisks(ctx context.Context, guest *foundDefinition, brought []
 		files, err := h.readChain(ctx, &disk, guest.chains[disk.Target])
 		for _, file := range files {
 			if _, err := h.readImage(ctx, file, "raw"); isFileMissing(err) && !foundxml.IsDevice(file) {
-				prevent(lacks, "lacks "+file+", the data file of "+disk.Target, cure, hypervisor.CanMove)
+				prevent(lacks, "lacks "+file+", the data file of "+disk.Target, adviseOnFile(&disk, file),
+					hypervisor.CanMove)
 			}
 		}
 		switch {
 		case errors.Is(err, errBrokenChain):
-			prevent(lacks, "lacks "+disk.Backing[len(disk.Backing)-1]+", on which "+disk.Target+" stands", cure,
+			file := disk.Backing[len(disk.Backing)-1]
+			prevent(lacks, "lacks "+file+", on which "+disk.Target+" stands", adviseOnFile(&disk, file),
 				hypervisor.CanMove)
 		case isFileMissing(err):
-			prevent(lacks, "lacks "+disk.Path+", which is "+disk.Target, cure, hypervisor.CanMove)
+			prevent(lacks, "lacks "+disk.Path+", which is "+disk.Target, adviseOnFile(&disk, disk.Path),
+				hypervisor.CanMove)
 		case err != nil && !isUnreadable(err):
 			return err
 		}
 	}
 	return nil
+}
+
+// adviseOnFile says how to give a destination one of the files of a disk that isn't copied.
+func adviseOnFile(disk *hypervisor.FoundDisk, file string) string {
+	if !disk.ReadOnly && (file == disk.Path || file == disk.DataFile) {
+		return hypervisor.AdviseMounting(file)
+	}
+	return "put it on shared storage, or copy it there with `cp -p` or `rsync -t`"
 }
 
 // findNeed returns how the host falls short of a need, or "" if it doesn't or can't tell.

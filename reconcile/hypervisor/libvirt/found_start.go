@@ -144,7 +144,7 @@ func (h *host) judgeStartNeed(
 func judgeSecret(rpc *golibvirt.Libvirt, domain string, n foundxml.StartNeed) (o hypervisor.Obstacle, _ error) {
 	secret, err := lookUpSecret(rpc, n.Name)
 	if reply.HasCode(err, golibvirt.ErrNoSecret) {
-		return hypervisor.Obstacle{Prevents: hypervisor.CanStartAgain, Cure: adviseOnSecret(domain, n),
+		return hypervisor.Obstacle{Prevents: hypervisor.CanStartAgain, Cure: adviseOnSecret(domain, "its host", n),
 			Why: fmt.Sprintf("its %s needs the secret %s, which its host lacks", n.Subject, n.Name)}, nil
 	} else if err != nil {
 		return o, err
@@ -161,9 +161,9 @@ func judgeSecret(rpc *golibvirt.Libvirt, domain string, n foundxml.StartNeed) (o
 
 // adviseOnSecret says how to define a secret that is missing. Nova gives a TPM's secret the UUID that it has in the key
 // manager.
-func adviseOnSecret(domain string, n foundxml.StartNeed) string {
+func adviseOnSecret(domain, host string, n foundxml.StartNeed) string {
 	if strings.Contains(n.Name, " ") {
-		return "define a secret with that usage on its host, with `virsh secret-define` and `virsh secret-set-value`"
+		return "define a secret with that usage on " + host + ", with `virsh secret-define` and `virsh secret-set-value`"
 	}
 	value, usage, plain := "its passphrase", "", " --plain"
 	switch n.Usage {
@@ -173,9 +173,10 @@ func adviseOnSecret(domain string, n foundxml.StartNeed) string {
 	case "ceph":
 		value, plain = "the Ceph user's key", ""
 	}
-	return fmt.Sprintf("put %s into the file key on its host, without a newline, and run there "+
-		"`test -s key && echo \"<secret private='yes'><uuid>%s</uuid>%s</secret>\" | "+
-		"virsh secret-define /dev/stdin && virsh secret-set-value %[2]s --file key%[4]s`", value, n.Name, usage, plain)
+	return fmt.Sprintf("put %[1]s into the file key on %[5]s, without a newline, and run there "+
+		"`test -s key && echo \"<secret private='yes'><uuid>%[2]s</uuid>%[3]s</secret>\" | "+
+		"virsh secret-define /dev/stdin && virsh secret-set-value %[2]s --file key%[4]s`",
+		value, n.Name, usage, plain, host)
 }
 
 // judgeMdev looks for a mediated device, and whether it comes back with its host.

@@ -123,9 +123,13 @@ func (c *conn) CheckArrival(ctx context.Context, a hypervisor.Arrival) ([]hyperv
 			for _, file := range append([]string{disk.Path}, found.Backing...) {
 				if _, v := c.world.findDisk(c.host, file); v == nil && !found.Block &&
 					!slices.Contains(a.Brought, targetOf(i)) && !slices.Contains(a.Brought, disk.Path) {
+					cure := "put it on shared storage, or copy it there"
+					if file == disk.Path && !found.ReadOnly && !found.CDROM {
+						cure = hypervisor.AdviseMounting(file)
+					}
 					lacks = append(lacks, hypervisor.Obstacle{
 						Prevents: hypervisor.CanMove, Why: "lacks " + file + ", which " + targetOf(i) + " needs",
-						Cure: "put it on shared storage, or copy it there",
+						Cure: cure,
 					})
 				}
 			}

@@ -32,6 +32,9 @@ func (g *Guest) checkLayers(ctx context.Context, to *Destination, all *refusals)
 					"if the two have the same checksum, give them the same time with `touch -d`")
 			}
 		}
+		if err := g.checkFloppy(ctx, to, d, all); err != nil {
+			return err
+		}
 		if !mayDiffer(d.DataFile) {
 			continue
 		}
@@ -42,6 +45,19 @@ func (g *Guest) checkLayers(ctx context.Context, to *Destination, all *refusals)
 		}
 	}
 	return nil
+}
+
+// checkFloppy refuses a copy of a writable floppy in a shared pool. The record doesn't tell it from an ISO file, so the
+// operation doesn't compare it as it does other disks.
+func (g *Guest) checkFloppy(ctx context.Context, to *Destination, d hypervisor.FoundDisk, all *refusals) error {
+	if !d.CDROM || d.ReadOnly || d.Block || !g.IsShared(d.Path) {
+		return nil
+	}
+	other, err := g.hasOtherDataFile(ctx, to.Host, d.Path)
+	if other {
+		all.add("has another file "+d.Path+", which is "+d.Target, hypervisor.AdviseMounting(d.Path))
+	}
+	return err
 }
 
 // statOn returns a file's metadata on each host, or nil if a host lacks the file.

@@ -132,8 +132,10 @@ func (o *obstacles) checkTPM(backend *xmlpatch.Element) {
 	case kind == "":
 	case kind != "emulator":
 		o.add("it uses a TPM of its host", "give it an emulated one", hypervisor.CanMove)
-	case backend.Has("encryption"):
-		o.add("its TPM is encrypted with a secret of its host", "", hypervisor.CanMove)
+	case backend.Has("encryption"): // Only a live migration proves that the destination's secret opens the state.
+		o.add("its TPM is encrypted, so its state travels only in a live migration",
+			"move it while it runs, to a host that has the secret "+backend.Child("encryption").Attr("secret"),
+			hypervisor.CanMoveCold)
 	case backend.Has("source"), backend.Attr("version") == "":
 		*o = append(*o, hypervisor.TPMStaysBehind())
 	}

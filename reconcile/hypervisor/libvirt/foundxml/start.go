@@ -58,8 +58,7 @@ func startNeedsOf(device *xmlpatch.Element, nova bool) []StartNeed {
 	case "disk":
 		return startNeedsOfDisk(device, nova)
 	case "tpm":
-		secret := device.Child("backend", "encryption").Attr("secret")
-		return []StartNeed{{Need: Need{NeedSecret, secret}, Subject: "tpm", Usage: "vtpm"}}
+		return []StartNeed{{Need: Need{NeedSecret, secretOfTPM(device)}, Subject: "tpm", Usage: "vtpm"}}
 	case "hostdev":
 		if kind == "mdev" {
 			return one(NeedMdev, source.Child("address").Attr("uuid"), "mdev")

@@ -42,10 +42,21 @@ func (t *ties) checkDevice(e *xmlpatch.Element) {
 		if cid := e.Child("cid"); cid.Attr("auto") != "yes" && cid.Attr("address") != "" {
 			t.claim("the vsock address " + cid.Attr("address"))
 		}
-	case "tpm": // See checkTPM.
+	case "tpm": // See also checkTPM.
+		t.need(NeedSecret, secretOfTPM(e))
 	default:
 		t.checkListed(e, portableDevices)
 	}
+}
+
+// TPMSecret returns the UUID of the secret that encrypts the TPM in a domain's XML, or "".
+func TPMSecret(text string) string {
+	root, _ := parse(text)
+	return secretOfTPM(root.Child("devices", "tpm"))
+}
+
+func secretOfTPM(tpm *xmlpatch.Element) string {
+	return tpm.Child("backend", "encryption").Attr("secret")
 }
 
 // checkDiskServer looks at how a disk reaches its server, if it has one.

@@ -99,3 +99,14 @@ func TestFiles(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+func TestEncryptedTPMNeedsItsSecretAndARunningGuest(t *testing.T) {
+	text := domain(device("<tpm><backend type='emulator' version='2.0'><encryption secret='s'/></backend></tpm>"))
+	needs, err := foundxml.Needs(text)
+	if want := []foundxml.Need{{Kind: foundxml.NeedSecret, Name: "s"}}; err != nil || !slices.Equal(needs, want) {
+		t.Errorf("it needs %v: %v", needs, err)
+	}
+	if found := describe(t, text); prevented(found) != "move while off" || found.TPM != "" {
+		t.Errorf("its TPM %q has the obstacles %v", found.TPM, found.Obstacles)
+	}
+}
