@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -91,24 +92,34 @@ func checkBackupFits(b wire.Backup, disks string, at restoreTarget) error {
 		return checkVolumeFits(b, disks, at)
 	case want == nil:
 		return errors.New("the folder doesn't have it")
-	case want.Lifecycle.PreventDestroy:
-		return errors.New("it has prevent_destroy: write that once it has its data")
-	case want.Locked != "":
-		return errors.New("it is locked: write that once it has its data")
-	case want.Adopt != nil: // Only its host knows its disks.
-		return nil
 	}
-	source := state.Backup{UUID: b.UUID}
-	for _, d := range b.Disks {
-		source.Disks = append(source.Disks, state.BackupDisk{Name: d.Name, Serial: d.Serial, Bytes: d.Bytes})
+	var obstacles []string
+	add := func(what string, at spec.Source) {
+		obstacles = append(obstacles, fmt.Sprintf("%s (%s:%d)", what, at.File, at.Line))
 	}
-	replaced, err := source.Replacements(&state.Instance{Disks: plannedDisks(at.Spec, want)}, disks)
-	for _, r := range replaced {
-		if slices.ContainsFunc(at.Spec.Volumes, func(v spec.Volume) bool {
-			return v.Address == r.To.Volume.Address && v.Lifecycle.PreventDestroy
-		}) {
-			return fmt.Errorf("%s has prevent_destroy", r.To.Name)
+	if want.Lifecycle.PreventDestroy {
+		add("it has prevent_destroy", want.Source)
+	}
+	if want.Locked != "" {
+		add("it is locked", want.Source)
+	}
+	var replaced []state.Replacement
+	var err error
+	if want.Adopt == nil { // Otherwise only its host knows its disks.
+		source := state.Backup{UUID: b.UUID}
+		for _, d := range b.Disks {
+			source.Disks = append(source.Disks, state.BackupDisk{Name: d.Name, Serial: d.Serial, Bytes: d.Bytes})
 		}
+		replaced, err = source.Replacements(&state.Instance{Disks: plannedDisks(at.Spec, want)}, disks)
+	}
+	for _, v := range at.Spec.Volumes {
+		isReplaced := func(r state.Replacement) bool { return r.To.Volume.Address == v.Address }
+		if v.Lifecycle.PreventDestroy && slices.ContainsFunc(replaced, isReplaced) {
+			add(string(v.Address.Local())+" has prevent_destroy", v.Source)
+		}
+	}
+	if len(obstacles) > 0 {
+		return errors.New(strings.Join(obstacles, ", ") + ": write that once it has its data")
 	}
 	return err
 }

@@ -44,9 +44,11 @@ func RefuseRebuild(out *draft.Draft, inst *fleet.Instance) bool {
 }
 
 // RefuseRestore refuses a restore on the guest's own host that the guest or its block rules out, whatever the source.
+// It names a lock and prevent_destroy together, because each takes an apply to lift.
 func RefuseRestore(out *draft.Draft, inst *fleet.Instance) bool {
-	return RefuseLocked(out, inst, inst.Want.Locked, "restore") || RefuseUnconfirmed(out, inst, "be restored") ||
-		refuseHeldMemory(out, inst, "be restored") || RefuseReplacingDisks(out, inst)
+	refused := RefuseLocked(out, inst, inst.Want.Locked, "restore") || RefuseUnconfirmed(out, inst, "be restored") ||
+		refuseHeldMemory(out, inst, "be restored")
+	return RefuseReplacingDisks(out, inst) || refused
 }
 
 // RefuseReplacingDisks refuses a restore, on any host, if the guest's disks can't or mustn't be replaced.

@@ -32,7 +32,11 @@ type restorer struct {
 // RestoreOnRequest plans to replace disks of an instance by those of a backup or a snapshot.
 func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	r := &restorer{given: given, out: out, inst: inst, ask: ask}
-	if guard.RefuseRestore(out, inst) || !r.decide(inst.Have) {
+	if guard.RefuseRestore(out, inst) {
+		r.addProtectedVolumes(inst.Have)
+		return
+	}
+	if !r.decide(inst.Have) {
 		return
 	}
 	j := out.Act(inst, state.Rebuild, plan.ActRestoreBackup, draft.AskReason(ask))
@@ -51,8 +55,12 @@ func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask
 
 func (r *restorer) restoreLost() bool {
 	inst, have := r.inst, r.inst.Have.OnItsOwn()
-	if guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore") || guard.RefuseReplacingDisks(r.out, inst) ||
-		!r.decide(have) {
+	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
+	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
+		r.addProtectedVolumes(have)
+		return false
+	}
+	if !r.decide(have) {
 		return false
 	}
 	r.job.Into = map[string]int{}
@@ -120,8 +128,23 @@ func (r *restorer) refuse(code, why string, detail ...string) bool {
 }
 
 func (r *restorer) refuseProtected(v *spec.Volume) bool {
-	return r.refuse(plan.CodePreventDestroy, fmt.Sprintf("%s has prevent_destroy", v.Address),
-		"Apply lifecycle.prevent_destroy = false for the volume, or restore the other disks with -disk.")
+	r.out.Fail(plan.Message{Code: plan.CodePreventDestroy, Address: r.inst.Address(), Source: v.Source, Blocks: true,
+		Summary: fmt.Sprintf("%s can't be restored: %s has prevent_destroy", r.inst.Address(), v.Address),
+		Detail: []string{
+			"Apply lifecycle.prevent_destroy = false for the volume, or restore the other disks with -disk.",
+		}})
+	return false
+}
+
+// addProtectedVolumes adds to the refusal of an instance those that its volumes would cause next.
+func (r *restorer) addProtectedVolumes(have *state.Instance) {
+	trial := &restorer{given: r.given, out: draft.New(r.given), inst: r.inst, ask: r.ask}
+	trial.decide(have)
+	for _, m := range trial.out.Errors {
+		if m.Code == plan.CodePreventDestroy {
+			r.out.Fail(m)
+		}
+	}
 }
 
 // decide finds the source and pairs its disks with those of have, or adds an error and returns false.
@@ -142,12 +165,13 @@ func (r *restorer) decide(have *state.Instance) bool {
 	if err != nil {
 		return r.refuse(plan.CodeTransition, err.Error())
 	}
+	allowed := true
 	for _, one := range r.replaced {
 		if v := r.given.Index.Volumes[one.To.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
-			return r.refuseProtected(v)
+			allowed = r.refuseProtected(v)
 		}
 	}
-	return true
+	return allowed
 }
 
 // checkUnambiguous refuses requests of which only a part could take effect, or that would give several instances the
