@@ -108,9 +108,11 @@ func FindUploads(
 	return u, nil
 }
 
-// Warnings tells the reader of a plan which files an apply will upload.
+// Warnings tells the reader of a plan which files an apply will upload. The sources of volumes share one message.
 func (u Uploads) Warnings() (all []wire.Message) {
 	told := map[string]bool{} // by digest
+	var sources []*localFile
+	var first int // the index of their message
 	for i := range u.files {
 		f := &u.files[i]
 		m := wire.Message{
@@ -126,12 +128,33 @@ func (u Uploads) Warnings() (all []wire.Message) {
 			told[f.image.Content()] = true
 			m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
 				f.title(), f.shownPath(), phrase.Bytes(f.size))
+			if f.image.IsOfVolume() {
+				sources = append(sources, f)
+				if len(sources) > 1 {
+					continue
+				}
+				first = len(all)
+			}
 		default:
 			continue
 		}
 		all = append(all, m)
 	}
+	if len(sources) > 1 {
+		all[first].Summary, all[first].Detail = describeSources(sources)
+	}
 	return all
+}
+
+// describeSources announces the upload of several volumes' sources.
+func describeSources(files []*localFile) (summary string, detail []string) {
+	var total int64
+	for _, f := range files {
+		total += f.size
+		detail = append(detail, fmt.Sprintf("%s: %s, %s", f.image.Address, f.shownPath(), phrase.Bytes(f.size)))
+	}
+	return fmt.Sprintf("apply will first upload the sources of %d volumes to the servers (%s)",
+		len(files), phrase.Bytes(total)), detail
 }
 
 // isOnlyOnServers reports whether the servers have an image's file, and this machine doesn't.

@@ -32,6 +32,19 @@ func TestAnUploadFromOutsideTheFolderShowsItsPath(t *testing.T) {
 	}
 }
 
+func TestTheSourcesOfVolumesShareAWarning(t *testing.T) {
+	var u Uploads
+	for _, a := range []spec.Address{"image.os", "volume.system", "image.iso", "volume.data"} {
+		image := spec.Image{Address: a, Location: "/" + a.Label(), Digest: "sha256:" + a.Label()}
+		u.files = append(u.files, localFile{image: image, size: 1 << 20})
+	}
+	got := u.Warnings()
+	if len(got) != 3 || !strings.Contains(got[1].Summary, "the sources of 2 volumes to the servers (2 MiB)") ||
+		strings.Join(got[1].Detail, "; ") != "volume.system: /system, 1 MiB; volume.data: /data, 1 MiB" {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestAnImageThatNobodyHasNamesItsGuest(t *testing.T) {
 	s := &spec.Spec{Instances: []spec.Instance{
 		{Address: "instance.a", Image: "image.a"}, {Address: "instance.b", Image: "image.b"},
