@@ -38,6 +38,9 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 			t.Errorf("%s is in %s, want %s", address, in.Pool.Dir(), want)
 		}
 	}
+	if c := CapacityOf(w.st, w.obs, ""); c.Pool != ssd.Path {
+		t.Errorf("the room is counted in %s, which gets no new instance", c.Pool)
+	}
 	// Naming the pool moves the disks, if it has room.
 	named := edit(one, func(s *spec.Spec) {
 		s.Instances[0].Pool, s.Volumes = ssd.Address, []spec.Volume{

@@ -73,7 +73,8 @@ func Count(
 	return c
 }
 
-// choosePool returns the named pool, or else the one that most instances are in, or else the first.
+// choosePool returns the named pool, or else the declared one that most instances are in, or else the first. Adopted
+// guests may be in folders that get no new disks.
 func choosePool(given *input.Given, address spec.Address) state.Pool {
 	if address != "" || len(given.Spec.Pools) == 0 {
 		return given.PoolOf(&spec.Instance{Pool: address})
@@ -81,7 +82,7 @@ func choosePool(given *input.Given, address spec.Address) state.Pool {
 	best, counts := given.PoolOf(&spec.Instance{Pool: given.Spec.Pools[0].Address}), map[state.Pool]int{}
 	for _, in := range given.State.Instances.All() {
 		counts[in.Pool]++
-		if counts[in.Pool] > counts[best] {
+		if counts[in.Pool] > counts[best] && given.PoolAddress(in.Pool) != "" {
 			best = in.Pool
 		}
 	}

@@ -215,7 +215,7 @@ func localDisk(h *wire.Host) wire.Use {
 		return h.Disk
 	}
 	u := wire.Use{Ratio: h.Disk.Ratio}
-	for _, p := range h.Pools {
+	for _, p := range h.DistinctPools() {
 		if !p.Shared {
 			u.Used, u.Total, u.Limit = u.Used+p.Promised+p.Other, u.Total+p.Size, u.Limit+p.Limit+p.Other
 		}

@@ -56,9 +56,14 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
 	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
 	out.Disk.Reserved = int64(h.ReservedDisk)
-	for _, p := range out.Pools {
+	distinct, size := out.DistinctPools(), int64(0)
+	for _, p := range distinct {
 		out.Disk.Foreign += p.Other
 		out.Disk.Limit += p.Limit
+		size += p.Size
+	}
+	if len(distinct) < len(out.Pools) {
+		out.Disk.Total = min(out.Disk.Total, size)
 	}
 	out.Disk.Limit += out.Disk.Foreign
 	if len(out.Pools) == 0 { // the host was never observed

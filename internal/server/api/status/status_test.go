@@ -144,3 +144,25 @@ func TestGuestAddresses(t *testing.T) {
 		})
 	}
 }
+
+// Each of Nova's guests has a folder, which is no further disk unless it is on another file system.
+func TestFoldersOfOneFileSystemCountOnce(t *testing.T) {
+	desired := &spec.Spec{
+		Hosts: []spec.Host{{Address: "host.kvm1", Name: "kvm1"}},
+		Pools: []spec.Pool{{Name: "images", Path: "/images"}, {Name: "twin", Path: "/twin"}},
+	}
+	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.kvm1": {
+		Reachable: true, Inventory: state.Inventory{Pools: []state.PoolInventory{
+			{Path: "/a/nova/1", CapacityMiB: 1000, AvailableMiB: 900, WrittenMiB: 30, OtherMiB: 70},
+			{Path: "/a/nova/2", CapacityMiB: 1000, AvailableMiB: 899, WrittenMiB: 20, OtherMiB: 81},
+			{Path: "/b/nova/3", CapacityMiB: 1000, AvailableMiB: 500, WrittenMiB: 200, OtherMiB: 300},
+			{Path: "/b/nova/4", CapacityMiB: 1000, AvailableMiB: 500, WrittenMiB: 300, OtherMiB: 200},
+			{Path: "/images", CapacityMiB: 1000, AvailableMiB: 900, OtherMiB: 100},
+			{Path: "/twin", CapacityMiB: 1000, AvailableMiB: 900, OtherMiB: 100},
+		}},
+	}}}
+	h := Build(state.State{}, desired, seen, Options{}).Hosts[0]
+	if h.Disk.Total != 3000 || h.Disk.Foreign != 150 || len(h.Pools) != 6 {
+		t.Errorf("%+v in %d pools", h.Disk, len(h.Pools))
+	}
+}
