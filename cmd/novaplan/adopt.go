@@ -52,7 +52,7 @@ func newAdopt(c *cli.Context) *cobra.Command {
 			if all == (len(args) > 0) {
 				return cli.UsageError(cmd, "adopt wants the names of hosts or domains, or else -all")
 			}
-			return onboard.Adopt(cmd.Context(), c, &source, args, o)
+			return onboard.HintAtMachines(onboard.Adopt(cmd.Context(), c, &source, args, o), args)
 		},
 	}
 	addLoaderFlags(cmd, &source.Loader)

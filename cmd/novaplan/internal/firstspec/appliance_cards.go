@@ -15,15 +15,21 @@ import (
 	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
-// mapNetworks returns the blocks that the user has chosen, by the names that the machines know.
-func (w *writer) mapNetworks(appliances Appliances) (map[string]spec.Network, error) {
-	var known, blocks []string
-	for _, a := range appliances.Machines {
+// networkNames returns the networks that the machines' cards are on, sorted and each once.
+func (all Appliances) networkNames() (names []string) {
+	for _, a := range all.Machines {
 		for _, c := range a.Cards {
-			known = append(known, c.Network)
+			names = append(names, c.Network)
 		}
 	}
-	known = slices.Compact(slices.Sorted(slices.Values(known)))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// mapNetworks returns the blocks that the user has chosen, by the names that the machines know.
+func (w *writer) mapNetworks(appliances Appliances) (map[string]spec.Network, error) {
+	known := appliances.networkNames()
+	var blocks []string
 	for _, n := range w.spec.Networks {
 		blocks = append(blocks, string(n.Address))
 	}
@@ -83,9 +89,8 @@ func (im *importer) networkOf(c foreign.Card, chosen map[string]spec.Network) sp
 	if n, found := im.findNetwork(c.Network); found {
 		return n
 	}
-	// A machine with several networks may be a router or a firewall, whose sides must not be joined.
-	isElsewhere := func(other foreign.Card) bool { return other.Network != c.Network }
-	if len(im.spec.Networks) == 1 && !slices.ContainsFunc(im.Cards, isElsewhere) {
+	// Networks that were apart, such as a LAN and a DMZ, must not be joined.
+	if len(im.spec.Networks) == 1 && !im.hasSeveralNetworks {
 		im.notef("Its network %.80q becomes %s, because the folder has no other.",
 			c.Network, im.spec.Networks[0].Address)
 		return im.spec.Networks[0]

@@ -59,6 +59,7 @@ func (w *writer) writeAppliances(appliances Appliances) error {
 	if err != nil {
 		return err
 	}
+	w.hasSeveralNetworks = len(appliances.networkNames()) > 1
 	for _, a := range appliances.Machines {
 		if why := w.findTwin(a); why != "" {
 			w.LeftAlone = append(w.LeftAlone, a.File+": "+why)
@@ -154,6 +155,7 @@ func (w *writer) writeAppliance(a Appliance, networks map[string]spec.Network) {
 	w.instances.linef("%s\n%s%s\n}\n\n%s", header(address), im.body.String(), keepForever, volumes)
 }
 
+// keepForever goes on the instance alone. An attached volume isn't deleted, and a restore has to lift each such line.
 const keepForever = "lifecycle { prevent_destroy = true }"
 
 func (im *importer) writeSize() spec.Flavor {
@@ -245,7 +247,7 @@ func (im *importer) writeVolumes(pool string) string {
 			t.linef("disk = %d", from.Disk)
 		}
 		capacity, _ := size((d.Capacity + 1<<20 - 1) >> 20)
-		t.linef("size = %s\n%s%s\n}\n", capacity, pool, keepForever)
+		t.linef("size = %s\n%s}\n", capacity, pool)
 		switch {
 		case n == 0:
 			im.body.linef("attach {\nvolume = %s\nboot = true\n}", address)

@@ -64,3 +64,21 @@ func TestAppliancesInANewFolder(t *testing.T) {
 		t.Errorf("%d instances have the shared UUID, and %d a config drive", uuids, drives)
 	}
 }
+
+// Two machines with one card each don't meet on the folder's only network, unless they met before.
+func TestNetworksOfSeveralAppliancesStayApart(t *testing.T) {
+	for second, drafts := range map[string]int{"Office": 0, "DMZ": 2} {
+		folder := firstspec.Folder{File: "adopted.np.hcl", Spec: &spec.Spec{
+			Hosts:    []spec.Host{{Address: "host.kvm1", URI: "qemu:///system"}},
+			Networks: []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0"}},
+		}}
+		draft, err := firstspec.AddAppliances(folder, firstspec.Appliances{Machines: []firstspec.Appliance{
+			appliance(t, "a", "ethernet0.networkName=Office"), appliance(t, "b", "ethernet0.networkName="+second),
+		}})
+		must(t, err)
+		if onLAN := strings.Count(string(draft.Files[0].Text), "= network.lan"); len(draft.Unfinished) != drafts ||
+			onLAN != 2-drafts {
+			t.Errorf("%s: %d cards are on the LAN, and %v are drafted", second, onLAN, draft.Unfinished)
+		}
+	}
+}

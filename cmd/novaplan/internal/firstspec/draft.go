@@ -51,6 +51,8 @@ type Choices struct {
 // writer is one run of New or Add.
 type writer struct {
 	Draft
+	hasSeveralNetworks bool // the cards of the appliances are not all on one network
+
 	fleet *discover.Fleet
 	// spec is the folder's, with the blocks that were written so far. Its hosts are parallel to fleet.Hosts.
 	spec   spec.Spec

@@ -23,6 +23,25 @@ import (
 // IsAppliance reports whether an argument names the file of an exported machine.
 func IsAppliance(name string) bool { return disk.IsMachineFile(name) }
 
+// HintAtMachines adds to an error the exported machines in the folders that the arguments name. A host or a domain may
+// be called like such a folder, so that is no mistake in itself.
+func HintAtMachines(err error, args []string) error {
+	if err == nil {
+		return nil
+	}
+	for _, dir := range args {
+		entries, _ := os.ReadDir(dir) // Most arguments are no folders.
+		for _, e := range entries {
+			if !e.IsDir() && IsAppliance(e.Name()) {
+				hint := dir + " is a folder; for the machine in it, run " +
+					advise.Command("adopt %s", filepath.Join(dir, e.Name()))
+				err = fmt.Errorf("%w\n  %s", err, render.Printable(hint))
+			}
+		}
+	}
+	return err
+}
+
 // AdoptAppliances writes the blocks of exported machines into the current folder. It connects to no host.
 func AdoptAppliances(
 	ctx context.Context, c *cli.Context, source *planning.Source, files []string, o AdoptOptions,
