@@ -29,8 +29,8 @@ func (c *checker) checkVolumeFile(v *spec.Volume) {
 		case v.Format != "":
 			name = "format"
 		}
-		c.fail(name, "Conflicting sources", name+" is for a volume that is filled from a file, and this one is filled "+
-			"from "+string(cmp.Or(v.Image, v.CopyOf()).Local())+". Leave one of them out.")
+		c.fail(name, "Conflicting sources", "%s is for a volume that is filled from a file, and this one is filled "+
+			"from %s. Leave one of them out.", name, cmp.Or(v.Image, v.CopyOf()).Local())
 		return
 	}
 	if !v.HasFile() {
@@ -47,7 +47,7 @@ func (c *checker) checkVolumeFile(v *spec.Volume) {
 			"source of an image, and give the instance a cdrom block.")
 	case !file.IsAppliance() && v.Disk != "" && v.Disk != "1":
 		c.fail("disk", "Invalid value for disk",
-			file.FileName()+" is one disk; only an OVA or OVF has several. Leave disk out.")
+			"%s is one disk; only an OVA or OVF has several. Leave disk out.", file.FileName())
 	case spec.WithoutLogins(v.Checksum) != v.Checksum:
 		c.fail("checksum", "Invalid value for checksum",
 			"The checksum list of a volume can't have a login. Write the checksum itself.")
