@@ -96,7 +96,8 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
 			// A late deletion may hit a config drive, or a copy that an operation failed to delete. Neither has writes.
-			if d.Role != string(hypervisor.DiskConfig) && !s.wasDeletionSent(d.Path, trash.At) {
+			// Nor has a temporary copy, which a later run of its operation may get to delete after all.
+			if d.Role != string(hypervisor.DiskConfig) && d.Role != "scratch" && !s.wasDeletionSent(d.Path, trash.At) {
 				s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = newTrashedFile(trash)
 			}
 		}
