@@ -37,7 +37,7 @@ instance "keyless" {
 }
 `
 
-// TestImportedImages boots a guest from an OVA, and moves it to a host whose copy of the image is another conversion.
+// TestImportedImages boots a guest from an OVA, and moves it to another host after the converted file is gone.
 // It also checks what plan and apply say about logging in.
 func TestImportedImages(t *testing.T) {
 	tier.Of(t, tier.All)
@@ -54,7 +54,7 @@ func TestImportedImages(t *testing.T) {
 		t.Errorf("a warning about a machine with accounts of its own:\n%s", planned.stdout)
 	}
 	applied := f.run("apply", "saved").ok()
-	want := "ssh ada@" + f.instance("instance.imported").Addresses[0] + "  # instance.imported\n"
+	want := "novaplan ssh imported\n"
 	if !strings.HasSuffix(applied.stdout, want) {
 		t.Errorf("apply doesn't end with %q:\n%s", want, applied.stdout)
 	}
@@ -75,7 +75,7 @@ func TestImportedImages(t *testing.T) {
 	f.apply()
 	f.ranOn(before)
 	f.shell(`name=np-image-$(sha256sum appliance.ova | cut -c-64).qcow2
-		qemu-img compare -U -s -f qcow2 -F qcow2 "$0/$name" "$1/$name"`,
+		qemu-img compare -U -s -f qcow2 -F qcow2 "$0/$name" "$1"/np-image-*.qcow2`,
 		f.lab.Host("kvm1").Local.Outside, f.lab.Host("kvm2").Local.Outside)
 }
 
