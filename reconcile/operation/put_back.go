@@ -52,8 +52,12 @@ func (r *Runner) putImagesBackForStart(ctx context.Context, host spec.Address) e
 	case r.op.Action == state.Create && r.op.Kind != state.Undelete, r.env.Record.State().Level < state.LevelDrift:
 		return nil
 	case r.journal().UndoCause() != nil || r.op.Phase == state.Revoking:
-		// The guest ran on it, and an undo waits for no pool.
-		return nil
+		// The guest ran on it, and an undo waits for no pool, unless the image may have been replaced since.
+		if host != inst.Host || !slices.ContainsFunc(inst.Disks, func(d state.Disk) bool {
+			return !d.Found && d.MayStandOnImage() && r.mayBeHalfPutBack(disk.At(host, inst.PoolOf(d), d.Path))
+		}) {
+			return nil
+		}
 	case host != inst.Host:
 		inst = new(r.migratedInstance())
 	}
