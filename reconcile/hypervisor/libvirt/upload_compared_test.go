@@ -66,7 +66,7 @@ func (v *fakeVolume) take(c *fakeClient, piece packet) {
 		v.at += uint64(copy(v.content[v.at:], piece.payload))
 		return
 	}
-	c.reply(piece, nil)
+	c.send(procUpload, typeStream, piece.serial, statusOK, nil) // A reply would open another stream.
 }
 
 func (v *fakeVolume) send(c *fakeClient, call packet) {
