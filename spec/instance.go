@@ -109,8 +109,9 @@ type Instance struct {
 	OnPoweroff      WhenOff       `json:"on_poweroff,omitempty"`  // "": the cluster's drift settings apply
 	OnCrash         WhenOff       `json:"on_crash,omitempty"`
 	OnIOError       WhenStalled   `json:"on_io_error,omitempty"`
-	Backup          *Backup       `json:"backup,omitempty"` // nil: no backups
-	Resize          *Resize       `json:"resize,omitempty"` // nil: resizes need no confirmation
+	Backup          *Backup       `json:"backup,omitempty"`  // nil: no backups
+	Replica         *Replica      `json:"replica,omitempty"` // nil: no replica
+	Resize          *Resize       `json:"resize,omitempty"`  // nil: resizes need no confirmation
 	Update          *Update       `json:"update,omitempty"`
 	Ready           *Ready        `json:"ready,omitempty"` // nil: a guest that runs counts as ready
 	Lifecycle       Lifecycle     `json:"lifecycle,omitzero"`

@@ -53,6 +53,9 @@ const (
 	// host. Its images on any other host then go to the trash.
 	Replicate Action = "replicate"
 
+	// PlaceReplica puts the Replica of an instance on To, or gives it up if To is empty. It changes only the record.
+	PlaceReplica Action = "place-replica"
+
 	// PutBack makes the files again that an instance has lost, and that hold none of its data: its host's copy of its
 	// image, its config drive and its swap.
 	PutBack Action = "put-back"
@@ -132,6 +135,7 @@ var actionTable = []actionTraits{
 	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
 	{RestoreVolume, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
 	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
+	{PlaceReplica, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	{PutBack, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	{CheckReady, LevelRealSize, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	// levelOfFeatures raises the level of this one.

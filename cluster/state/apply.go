@@ -95,6 +95,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.refresh(c.Refresh)
 	case c.NoteFirmware != nil:
 		return t.noteFirmware(c.NoteFirmware)
+	case c.NoteReplicas != nil:
+		return t.noteReplicas(c.NoteReplicas)
 	case c.NotePCI != nil:
 		return t.notePCI(c.NotePCI)
 	case c.NoteCommit != nil:

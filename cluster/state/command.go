@@ -92,6 +92,7 @@ type Command struct {
 	// Since LevelDrift:
 	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"`
 	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
+	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -247,6 +247,8 @@ func (t *transition) recordSuccess(op *Operation) {
 		for _, v := range t.volumesOf(op.Instance) { // the volumes stay with the forgotten guest
 			t.dropVolume(v.Address)
 		}
+	case PlaceReplica:
+		t.recordPlacedReplica(op)
 	case ClaimHost:
 		t.recordClaim(op.To)
 	case Unclaim:

@@ -138,6 +138,9 @@ type Operation struct {
 	Reverts     bool `json:"reverts,omitempty"`
 	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
 	FromReplica bool `json:"from_replica,omitempty"`
+	// OntoReplica is set on a migration to the host of the instance's Replica, whose files become its disks. A live or
+	// cold one sends the difference first, and a RestoreElsewhere takes them as they are. It needs LevelDrift.
+	OntoReplica bool `json:"onto_replica,omitempty"`
 	// Firmware names the FirmwareAside copy that a reboot gives its guest. It needs LevelRealSize.
 	Firmware string `json:"firmware,omitempty"`
 	// Recovery may be set for a Rebuild or a RestoreDomain. It needs LevelRealSize.

@@ -155,6 +155,7 @@ func tables() []table {
 		tableOf("join_token", func(st *State) *Map[*JoinToken] { return &st.JoinTokens }),
 		tableOf("host_keys", func(st *State) *Map[string] { return &st.HostKeys }),
 		tableOf("config_block", func(st *State) *Map[*ConfigBlock] { return &st.ConfigBlocks }),
+		tableOf("replica", func(st *State) *Map[*Replica] { return &st.Replicas }),
 	}
 }
 

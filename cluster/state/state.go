@@ -64,6 +64,8 @@ type State struct {
 	ConfigBlocks Map[*ConfigBlock]
 	// PoolManagers is keyed by the path of a pool.
 	PoolManagers Map[*PoolManager]
+	// Replicas is keyed by the UUID of the instance. It needs LevelDrift.
+	Replicas Map[*Replica]
 	// Firmware is keyed by Firmware.Key.
 	Firmware Map[*Firmware]
 	// RevokedCertificates is keyed by serial number.

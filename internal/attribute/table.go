@@ -26,6 +26,7 @@ var table = []row{
 	{"different_host", 1, Planned, keepByName, list(func(b *block) *[]spec.Address { return &b.DifferentHost })},
 	{"depends_on", 1, Planned, keepWithAll, list(func(b *block) *[]spec.Address { return &b.DependsOn })},
 	{"resize", 4, Planned, keepWithAll, nested(func(b *block) **spec.Resize { return &b.Resize })},
+	{"replica", 13, Planned, keepWithAll, nested(func(b *block) **spec.Replica { return &b.Replica })},
 	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
 		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
 	// These two need no level of their own, because the blocks that they refer to have one.

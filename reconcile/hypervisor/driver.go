@@ -49,6 +49,7 @@ type Host interface {
 	StoredFiles
 	Migration
 	DiskMoves
+	Layers
 	Console
 	Claims
 	Guests

@@ -90,6 +90,7 @@ func Steps() []Sequence {
 		{Action: state.Rewire, Steps: rewireSteps()},
 		{Action: state.RestoreDomain, Steps: restoreSteps()},
 		{Action: state.PutBack, Steps: putBackSteps()},
+		{Action: state.PlaceReplica, Steps: placeReplicaSteps()},
 		{Action: state.CacheImage, Steps: cacheSteps()},
 		{Action: state.ClaimHost, Steps: claimSteps()},
 		{Action: state.Unclaim, Steps: unclaimSteps()},
