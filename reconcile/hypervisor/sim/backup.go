@@ -36,7 +36,7 @@ func (c *conn) BackUpDisks(
 		return b, err
 	})
 	for i := 0; i < len(disks) && err == nil; i++ {
-		err = c.copyDisk(ctx, uuid, disks[i].Path, disks[i].To, progress, &begun.data[i])
+		err = c.copyDisk(ctx, uuid, disks[i].Path, disks[i].To, progress, &capture{begun.data[i], begun.incremental[i]})
 	}
 	if err != nil {
 		return hypervisor.Copied{}, err

@@ -9,7 +9,7 @@ import (
 )
 
 // MeasureChanges returns all that a disk and its backing files have allocated, because a simulated copy of its changes
-// takes that much.
+// takes that much, unless World.UseExactMarks was called.
 func (c *conn) MeasureChanges(ctx context.Context, uuid string, disks []hypervisor.DiskCopy) (map[string]int64, error) {
 	return call(ctx, c, "MeasureChanges", func(t *txn) (map[string]int64, error) {
 		owner, err := c.host.findOwner(ctx, uuid)
@@ -26,7 +26,7 @@ func (c *conn) MeasureChanges(ctx context.Context, uuid string, disks []hypervis
 				return m.Path == d.Path && m.Name == d.Since
 			})
 			if inMemory || slices.Contains(strings.Fields(v.Marks), d.Since) {
-				changes[d.Path] = t.w.allocatedInChain(c.host, v)
+				changes[d.Path] = t.w.bytesOfChanges(v.Dirty[d.Since], t.w.allocatedInChain(c.host, v))
 			}
 		}
 		return changes, nil

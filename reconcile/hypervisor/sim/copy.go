@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -19,6 +20,12 @@ type diskCopy struct {
 	power   hypervisor.Power
 }
 
+// capture is what a disk held at an earlier instant.
+type capture struct {
+	data        Data
+	incremental bool // it has only the blocks that have changed
+}
+
 // CopyDisk copies a disk as it is when the call arrives, or after Options.Freeze.
 func (c *conn) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
@@ -29,9 +36,9 @@ func (c *conn) CopyDisk(
 	return still, c.copyDisk(ctx, uuid, disk, to, progress, nil)
 }
 
-// copyDisk implements CopyDisk. If instead isn't nil, the copy gets those blocks.
+// copyDisk implements CopyDisk. If instead isn't nil, the copy gets that.
 func (c *conn) copyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress), instead *Data,
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress), instead *capture,
 ) error {
 	const method = "CopyDisk"
 	admitted := c.admitTransfer(ctx, method)
@@ -39,7 +46,7 @@ func (c *conn) copyDisk(
 		return c.admissionError(method, admitted)
 	}
 	copying, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*diskCopy, error) {
-		copying, err := t.beginCopy(ctx, c.host, uuid, disk, to)
+		copying, err := t.beginCopy(ctx, c.host, uuid, disk, to, instead)
 		if err != nil {
 			return nil, fmt.Errorf("domain %s: %w", uuid, err)
 		}
@@ -47,9 +54,6 @@ func (c *conn) copyDisk(
 	})
 	if err != nil {
 		return err
-	}
-	if instead != nil {
-		copying.data = *instead
 	}
 	report := func(done int64) {
 		if progress != nil {
@@ -75,7 +79,7 @@ func (c *conn) copyDisk(
 }
 
 // beginCopy captures the state of the source disk and opens the target.
-func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*diskCopy, error) {
+func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string, instead *capture) (*diskCopy, error) {
 	d, err := h.findOwner(ctx, uuid)
 	if err != nil {
 		return nil, err
@@ -93,7 +97,7 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*d
 	case d.isMigrating():
 		return nil, fmt.Errorf("%w: it is being migrated", hypervisor.ErrState)
 	}
-	if err := t.w.connectDisks(h, disk, to); err != nil {
+	if err := cmp.Or(h.requireNoMerge(uuid), t.w.connectDisks(h, disk, to)); err != nil {
 		return nil, err
 	}
 	copying := &diskCopy{written: t.w.lastWriteOf(h, v), payload: t.w.payloadOf(h, disk), power: d.Power}
@@ -102,6 +106,12 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string) (*d
 		return nil, err
 	}
 	copying.bytes = t.w.allocatedInChain(h, v)
+	if instead != nil {
+		copying.data = instead.data
+		if instead.incremental {
+			copying.bytes = t.w.bytesOfChanges(copying.data.Differs(Data{}), copying.bytes)
+		}
+	}
 	if target.isDevice() {
 		copying.bytes = min(copying.bytes, target.Bytes)
 	}
@@ -133,11 +143,13 @@ func (w *World) lastWriteOf(h *host, v *volume) writeMark {
 	return v.Written
 }
 
-// EndCopy thaws the guest and ends its mirrors and its CopyVolume. Any other copy advances only while its caller waits.
+// EndCopy thaws the guest and ends its mirrors, its merge and its CopyVolume. Any other copy advances only while its
+// caller waits.
 func (c *conn) EndCopy(ctx context.Context, uuid string) error {
 	_, err := call(ctx, c, "EndCopy", func(t *txn) (none, error) {
 		t.thaw(c.host, uuid)
 		delete(c.host.copies, uuid)
+		c.host.endMerge(uuid)
 		if d := c.host.domains[uuid]; d != nil && d.Mirrors != nil {
 			d.Mirrors = nil
 			t.logDomain(c.host, uuid)

@@ -10,7 +10,8 @@
 // # Content
 //
 // A disk has a few blocks, which World.WriteDisk fills and World.ReadDisk and World.ReadFile read. They follow backing
-// chains and every kind of copy; see data.go. outsiders.go and paths.go do what other tools and people do to disks.
+// chains and every kind of copy; see data.go. layers.go and merge.go lay files over others and merge them.
+// outsiders.go and paths.go do what other tools and people do to disks.
 //
 // # Ceph pools and volume groups
 //

@@ -35,6 +35,7 @@ type host struct {
 	queue       []func(*txn)           // calls that wait for a hung libvirtd
 	parked      []func(*txn)           // calls that wait for Ceph
 	copies      map[string]*volumeCopy // by UUID
+	merges      map[string]*merge      // by UUID
 	fileStarts  map[string]int         // see countStart
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID

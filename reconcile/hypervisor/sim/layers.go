@@ -2,30 +2,133 @@ package sim
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// MergeLayer implements hypervisor.Layers.
-func (c *conn) MergeLayer(
-	ctx context.Context, uuid string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
-) error {
-	return hypervisor.ErrUnsupported
+// layerFiles is the two files of a hypervisor.Layer.
+type layerFiles struct{ base, top file }
+
+// findLayer returns the files of a layer, which must be two qcow2 files.
+func (w *World) findLayer(h *host, l hypervisor.Layer) (f layerFiles, err error) {
+	if f.base, err = w.findQcow2(h, l.Base); err != nil {
+		return f, err
+	}
+	if f.top, err = w.findQcow2(h, l.Top); err == nil && f.top.volume == f.base.volume {
+		err = fmt.Errorf("%w: %s can't lie over itself", hypervisor.ErrRefused, l.Top)
+	}
+	return f, err
 }
 
-// MarkFile implements hypervisor.Layers.
+func (w *World) findQcow2(h *host, at string) (file, error) {
+	f := w.findFile(h, at)
+	switch {
+	case f.volume == nil:
+		return f, fmt.Errorf("volume %s: %w", at, hypervisor.ErrNotFound)
+	case f.Format != "qcow2":
+		return f, fmt.Errorf("%w: %s is not qcow2", hypervisor.ErrRefused, at)
+	}
+	return f, h.reachPool(f.pool.path)
+}
+
+// standsOn reports whether a file is one of a definition's disks, or one of their backing files.
+func (w *World) standsOn(h *host, def *hypervisor.Definition, f file) bool {
+	for _, disk := range def.Disks {
+		_, v := w.findDisk(h, disk.Path)
+		for i := 0; v != nil && i < maxChain; i++ {
+			if v == f.volume {
+				return true
+			}
+			_, v = w.findDisk(h, v.BackingPath)
+		}
+	}
+	return false
+}
+
+// requireUnused returns ErrLocked, and the user's UUID, if an active domain or a merge on a host has a file open. The
+// job of uuid doesn't count, because a new one ends it.
+func (w *World) requireUnused(h *host, uuid string, f file) (guest string, err error) {
+	for _, id := range slices.Sorted(maps.Keys(h.domains)) {
+		if d := h.domains[id]; d.Power.Active() && w.standsOn(h, d.currentDef(), f) {
+			return id, fmt.Errorf("%w: domain %s uses %s", hypervisor.ErrLocked, id, f.lock().path)
+		}
+	}
+	for id, m := range h.merges {
+		if id != uuid && m.base.volume == f.volume {
+			return "", fmt.Errorf("%w: a merge writes to %s", hypervisor.ErrLocked, f.lock().path)
+		}
+	}
+	return "", nil
+}
+
+// MarkFile implements hypervisor.Layers. The file loses its writeMark, because it is about to become a guest's disk.
 func (c *conn) MarkFile(ctx context.Context, uuid, path, mark string) error {
-	return hypervisor.ErrUnsupported
+	_, err := call(ctx, c, "MarkFile", func(t *txn) (none, error) {
+		f, err := t.w.findQcow2(c.host, path)
+		if err != nil {
+			return none{}, err
+		}
+		if _, err := t.w.requireUnused(c.host, uuid, f); err != nil {
+			return none{}, err
+		}
+		c.host.endMerge(uuid)
+		if !slices.Contains(strings.Fields(f.Marks), mark) {
+			f.Marks, f.Dirty = f.Marks+" "+mark, orEmpty(f.Dirty)
+			f.Dirty[mark] = 0
+		}
+		f.Written = untracked
+		t.touch(f.volume)
+		t.logVolume(f.pool, f.name)
+		return none{}, nil
+	})
+	return err
 }
 
-// AddLayers implements hypervisor.Layers.
+// AddLayers implements hypervisor.Layers. Like libvirt, it takes each Top as it finds it, even if that isn't empty.
 func (c *conn) AddLayers(ctx context.Context, uuid string, layers []hypervisor.Layer) error {
-	return hypervisor.ErrUnsupported
+	layers = slices.Clone(layers)
+	return c.updateDomain(ctx, "AddLayers", uuid, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		var files []layerFiles
+		var renames []hypervisor.DiskRename
+		for _, l := range layers {
+			f, err := t.w.findLayer(c.host, l)
+			switch {
+			case err != nil:
+				return err
+			case d.diskIndex(l.Top) >= 0:
+				continue
+			case d.diskIndex(l.Base) < 0:
+				return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
+			case t.w.findFile(c.host, f.top.BackingPath).volume != f.base.volume || f.top.Bytes != f.base.Bytes:
+				return fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
+			}
+			files, renames = append(files, f), append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
+		}
+		if len(files) == 0 {
+			return nil
+		}
+		if err := c.host.requireNoMerge(uuid); err != nil {
+			return err
+		}
+		if err := d.requireNoJob(); err != nil {
+			return err
+		}
+		for _, f := range files {
+			f.top.takeHistory(f.base.volume)
+			t.logVolume(f.top.pool, f.top.name)
+		}
+		return t.switchDisks(c.host, d, renames)
+	})
 }
 
-// CommitLayer implements hypervisor.Layers.
-func (c *conn) CommitLayer(
-	ctx context.Context, uuid string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
-) error {
-	return hypervisor.ErrUnsupported
+// takeHistory gives a volume the marks and the writeMark of the one whose place it takes.
+func (v *volume) takeHistory(from *volume) {
+	v.Marks, v.Dirty, v.Written, v.Booted = from.Marks, maps.Clone(from.Dirty), from.Written, from.Booted
 }

@@ -104,7 +104,7 @@ func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest
 	if err != nil {
 		return nil, err
 	}
-	if err := d.requireGuest(); err != nil {
+	if err := cmp.Or(d.requireGuest(), h.requireNoMerge(uuid)); err != nil {
 		return nil, err
 	}
 	if d.job != nil {

@@ -124,6 +124,9 @@ func (w *World) locksOf(h *host, def *hypervisor.Definition) []diskLock {
 
 // lockDisks takes QEMU's image locks.
 func (w *World) lockDisks(t *txn, h *host, def *hypervisor.Definition) error {
+	if err := t.meetMerges(h, def); err != nil {
+		return err
+	}
 	locks := w.locksOf(h, def)
 	for _, lock := range locks {
 		if has, taken := w.guests.locks[lock]; taken && has != (lockOwner{h.name, def.UUID}) {
@@ -257,6 +260,9 @@ func (c *conn) DestroyDomain(ctx context.Context, uuid string) error {
 func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) {
 	t.w.failMigrationsOf(t, h, uuid, d)
 	t.w.unlockDisks(h, d.currentDef())
+	if h.requireNoMerge(uuid) != nil {
+		h.endMerge(uuid)
+	}
 	t.markStopped(h, uuid)
 	h.disconnectConsole(uuid)
 	h.disconnectViewers(uuid)

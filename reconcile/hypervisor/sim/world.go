@@ -107,6 +107,7 @@ type World struct {
 	broken     error     // why the journal can't be written
 	lastRepair time.Time // time of the last attempt to repair the journal
 	lastWrite  int64     // see touch
+	exactMarks bool      // see UseExactMarks
 	closed     bool
 }
 
