@@ -86,6 +86,9 @@ func TestConsent(t *testing.T) {
 		"min_healthy_time": func(s *spec.Spec, i int) {
 			s.Instances[i].Update = &spec.Update{MinHealthyTime: long}
 		},
+		"updates its replica every 1m": func(s *spec.Spec, i int) {
+			s.Instances[i].Replica = &spec.Replica{Interval: time.Minute}
+		},
 		"network_checks = true": func(s *spec.Spec, i int) { s.Instances[i].Ready = &spec.Ready{Port: 22} },
 		"ready timeout": func(s *spec.Spec, i int) {
 			s.Instances[i].Ready = &spec.Ready{Agent: true, Timeout: long}

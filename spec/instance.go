@@ -26,7 +26,7 @@ type HostLoss string
 const (
 	LossWait    HostLoss = "wait"
 	LossRebuild HostLoss = "rebuild"
-	LossRestore HostLoss = "restore" // from its newest backup
+	LossRestore HostLoss = "restore" // from its replica or its newest backup
 )
 
 // WhenStalled is the policy for a guest that was paused because it couldn't write to its disk.

@@ -34,7 +34,7 @@ const (
 	QuotaInstances Resource = "instances"
 	QuotaVCPUs     Resource = "vcpus"
 	QuotaRAM       Resource = "ram"
-	QuotaDisk      Resource = "disk" // of instances and volumes
+	QuotaDisk      Resource = "disk" // of instances, volumes and replicas
 	QuotaVolumes   Resource = "volumes"
 	QuotaSnapshots Resource = "snapshots" // including the backups that are kept
 	QuotaAddresses Resource = "addresses" // on the networks of other stacks

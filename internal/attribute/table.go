@@ -26,7 +26,8 @@ var table = []row{
 	{"different_host", 1, Planned, keepByName, list(func(b *block) *[]spec.Address { return &b.DifferentHost })},
 	{"depends_on", 1, Planned, keepWithAll, list(func(b *block) *[]spec.Address { return &b.DependsOn })},
 	{"resize", 4, Planned, keepWithAll, nested(func(b *block) **spec.Resize { return &b.Resize })},
-	{"replica", 13, Planned, keepWithAll, nested(func(b *block) **spec.Replica { return &b.Replica })},
+	{"replica", 13, Planned, keepWithAll, nested(func(b *block) **spec.Replica { return &b.Replica }).
+		withLines(line{"", describeReplica})},
 	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
 		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
 	// These two need no level of their own, because the blocks that they refer to have one.
@@ -114,6 +115,18 @@ func noneIfZero(n int) any {
 		return ""
 	}
 	return n
+}
+
+func describeReplica(in *block) any {
+	r := in.Replica
+	if r == nil {
+		return ""
+	}
+	text := "every " + Format(r.Interval)
+	if r.MaxAge != 0 {
+		text += ", max_age " + Format(r.MaxAge)
+	}
+	return text
 }
 
 func describeBackup(in *block) any {

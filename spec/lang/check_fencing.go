@@ -114,15 +114,15 @@ func (ev *evaluator) fenceRange(h *spec.Host, n int, field string) hcl.Range {
 	return b.def
 }
 
-// checkRestorable requires backups that outlive the host, if the instance is to be restored from them.
+// checkRestorable requires a replica, or backups that outlive the host, if the instance is to be restored from them.
 func (c *checker) checkRestorable(i *spec.Instance) {
-	if i.OnHostLoss != spec.LossRestore || c.ev.defaultBackup().failed {
+	if i.OnHostLoss != spec.LossRestore || i.Replica != nil || c.ev.defaultBackup().failed {
 		return
 	}
 	const summary = "No backup to restore from"
 	if !i.Backup.Elsewhere() {
 		c.fail("on_host_loss", summary,
-			"on_host_loss = \"restore\" needs a backup block with a folder or a shared pool.")
+			"on_host_loss = \"restore\" needs a replica block, or a backup block with a folder or a shared pool.")
 	} else if pool := lookupElement[spec.Pool](c.ev, i.Backup.Pool); pool != nil && !pool.Shared {
 		c.fail("on_host_loss", summary, "%s isn't shared, so the backups in it are lost with the host. Give the "+
 			"backup block a folder or a shared pool.", pool.Address)

@@ -178,6 +178,7 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	all := ev.withCatalog(s)
 	ev.checkPools(all)
 	ev.checkVolumes(all)
+	ev.checkReplicas(all)
 	ev.checkSecurity(all)
 	ev.checkImages(all)
 	ev.checkHardware(s, all)

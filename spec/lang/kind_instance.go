@@ -173,7 +173,7 @@ var instanceTable = (&table[spec.Instance]{
 			func(i *spec.Instance) *spec.HostLoss { return &i.OnHostLoss }).
 			withDefaultDoc(`"wait"`).
 			withDoc("when the host with its disks is fenced: wait for the host, rebuild on another host " +
-				"without the data, or restore the newest backup there"),
+				"without the data, or start there on its replica or its newest backup"),
 		intField("priority", -1000, 1000, func(i *spec.Instance) *int { return &i.Priority }).withDefaultDoc("0").
 			withDoc("guests with a higher one start first, and get room first in an evacuation; -1000 to 1000"),
 	},

@@ -33,7 +33,8 @@ var quotaTable = (&table[spec.Quota]{
 			withDoc("longest `trash_retention`, and `window` of a resize"),
 		durationLimit(spec.QuotaMaxTimeout).withDefaultDoc("10 minutes").
 			withDoc("longest `shutdown_timeout`, `min_healthy_time` and `timeout` of a `ready` block"),
-		durationLimit(spec.QuotaMinBackupInterval).withDefaultDoc("1 hour").withDoc("shortest `interval` of a backup"),
+		durationLimit(spec.QuotaMinBackupInterval).withDefaultDoc("1 hour").
+			withDoc("shortest `interval` of a backup, and of a replica if that is below 5m"),
 		countLimit(spec.QuotaMaxPriority).withDefaultDoc("0").withDoc("highest `priority` of an instance"),
 		permission(spec.QuotaShare).withDoc("whether the tenant may share blocks"),
 		permission(spec.QuotaBackupFolders).withDoc("whether its backups may go to a `folder` on the servers"),

@@ -154,6 +154,18 @@ func (f *breachFinder) checkInstance(in *spec.Instance) {
 		f.checkDuration("resize window", in.Resize.Window, spec.DefaultResizeWindow, spec.QuotaMaxRetention)
 	}
 	f.checkBackup(in)
+	f.checkReplica(in.Replica)
+}
+
+// checkReplica allows every tenant the default interval. Shorter ones are bounded like those of backups.
+func (f *breachFinder) checkReplica(r *spec.Replica) {
+	if r == nil {
+		return
+	}
+	seconds, _ := f.quota.Limit(spec.QuotaMinBackupInterval)
+	if least := min(time.Duration(seconds)*time.Second, spec.DefaultReplicaInterval); r.Interval < least {
+		f.add("updates its replica every "+brief(r.Interval), "a min_backup_interval below "+brief(least))
+	}
 }
 
 func (f *breachFinder) checkBackup(in *spec.Instance) {
