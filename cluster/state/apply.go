@@ -217,7 +217,7 @@ func (t *transition) replaceInstance(next *Instance) {
 	old, known := t.Instances.Get(string(next.Address))
 	t.Instances = t.Instances.With(string(next.Address), next)
 	if known {
-		if indexedAlike(old, next) {
+		if indexedAlike(old, next) && t.ReplicaOf(old) == nil {
 			return
 		}
 		t.indexInstance(old, -1)
@@ -229,6 +229,9 @@ func (t *transition) dropInstance(address spec.Address) {
 	old, ok := t.Instances.Get(string(address))
 	if !ok {
 		return
+	}
+	if t.ReplicaOf(old) != nil {
+		t.giveUpReplica(old, t.replicaRetention(old))
 	}
 	t.Instances, t.Placements = t.Instances.Without(string(address)), t.Placements.Without(old.UUID)
 	t.indexInstance(old, -1)

@@ -238,6 +238,9 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 	if op.Holds() != nil && t.Level < LevelTeams {
 		return t.requireLevel(LevelTeams)
 	}
+	if refused := t.checkReplicaUse(op); refused != nil {
+		return refused
+	}
 	switch op.Action {
 	case Create:
 		switch op.Kind {
@@ -272,6 +275,8 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		}
 		if op.Reverts {
 			op.Size = Size{}
+		} else if op.OntoReplica {
+			op.Size = op.Size.WithoutReplicated()
 		}
 		if op.To == "" || op.To == op.From {
 			return refuse(Invalid, "operation %s: %s can't migrate from %q to %q", op.ID, op.Instance, op.From, op.To)

@@ -93,8 +93,12 @@ func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 }
 
 // AwaitsHost reports whether an entry outlasts its retention, because a revert can't fetch it from its fenced host.
-// Only entries of LevelIdentity do, and all that a Resolve has discarded unseen.
+// Only entries of LevelIdentity do, and all that a Resolve has discarded unseen. A replica that was given up outlasts
+// it while its guest's own disks may be lost.
 func (st State) AwaitsHost(trash *Trash) bool {
+	if trash.Purged == nil && st.mayBeOnlyCopy(trash) {
+		return true
+	}
 	if trash.Parts == 0 && !trash.IsFromResolve() || trash.Pool.Shared || trash.Purged != nil || st.Desired == nil {
 		return false
 	}

@@ -95,6 +95,13 @@ func (t *transition) clampFutureTimes() {
 	t.Revisions = rebuildMap(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
 	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
 	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { past(&b.At, &b.Checked, &b.Tried); return b.ID })
+	t.Replicas = rebuildMap(t.Replicas, func(r *Replica) string {
+		if past(&r.Since); r.Copy != nil {
+			r.Copy = new(*r.Copy)
+			past(&r.Copy.At)
+		}
+		return r.UUID
+	})
 	t.State = t.Reindex()
 }
 

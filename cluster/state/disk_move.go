@@ -98,7 +98,10 @@ func (t *transition) prepareDiskMove(op *Operation) *Refusal {
 // reservationsOf returns the room that op takes at reservationHost while it runs. It is computed when op starts,
 // because earlier operations attach, detach and grow disks.
 func (t *transition) reservationsOf(op *Operation) (all []PoolReservation) {
-	leavesVolumes := op.Kind.FromDead() && op.Kind != RestoreElsewhere
+	if op.Action == PlaceReplica {
+		return t.roomToPlace(op)
+	}
+	leavesVolumes := op.Kind.FromDead() && op.Kind != RestoreElsewhere || op.OntoReplica
 	if op.Action != MoveDisks && (op.Action != Migrate || leavesVolumes || t.Level < LevelAdoption) {
 		return nil
 	}

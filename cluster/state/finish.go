@@ -150,6 +150,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.pinBackups(op.Instance)
 		t.clearTakenBack(op)
 	}
+	t.followOperation(op, before)
 	t.addOperationEvent(op, t.describeOperation(op)+ended)
 	return nil
 }
@@ -213,6 +214,8 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)
+	case Migrate:
+		t.undoFailover(op)
 	}
 	message := t.describeOperation(op) + " " + string(phase) + ": " + reason
 	t.addOperationEvent(op, message)
@@ -382,7 +385,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	if op.Action != Create && op.Intent() != Migrate {
 		return refuse(Invalid, "%s is a %s: it has no other target", op.ID, op.Intent())
 	}
-	if c.To == op.To || c.To == op.From {
+	if c.To == op.To || c.To == op.From || op.OntoReplica {
 		return refuse(Invalid, "%s: %s is no other target", op.ID, c.To)
 	}
 	next := *op
@@ -452,6 +455,10 @@ func (t *transition) describeOperation(op *Operation) string {
 	switch {
 	case op.Reverts:
 		return fmt.Sprintf("revert %s -> %s", op.From, op.To)
+	case op.IsFailover():
+		return fmt.Sprintf("failover %s -> %s", op.From, op.To)
+	case op.Action == PlaceReplica && op.To == "":
+		return "removal of the replica"
 	case op.Kind.FromDead():
 		return fmt.Sprintf("%s %s -> %s", op.Kind, op.From, op.To)
 	case op.Kind.Returns():

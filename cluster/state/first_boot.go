@@ -136,8 +136,11 @@ func (t *transition) setFirstBoot(old *Instance, boot *FirstBoot) {
 	t.setInstance(&in)
 }
 
-// restoredTime returns when the backup or snapshot of a restore was taken, or zero if that is unknown.
+// restoredTime returns when the backup, snapshot or replica of a restore was taken, or zero if that is unknown.
 func (t *transition) restoredTime(op *Operation) time.Time {
+	if op.OntoReplica {
+		return op.DataAt
+	}
 	if b := t.SourceOf(op.Backup); b != nil {
 		return b.At
 	}

@@ -83,7 +83,8 @@ func (t *transition) forgetHost(address spec.Address) {
 		len(t.KeptOn(address)) > 0 {
 		return
 	}
-	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.hasLocalVolumes(address) {
+	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.hasLocalVolumes(address) &&
+		len(t.ReplicasOn(address)) == 0 {
 		t.Hosts = t.Hosts.Without(string(address))
 	}
 }

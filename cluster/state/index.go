@@ -58,8 +58,8 @@ func (st State) Reindex() State {
 	return t.State
 }
 
-// PoolUsed returns how many MiB of a pool are allocated to instances, volumes and running operations. The host is
-// ignored for a shared pool.
+// PoolUsed returns how many MiB of a pool are allocated to instances, volumes, replicas and running operations. The
+// host is ignored for a shared pool.
 func (st State) PoolUsed(host spec.Address, pool Pool) int64 {
 	used, _ := st.index.poolUsage.Get(PoolKey(host, pool))
 	return used
@@ -159,6 +159,7 @@ func updateIndex[V any](table *Map[V], key string, v V, sign int) {
 func (t *transition) indexInstance(in *Instance, sign int) {
 	t.addHostUsage(in.Host, in.Size.Usage(), sign)
 	t.addPoolUsage(in.Host, in.Pool, in.Size, sign)
+	t.indexReplica(in, sign)
 	if source := in.KeptSource(); source != nil {
 		updateIndex(&t.index.sources, string(source.Host)+keySep+string(in.Address), struct{}{}, sign)
 		if t.addHostUsage(source.Host, in.Kept.Size.Usage(), sign); !in.Pool.Shared {

@@ -15,10 +15,13 @@ type tableVersions struct {
 	instances  *node
 	operations *node
 	volumes    *node
+	replicas   *node
 }
 
 func (st *State) versions() tableVersions {
-	return tableVersions{st.Hosts.tree.root, st.Instances.tree.root, st.Operations.tree.root, st.Volumes.tree.root}
+	return tableVersions{
+		st.Hosts.tree.root, st.Instances.tree.root, st.Operations.tree.root, st.Volumes.tree.root, st.Replicas.tree.root,
+	}
 }
 
 // isIndexed reports whether the lookup tables describe st.

@@ -52,7 +52,7 @@ const (
 	// novaplan built. It also adds the names and sources of variables, an operation that takes the address which an
 	// earlier one frees, a migration that begins with a shrunk guest, and backups that follow a shelved guest's rename.
 	// For servers that are left alone it adds ConfigBlocks, recorded stops, the hold of restored stacks, and the sealed
-	// password of an instance. Routine events get their own parts of the history.
+	// password of an instance. Routine events get their own parts of the history. Local disks get replicas.
 	LevelDrift uint32 = 13
 )
 
@@ -90,7 +90,8 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
-		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() || len(ops[i].Buses) > 0 {
+		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() || len(ops[i].Buses) > 0 ||
+			ops[i].OntoReplica {
 			level = max(level, LevelDrift)
 		}
 		if ops[i].Recovery != nil {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -147,7 +148,8 @@ func (t *transition) moveInstances(m spec.Moved) {
 	t.renameInstances(names)
 }
 
-// renameInstances renames instances, except shelved ones, and the references to them in volumes and operations.
+// renameInstances renames instances, except shelved ones, and the references to them in volumes, replicas and
+// operations.
 func (t *transition) renameInstances(names map[spec.Address]spec.Address) {
 	if len(names) == 0 {
 		return
@@ -157,6 +159,10 @@ func (t *transition) renameInstances(names map[spec.Address]spec.Address) {
 			v.Instance = to
 		}
 		return string(v.Address)
+	})
+	t.Replicas = rebuildMap(t.Replicas, func(r *Replica) string {
+		r.Instance = cmp.Or(names[r.Instance], r.Instance)
+		return r.UUID
 	})
 	t.rewriteTables(func(in *Instance) {
 		if to, ok := names[in.Address]; ok {
@@ -194,6 +200,11 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 			*a = to
 		}
 	}
+	t.Replicas = rebuildMap(t.Replicas, func(r *Replica) string {
+		r.renameHosts(rename)
+		r.Version++ // A round that is under way knows the old addresses.
+		return r.UUID
+	})
 	t.rewriteTables(func(in *Instance) { in.renameHosts(rename) }, func(op *Operation) {
 		rename(&op.From)
 		rename(&op.To)

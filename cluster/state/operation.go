@@ -139,8 +139,11 @@ type Operation struct {
 	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
 	FromReplica bool `json:"from_replica,omitempty"`
 	// OntoReplica is set on a migration to the host of the instance's Replica, whose files become its disks. A live or
-	// cold one sends the difference first, and a RestoreElsewhere takes them as they are. It needs LevelDrift.
+	// cold one sends the difference first, and a RestoreElsewhere takes them as they are. Size lacks those disks, whose
+	// room is held already. It needs LevelDrift.
 	OntoReplica bool `json:"onto_replica,omitempty"`
+	// DataAt is the time of the replica on which a failover starts its guest. It is set when the operation starts.
+	DataAt time.Time `json:"data_at,omitzero"`
 	// Firmware names the FirmwareAside copy that a reboot gives its guest. It needs LevelRealSize.
 	Firmware string `json:"firmware,omitempty"`
 	// Recovery may be set for a Rebuild or a RestoreDomain. It needs LevelRealSize.

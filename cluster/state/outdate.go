@@ -41,6 +41,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	running, pending := 0, 0
 	if !c.GoesOn {
 		running, pending = t.abandonOperations(c.Why)
+		t.giveUpReplicas()
 		t.doubtTrash()
 		t.abandonAsks(c.Why)
 	}

@@ -109,6 +109,10 @@ func (st State) countInstances(u QuotaUsage, prefix string, open []Operation) {
 		for _, mib := range []int64{s.DiskMiB, s.EphemeralMiB, s.SwapMiB} {
 			u.add(a, spec.QuotaDisk, mib)
 		}
+		if st.hasReplica(a) {
+			u.add(a, spec.QuotaDisk, s.DiskMiB)
+			u.add(a, spec.QuotaDisk, s.EphemeralMiB)
+		}
 	}
 }
 
@@ -127,10 +131,29 @@ func (st State) countVolumes(u QuotaUsage, prefix string, open []Operation) {
 			sizes[v.Address] = max(sizes[v.Address], v.Bytes>>20)
 		}
 	}
+	replicated := st.replicatedVolumes(prefix)
 	for a, mib := range sizes {
 		u.add(a, spec.QuotaVolumes, 1)
-		u.add(a, spec.QuotaDisk, mib)
+		if u.add(a, spec.QuotaDisk, mib); replicated[a] {
+			u.add(a, spec.QuotaDisk, mib)
+		}
 	}
+}
+
+// replicatedVolumes returns the volumes that a replica has, or is to get.
+func (st State) replicatedVolumes(prefix string) map[spec.Address]bool {
+	all := map[spec.Address]bool{}
+	for in := range st.wantedUnder(prefix) {
+		for i := 0; in.Replica != nil && i < len(in.Attach); i++ {
+			all[in.Attach[i].Volume] = true
+		}
+	}
+	for _, v := range st.Volumes.Prefix(prefix) {
+		if v.Instance != "" && st.hasReplica(v.Instance) {
+			all[v.Address] = true
+		}
+	}
+	return all
 }
 
 // countSnapshots counts the backups of an instance as the number that it keeps, so that making one needs no room.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -84,59 +85,163 @@ func (c *ReplicaCopy) Covers(in *Instance) bool {
 	})
 }
 
-// NoteReplicas records the results of rounds. It adds nothing to the history. It needs LevelDrift.
-type NoteReplicas struct {
-	Epoch uint64        `json:"epoch"`
-	Notes []ReplicaNote `json:"notes"`
-}
-
-// ReplicaNote replaces Copy, Next and Spent of a replica. It is skipped unless the replica still has Version, so its
-// proposer must read the record to learn whether it took effect.
-type ReplicaNote struct {
-	UUID    string        `json:"uuid"`
-	Version uint64        `json:"version"`
-	Copy    *ReplicaCopy  `json:"copy,omitempty"`
-	Next    *ReplicaRound `json:"next,omitempty"`
-	Spent   []ReplicaFile `json:"spent,omitempty"`
-}
-
-func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
-		return refused
+// Files returns the bases and layers of the copy. c may be nil.
+func (c *ReplicaCopy) Files() (all []ReplicaFile) {
+	if c == nil {
+		return nil
 	}
-	if c.Epoch != t.entry.Term {
-		return refuse(WrongEpoch, "another leader was elected before the rounds of replicas were recorded")
-	}
-	for _, note := range c.Notes {
-		if old, ok := t.Replicas.Get(note.UUID); ok && old.Version == note.Version {
-			next := *old
-			next.Copy, next.Next, next.Spent = note.Copy, note.Next, note.Spent
-			t.setReplica(next)
+	for _, d := range c.Disks {
+		all = append(all, ReplicaFile{c.Host, d.Pool, d.Base})
+		if d.Layer != "" {
+			all = append(all, ReplicaFile{c.Host, d.Pool, d.Layer})
 		}
 	}
-	return nil
+	return all
+}
+
+// Files returns every file that the replica names. Those of Next and Spent may not exist. r may be nil.
+func (r *Replica) Files() []ReplicaFile {
+	if r == nil {
+		return nil
+	}
+	all := append(r.Copy.Files(), r.Spent...)
+	if r.Next != nil {
+		all = append(all, r.Next.Files...)
+	}
+	return all
+}
+
+// ReplicasOn returns the replicas that are placed on a host or name a file there, in the order of their UUIDs.
+func (st State) ReplicasOn(host spec.Address) (all []*Replica) {
+	for _, r := range st.Replicas.All() {
+		if r.Host == host || slices.ContainsFunc(r.Files(), func(f ReplicaFile) bool { return f.Host == host }) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// WhyNoReplica returns why the instance can't have a replica, as a clause, or "" if it can.
+func (in *Instance) WhyNoReplica() string {
+	if o := in.Lacks(CanSnapshot); o != nil {
+		return "its disks can't be copied: " + o.Why
+	}
+	if (&spec.Instance{XMLPatch: in.Setup.OrNone().Patch}).PatchesDisks() {
+		return "its xml_patch adds a disk, which novaplan doesn't copy"
+	}
+	for _, d := range in.Disks {
+		if d.Borrowed && !d.CDROM {
+			return "its disk " + d.Path + " is read-only, shared with other guests, or not a file"
+		}
+	}
+	disks := in.ReplicatedDisks()
+	for _, d := range disks {
+		switch pool := in.PoolOf(d.Disk); {
+		case pool.Shared:
+			return fmt.Sprintf("%s is in the shared pool %s", d.phrase(), pool.Dir())
+		case !pool.Traits().Files:
+			return fmt.Sprintf("%s is in %s, which is not a directory", d.phrase(), pool.Dir())
+		case d.Format != "qcow2":
+			return fmt.Sprintf("%s has the format %s, and only qcow2 keeps track of changes", d.phrase(), d.Format)
+		}
+	}
+	if len(disks) == 0 {
+		return "it has no disk"
+	}
+	return ""
+}
+
+// phrase names the disk in a sentence about its guest.
+func (d NamedDisk) phrase() string {
+	if d.IsVolume() {
+		return d.Name
+	}
+	return "its " + d.Name + " disk"
+}
+
+// UsableReplica returns the copy on which an instance could start, by what the record knows. Otherwise it returns nil,
+// and the reason as a clause. A disk of the copy may be smaller than the guest's has become since.
+func (st State) UsableReplica(in *Instance) (c *ReplicaCopy, why string) {
+	r := st.ReplicaOf(in)
+	if r == nil {
+		return nil, "it has no replica"
+	}
+	if r.Copy == nil {
+		return nil, "the first copy of its replica isn't complete"
+	}
+	if why := in.WhyNoReplica(); why != "" {
+		return nil, why
+	}
+	for _, d := range in.ReplicatedDisks() {
+		if has := r.Copy.DiskOf(d.Path); has == nil || has.Pool.Dir() != in.PoolOf(d.Disk).Dir() {
+			return nil, fmt.Sprintf("its replica lacks %s, which was added, replaced or moved after the last round",
+				d.phrase())
+		}
+	}
+	host := r.Copy.Host
+	switch h, known := st.Hosts.Get(string(host)); {
+	case st.HostMode(host) == "":
+		return nil, fmt.Sprintf("its replica is on %s, which has left the spec", host)
+	case st.HostMode(host) == spec.ModeFenced, known && h.Gone:
+		return nil, fmt.Sprintf("its replica is on %s, which is fenced or gone", host)
+	case known && h.Unread:
+		return nil, fmt.Sprintf("its replica is on %s, which nobody has read since the record was restored", host)
+	}
+	return r.Copy, ""
+}
+
+// ReplicaRoom returns the room that a replica of the instance takes on its host, for each pool.
+func (in *Instance) ReplicaRoom() (all []PoolReservation) {
+	for _, d := range in.ReplicatedDisks() {
+		if !in.Travels(d.Disk) {
+			continue
+		}
+		pool := in.PoolOf(d.Disk)
+		if i := slices.IndexFunc(all, func(c PoolReservation) bool { return c.Pool.Dir() == pool.Dir() }); i >= 0 {
+			all[i].MiB += d.MiB()
+		} else {
+			all = append(all, PoolReservation{pool, d.MiB()})
+		}
+	}
+	return all
+}
+
+// WithoutReplicated returns what an instance of this size needs on a host that has the room for its replica already.
+func (s Size) WithoutReplicated() Size {
+	s.DiskMiB, s.EphemeralMiB = 0, 0
+	return s
+}
+
+// indexReplica adds the room of an instance's replica to its pools, or removes it. Like a volume, it is no part of
+// Host.Used.
+func (t *transition) indexReplica(in *Instance, sign int) {
+	if r := t.ReplicaOf(in); r != nil {
+		for _, room := range in.ReplicaRoom() {
+			t.addPoolMiB(r.Host, room.Pool, int64(sign)*room.MiB)
+		}
+	}
 }
 
 // setReplica stores a replica under its next version. A new one begins above the versions of any earlier one.
 func (t *transition) setReplica(next Replica) {
 	next.Version = max(next.Version+1, t.Index)
-	t.Replicas = t.Replicas.With(next.UUID, &next)
-}
-
-// recordPlacedReplica is the effect of a PlaceReplica.
-func (t *transition) recordPlacedReplica(op *Operation) {
-	in, ok := t.Instances.Get(string(op.Instance))
+	in, ok := t.Instances.Get(string(next.Instance))
 	if !ok {
 		return
 	}
-	if op.To == "" {
-		t.Replicas = t.Replicas.Without(in.UUID)
-		return
+	t.indexReplica(in, -1)
+	t.Replicas = t.Replicas.With(next.UUID, &next)
+	t.indexReplica(in, 1)
+}
+
+// hasReplica reports whether the instance at an address has a replica, or its block asks for one.
+func (st State) hasReplica(address spec.Address) bool {
+	if want := st.Desired.Index.Instances[address]; want != nil && want.Replica != nil {
+		return true
 	}
-	next := Replica{UUID: in.UUID, Instance: in.Address}
-	if old := t.ReplicaOf(in); old != nil {
-		next = *old
+	if st.Replicas.Len() == 0 {
+		return false
 	}
-	next.Host, next.Since = op.To, t.Time
-	t.setReplica(next)
+	in, ok := st.Instances.Get(string(address))
+	return ok && st.ReplicaOf(in) != nil
 }

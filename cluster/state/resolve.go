@@ -130,7 +130,12 @@ func (t *transition) recordKept(c *Resolve) {
 		in.CreatedAt = t.Time
 	}
 	t.restoreKeptSource(&in)
-	t.setInstance(&in)
+	t.replaceFound(&in)
+	for _, other := range c.Discarded {
+		for _, d := range other.Disks {
+			t.spoilReplica(&in, other.Host, d.Path)
+		}
+	}
 	t.releaseVolumes(in.Address)
 	t.recordAttachedVolumes(&in)
 	for _, d := range in.Disks {

@@ -10,13 +10,17 @@ import (
 // describeRollback says how far a restore has taken a dead host's guest back, and how to get its newer disks.
 // It returns "" for other evacuations.
 func (t *transition) describeRollback(op *Operation) string {
-	if t.Level < LevelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil {
+	if t.Level < LevelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil && !op.OntoReplica {
 		return ""
 	}
 	text := ""
-	for _, id := range op.Backup.IDs {
-		if b, ok := t.Backups.Get(id); ok {
-			text = fmt.Sprintf("; the backup is %s old", t.Time.Sub(b.At).Round(time.Second))
+	if op.OntoReplica {
+		text = fmt.Sprintf("; the replica is %s old", t.Time.Sub(op.DataAt).Round(time.Second))
+	} else {
+		for _, id := range op.Backup.IDs {
+			if b, ok := t.Backups.Get(id); ok {
+				text = fmt.Sprintf("; the backup is %s old", t.Time.Sub(b.At).Round(time.Second))
+			}
 		}
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TrashRetention > 0 {

@@ -73,7 +73,8 @@ func (o *Operation) AdjustRoom(r Room, level uint32) Room {
 	if o.Kind == Undelete {
 		r = r.Returning()
 	}
-	r.Existing = level >= LevelRealSize && (o.Action == Migrate || o.Action == MoveDisks || o.Kind == Undelete)
+	r.Existing = level >= LevelRealSize &&
+		(o.Action == Migrate || o.Action == MoveDisks || o.Action == PlaceReplica || o.Kind == Undelete)
 	return r
 }
 

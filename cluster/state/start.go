@@ -36,6 +36,7 @@ func (t *transition) start(c *Start) *Refusal {
 	}
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
 	next.Cargo, next.Wanted = t.reservationsOf(op), t.wantedBy(op)
+	t.beginReplicaUse(&next)
 	switch op.Action {
 	case MoveDisks:
 		t.beginDiskMove(&next)
@@ -108,6 +109,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 		t.checkSourceFenced,
 		t.checkResizeState,
 		t.checkReplacedRoot,
+		t.checkReplica,
 		t.checkTarget,
 		t.checkResizeCapacity,
 		t.checkRescue,
@@ -221,6 +223,8 @@ func (t *transition) checkTarget(op *Operation) *Refusal {
 		return t.checkMigrationLimits(op, op.To)
 	case MoveDisks:
 		return t.checkReservations(op, t.diskMoveHost(op))
+	case PlaceReplica:
+		return t.checkReplicaPlace(op)
 	}
 	return nil
 }
@@ -230,6 +234,31 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if op.Reverts {
 		return t.CheckRevert(op)
 	}
+	if r := t.checkUsable(to); r != nil {
+		return r
+	}
+	h, _ := t.Hosts.Get(string(to))
+	limits := Limits(t.Desired, to, &h.Inventory)
+	if s := limits.Fits(op.Size, h.Used.Plus(h.Inventory.Foreign)); s != nil && t.isFilterEnabled(s.Filter) {
+		return refuse(NoCapacity, "%s: %s", to, s.Error())
+	}
+	if r := t.checkHardware(op, h); r != nil {
+		return r
+	}
+	if r := t.checkDiskSpace(op, to, limits); r != nil {
+		return r
+	}
+	if r := t.checkReservations(op, to); r != nil {
+		return r
+	}
+	if h.Used.IOOps >= limits.MaxIOOps && t.countCompeting(op, to, h.Used.IOOps) >= limits.MaxIOOps {
+		return refuse(LimitReached, "%s has %d builds and migrations under way", to, h.Used.IOOps)
+	}
+	return t.checkGroupPolicy(op, to)
+}
+
+// checkUsable checks that the host to takes anything new.
+func (t *transition) checkUsable(to spec.Address) *Refusal {
 	wanted := t.Desired.host(to)
 	if wanted == nil {
 		return refuse(NoCapacity, "%s is not in the spec", to)
@@ -256,23 +285,7 @@ func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	if o := h.Inventory.Owner; o != "" && o != t.ClusterID {
 		return refuse(NoCapacity, "%s is claimed by cluster %s", to, o)
 	}
-	limits := Limits(t.Desired, to, &h.Inventory)
-	if s := limits.Fits(op.Size, h.Used.Plus(h.Inventory.Foreign)); s != nil && t.isFilterEnabled(s.Filter) {
-		return refuse(NoCapacity, "%s: %s", to, s.Error())
-	}
-	if r := t.checkHardware(op, h); r != nil {
-		return r
-	}
-	if r := t.checkDiskSpace(op, to, limits); r != nil {
-		return r
-	}
-	if r := t.checkReservations(op, to); r != nil {
-		return r
-	}
-	if h.Used.IOOps >= limits.MaxIOOps && t.countCompeting(op, to, h.Used.IOOps) >= limits.MaxIOOps {
-		return refuse(LimitReached, "%s has %d builds and migrations under way", to, h.Used.IOOps)
-	}
-	return t.checkGroupPolicy(op, to)
+	return nil
 }
 
 // countCompeting returns how many of all the builds and migrations on a host count against op. An evacuation copies

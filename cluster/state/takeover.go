@@ -76,7 +76,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 			t.Placements = t.Placements.Without(old.UUID)
 		}
 		in.RecordedStop = cmp.Or(in.RecordedStop, t.Restoration.carriedStop(in.UUID)) // A recorded guest keeps its own.
-		t.setInstance(&in)
+		t.replaceFound(&in)
 		if t.Level >= LevelIdentity { // The record may have missed a detach.
 			t.releaseVolumes(in.Address)
 		}

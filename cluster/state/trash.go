@@ -43,6 +43,11 @@ func (st State) Holders() func(*Trash) spec.Address {
 			}
 		}
 	}
+	for _, r := range st.Replicas.All() {
+		for _, f := range r.Copy.Files() {
+			note(r.Instance, f.Host, f.Pool, []Disk{{Path: f.Path}})
+		}
+	}
 	for _, v := range st.Volumes.All() {
 		by[v.UUID] = v.Address
 	}

@@ -112,6 +112,9 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 		_, taken = t.Trash.Get(trash.ID)
 	}
 	t.Trash = t.Trash.With(trash.ID, trash)
+	if in, ok := t.Instances.Get(string(op.Instance)); ok {
+		t.spoilReplica(in, host, c.Disk.Path)
+	}
 	t.addEvent(Event{
 		Kind: "trash", Address: op.Subject(), Request: op.Request,
 		Message: fmt.Sprintf("%s on %s goes to the trash: %s", c.Disk.Path, host, c.Why),

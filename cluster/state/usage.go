@@ -73,15 +73,20 @@ func (st State) PoolsInUse() []Pool {
 	return all
 }
 
-// PoolUsageOf computes the allocated MiB of each pool from scratch, by PoolKey. It counts instances, volumes, the
-// targets of running migrations that copy local disks, and the growth of running resizes and rescues. Apply maintains
-// the same values incrementally for State.PoolUsed.
+// PoolUsageOf computes the allocated MiB of each pool from scratch, by PoolKey. It counts instances, volumes, replicas,
+// the targets of running migrations that copy local disks, and the growth of running resizes and rescues. Apply
+// maintains the same values incrementally for State.PoolUsed.
 func PoolUsageOf(st State) map[string]int64 {
 	used := make(map[string]int64, st.Hosts.Len())
 	for _, in := range st.Instances.All() {
 		used[PoolKey(in.Host, in.Pool)] += in.Size.TotalDiskMiB()
 		if source := in.KeptSource(); source != nil && !in.Pool.Shared {
 			used[PoolKey(source.Host, in.Pool)] += in.Kept.Size.TotalDiskMiB()
+		}
+		if r := st.ReplicaOf(in); r != nil {
+			for _, room := range in.ReplicaRoom() {
+				used[PoolKey(r.Host, room.Pool)] += room.MiB
+			}
 		}
 	}
 	for _, v := range st.Volumes.All() {
