@@ -97,6 +97,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.noteFirmware(c.NoteFirmware)
 	case c.NoteReplicas != nil:
 		return t.noteReplicas(c.NoteReplicas)
+	case c.NoteLayer != nil:
+		return t.noteLayer(c.NoteLayer)
 	case c.NotePCI != nil:
 		return t.notePCI(c.NotePCI)
 	case c.NoteCommit != nil:

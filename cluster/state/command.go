@@ -93,6 +93,7 @@ type Command struct {
 	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"`
 	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
 	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
+	NoteLayer      *NoteLayer      `json:"note_layer,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -189,6 +190,8 @@ type Finish struct {
 	Images []DiskImage `json:"images,omitempty"`
 	// Cached is the image that a CacheImage copied into a pool.
 	Cached *CachedImage `json:"cached,omitempty"`
+	// Replica is the disks that a migration onto a replica has left, if they are the new replica. It needs LevelDrift.
+	Replica *ReplicaCopy `json:"replica,omitempty"`
 }
 
 // Retarget sends a failed create or migrate to another host. The proposer must first undo the work on the old host and

@@ -205,6 +205,9 @@ func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
 	if (op.KeepsSource || op.Reverts) && in.IsKeptByMigration(d) || op.Reverts && op.Kind == Evacuate && in.Travels(d) {
 		return true // A kept source goes there once it is confirmed.
 	}
+	if op.MovesOntoReplica() && in.IsReplicated(d) {
+		return true // The end of the migration keeps it if it has become the replica.
+	}
 	if in.IsLooseDrive(d) && !op.Kind.LeavesDisks() {
 		return op.Kind == Evacuate || st.HostMode(op.From) == spec.ModeFenced
 	}
@@ -238,7 +241,7 @@ func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
 		kept = now.Kept.Source.Disks
 	}
 	t.trashByPool(op, in, retention, func(d Disk) bool {
-		return t.TrashesAtSource(op, in, d) && !hasFile(kept, d.Path)
+		return t.TrashesAtSource(op, in, d) && !hasFile(kept, d.Path) && !t.isReplicaFile(in, d.Path)
 	})
 }
 

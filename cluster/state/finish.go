@@ -94,7 +94,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	in.keepAssignments(old)
 	in.CreatedAt, in.StaleDrive, in.FirstBoot = old.CreatedAt, old.StaleDrive, old.FirstBoot
 	in.Setback, in.HardwareVersion = old.Setback, old.HardwareVersion
-	in.PCI = old.PCI
+	in.PCI, in.Layers = old.PCI, old.Layers
 	t.setInstance(&in)
 }
 
@@ -141,6 +141,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	ended := t.endCarriedOut(op, c.Error)
 	if op.Action == Migrate && before != nil {
+		t.turnReplica(op, before, c.Replica)
 		t.reclaimDisks(op.Instance)
 		t.recordKeptSource(op, before)
 		t.trashMigrationSource(op, before)
@@ -151,6 +152,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.clearTakenBack(op)
 	}
 	t.followOperation(op, before)
+	t.followLayers(op, before)
 	t.addOperationEvent(op, t.describeOperation(op)+ended)
 	return nil
 }
@@ -204,6 +206,11 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		if op.Brings() {
 			t.dropInstance(op.Instance)
 		}
+	case Migrate:
+		t.undoFailover(op)
+		t.dropOfferedBases(op)
+		in, _ := t.Instances.Get(string(op.Instance))
+		t.followLayers(op, in)
 	case Replicate:
 		t.demoteImages(op)
 	case Terminate:
@@ -214,8 +221,6 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)
-	case Migrate:
-		t.undoFailover(op)
 	}
 	message := t.describeOperation(op) + " " + string(phase) + ": " + reason
 	t.addOperationEvent(op, message)

@@ -54,12 +54,13 @@ func (in *Instance) HasDisks(files []string) bool {
 //
 // A disk that was merely detached is none, and neither is a file of ours in the definition, which a late call leaves
 // there, unless it stands on a recorded disk. The record follows the definition of an adopted guest, except for its
-// volumes.
+// volumes. A recorded Layer counts as its disk.
 func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 	if mutant.RollBackSnapshot {
 		return nil
 	}
-	adopted := in.Found != nil
+	adopted, layers := in.Found != nil, in.LayersOn(in.Disks)
+	use.Defined, use.Live = BelowLayers(use.Defined, layers), BelowLayers(use.Live, layers)
 	if len(use.Live) > 0 && !(adopted && slices.Equal(use.Live, use.Defined)) {
 		switch c := in.compareDisks(use.Live, use.Backing); {
 		case c.lacksRoot && !adopted:

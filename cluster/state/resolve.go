@@ -71,6 +71,7 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 		return refused
 	}
 	t.recordKept(c)
+	t.resolveLayers(old)
 	t.renewLitter(c)
 	t.trashDiscarded(c, old)
 	// The choice may be wrong, so even an instance without retention keeps the other copy for a while.

@@ -278,6 +278,8 @@ type Instance struct {
 	ComputerName string `json:"computer_name,omitempty"`
 	// RestoredIn is the cluster that has created it from another fleet's backup, or "". It needs LevelDrift.
 	RestoredIn string `json:"restored_in,omitempty"`
+	// Layers are the overlays that a migration onto its replica has not merged yet. They need LevelDrift.
+	Layers []Layer `json:"layers,omitempty"`
 	// PCI has the addresses of its devices as a driver has reported them, or nil. Only NotePCI changes it.
 	PCI map[string]string `json:"pci,omitempty"`
 	// RecordedStop is set while an operator's stop overrules the instance's block; see WantedPower.

@@ -76,7 +76,7 @@ func refreshesOn(st state.State, obs *observed.Fleet, host spec.Address) (all []
 	h := obs.Hosts[host]
 	for _, a := range st.Residents(host) {
 		in, ok := st.Instances.Get(string(a))
-		if !ok || in.Found == nil || in.Host != host {
+		if !ok || in.Found == nil || in.Host != host || len(in.Layers) > 0 { // A layer must not become its disk.
 			continue
 		}
 		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" && !hidesVolume(h, in) {

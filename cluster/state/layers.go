@@ -1,0 +1,130 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Layer is a qcow2 overlay that a live migration lays over a disk, so that only its clusters have to be sent. While the
+// guest's domain has it, it holds writes that are nowhere else. The record names it from before its file exists until
+// that is deleted, even if the migration ends in between.
+type Layer struct {
+	Base string `json:"base"` // the path of the disk
+	Top  string `json:"top"`  // a path in the pool of the disk
+	// Needed is set once the guest is known to write to Top if it runs on Base, and cleared before Top is merged.
+	Needed bool `json:"needed,omitempty"`
+}
+
+// NoteLayer adds a layer to an instance, changes it or removes it. It needs LevelDrift.
+type NoteLayer struct {
+	Epoch    uint64       `json:"epoch"`
+	Instance spec.Address `json:"instance"`
+	UUID     string       `json:"uuid"`
+	Layer    Layer        `json:"layer"`
+	Gone     bool         `json:"gone,omitempty"`
+	// Trash is the file of a layer that is Gone, if it goes to the trash.
+	Trash *HostedDisk `json:"trash,omitempty"`
+}
+
+// LayersOn returns the instance's layers over any of some disks.
+func (in *Instance) LayersOn(disks []Disk) []Layer {
+	return slices.DeleteFunc(slices.Clone(in.Layers), func(l Layer) bool { return !hasFile(disks, l.Base) })
+}
+
+// BelowLayers returns files with each Top replaced by its Base.
+func BelowLayers(files []string, layers []Layer) []string {
+	for _, l := range layers {
+		if i := slices.Index(files, l.Top); i >= 0 {
+			files = slices.Clone(files)
+			files[i] = l.Base
+		}
+	}
+	return files
+}
+
+// layerFile returns the Top of a layer over a disk of the instance.
+func (in *Instance) layerFile(l Layer) HostedDisk {
+	d := in.Disks[slices.IndexFunc(in.Disks, func(d Disk) bool { return d.Path == l.Base })]
+	return HostedDisk{in.Host, in.PoolOf(d), Disk{Role: DiskData, Path: l.Top, Format: d.Format, Bytes: d.Bytes}}
+}
+
+func (t *transition) noteLayer(c *NoteLayer) *Refusal {
+	if refused := t.requireLevel(LevelDrift); refused != nil {
+		return refused
+	}
+	if c.Epoch != t.entry.Term {
+		return refuse(WrongEpoch, "another leader was elected before the layer %s was recorded", c.Layer.Top)
+	}
+	in, ok := t.Instances.Get(string(c.Instance))
+	if !ok || in.UUID != c.UUID {
+		return refuse(Unknown, "%s is not in the record", c.Instance)
+	}
+	layers := slices.DeleteFunc(slices.Clone(in.Layers), func(l Layer) bool { return l.Top == c.Layer.Top })
+	if !c.Gone {
+		layers = append(layers, c.Layer)
+	} else if c.Trash != nil {
+		t.trashLayer(in, c.Layer, *c.Trash, fmt.Sprint("layer-", t.Index))
+	}
+	t.setLayers(in, layers)
+	return nil
+}
+
+func (t *transition) setLayers(old *Instance, layers []Layer) {
+	in := *old
+	if in.Layers = layers; len(layers) == 0 {
+		in.Layers = nil // as it is after a snapshot
+	}
+	t.setInstance(&in)
+}
+
+// trashLayer moves the file of a layer to the trash, for as long as its disk would stay there. If that is there
+// already, they share its entry: no revert may bring the disk back alone, because it may be half merged.
+func (t *transition) trashLayer(in *Instance, l Layer, f HostedDisk, name string) {
+	there := *in
+	there.Host, there.Pool, there.TrashRetention = t.currentAddress(f.Host), f.Pool, t.retentionOf(in, Disk{Path: l.Base})
+	if t.HasInTrash(there.Host, f.Pool, l.Top) {
+		return
+	}
+	for id, old := range t.Trash.Prefix(in.UUID + "-") {
+		if old.containsAny(there.Host, f.Pool, []Disk{{Path: l.Base}}) {
+			trash := *old
+			trash.Disks = append(slices.Clip(old.Disks), f.Disk)
+			t.Trash = t.Trash.With(id, &trash)
+			return
+		}
+	}
+	t.trashDisks(&Operation{ID: name}, &there, []Disk{f.Disk})
+}
+
+// followLayers keeps the layers of an instance with its disks at the end of an operation. Those over the disks that it
+// has left go to the trash, unless its replica has them. before is the instance as it was, and may be nil.
+func (t *transition) followLayers(op *Operation, before *Instance) {
+	if before == nil || len(before.Layers) == 0 || op.Action == Forget {
+		return
+	}
+	var kept []Layer
+	if now, ok := t.Instances.Get(string(op.Instance)); ok {
+		kept = before.LayersOn(now.Disks)
+		t.setLayers(now, kept)
+	}
+	for n, l := range before.LayersOn(before.Disks) {
+		if !slices.Contains(kept, l) && !t.isReplicaFile(before, l.Top) {
+			t.trashLayer(before, l, before.layerFile(l), fmt.Sprintf("%s-layer%d", op.ID, n))
+		}
+	}
+}
+
+// resolveLayers forgets the layers of an instance that was resolved, because resolve copies a disk together with its
+// overlays. It can't do that on a fenced host.
+func (t *transition) resolveLayers(before *Instance) {
+	now, ok := t.Instances.Get(string(before.Address))
+	switch {
+	case !ok || len(before.Layers) == 0:
+	case t.HostMode(now.Host) == spec.ModeFenced:
+		t.setLayers(now, before.LayersOn(now.Disks))
+	default:
+		t.setLayers(now, nil)
+	}
+}
