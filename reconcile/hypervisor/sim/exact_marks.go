@@ -10,8 +10,11 @@ func (w *World) UseExactMarks() {
 
 // spoilMarks removes the marks of the files that the guests of a host have open.
 func (t *txn) spoilMarks(h *host) {
+	if !t.w.exactMarks {
+		return
+	}
 	for _, d := range h.domains {
-		if !t.w.exactMarks || !d.Power.Active() {
+		if !d.Power.Active() {
 			continue
 		}
 		for _, at := range writableDisks(d.currentDef()) {
@@ -28,5 +31,5 @@ func (w *World) bytesOfChanges(bitmap uint32, whole int64) int64 {
 	if !w.exactMarks {
 		return whole
 	}
-	return min(whole, EmptyDisk+max(w.opts.BlockBytes, 64<<10)*int64(bits.OnesCount32(bitmap)))
+	return min(whole, max(w.opts.BlockBytes, 64<<10)*int64(bits.OnesCount32(bitmap)))
 }

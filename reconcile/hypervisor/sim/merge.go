@@ -26,6 +26,9 @@ func (c *conn) MergeLayer(
 		if err != nil {
 			return nil, err
 		}
+		if f.top.Bytes < f.base.Bytes {
+			return nil, fmt.Errorf("%w: %s is smaller than %s", hypervisor.ErrRefused, l.Top, l.Base)
+		}
 		for _, one := range []file{f.base, f.top} {
 			guest, err := t.w.requireUnused(c.host, uuid, one)
 			if guest != "" {

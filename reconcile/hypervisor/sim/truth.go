@@ -84,7 +84,8 @@ type DomainTruth struct {
 type DiskView struct {
 	hypervisor.Disk
 	Data   Data
-	Broken bool // a file of its chain is missing
+	Broken bool     // a file of its chain is missing
+	Below  []string // the paths of its backing files
 }
 
 // DiskTruth is the actual state of one file.
@@ -184,7 +185,11 @@ func (h *host) truth(w *World) []DomainTruth {
 func (w *World) viewDisks(h *host, d *domain) (views []DiskView) {
 	for _, at := range writableDisks(d.currentDef()) {
 		data, err := w.readChain(h, at)
-		views = append(views, DiskView{d.currentDef().Disks[d.diskIndex(at)], data, err != nil})
+		view := DiskView{Disk: d.currentDef().Disks[d.diskIndex(at)], Data: data, Broken: err != nil}
+		for _, v := w.findDisk(h, at); err == nil && v != nil && v.BackingPath != ""; _, v = w.findDisk(h, v.BackingPath) {
+			view.Below = append(view.Below, v.BackingPath)
+		}
+		views = append(views, view)
 	}
 	return views
 }
