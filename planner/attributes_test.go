@@ -411,6 +411,8 @@ var attributeEdits = map[string]attributeEdit{
 	"backup.parallel_total":         swap("scheduler {", "backup { parallel_total = 2 }\nscheduler {"),
 	"instance.backup.verify_budget": add("instance", backupTo+"verify_budget = 2\n}"),
 	"instance.backup.keep_monthly":  add("instance", backupTo+"keep_monthly = 2\n}"),
+	"instance.replica.interval":     add("instance", `replica { interval = "1m" }`),
+	"instance.replica.max_age":      add("instance", `replica { max_age = "1h" }`),
 	"instance.resize.confirm": add("instance", "resize {\n confirm = \"manual\"\n}").but(
 		"it counts for its next resize"),
 	"instance.resize.window": add("instance", "resize {\n confirm = \"manual\"\n window = \"1h\"\n}").but(

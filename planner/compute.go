@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/internal/remove"
+	"github.com/novaplan/novaplan/planner/internal/replica"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/survey"
@@ -133,6 +134,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
+	replica.Place(given, holds, hosts, picker, future, out)
 	dropUnneededClaims(given, out)
 
 	// Order the jobs and complete the plan.

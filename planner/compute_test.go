@@ -166,6 +166,7 @@ func (w *testFleet) finish(id string) {
 			{Disk: state.Disk{Role: "root", Path: op.Pool.Dir() + "/image.qcow2", Format: "qcow2", Bytes: 1 << 30}},
 		}
 	}
+	w.finishReplicated(op, before, finish)
 	w.must(state.Command{Finish: finish})
 	w.applyToHosts(op, before)
 	for a := range w.obs.Hosts {

@@ -47,8 +47,8 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	p, picker := runAndSearch(given)
 	e := &Explanation{Address: address}
 	for i := range p.Changes {
-		if p.Changes[i].Address == address {
-			e.Change, e.Placement = &p.Changes[i], p.Changes[i].Placement
+		if ch := &p.Changes[i]; ch.Address == address && (ch.Action != ActPlaceReplica || e.Change == nil) {
+			e.Change, e.Placement = ch, ch.Placement
 		}
 	}
 	for i := range p.Unplaced {
@@ -71,6 +71,10 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	}
 	if recorded {
 		e.Host = have.Host
+		if r := st.ReplicaOf(have); r != nil {
+			e.Messages = append(e.Messages, Message{Address: address, Summary: fmt.Sprintf(
+				"Its replica is on %s since %s.", given.HostName(r.Host), phrase.Time(r.Since))})
+		}
 		if want != nil {
 			e.Outdated = st.NewOutdatedFinder().Attributes(have, want)
 		}

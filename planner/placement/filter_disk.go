@@ -9,16 +9,18 @@ import "fmt"
 func disk() Filter {
 	promised := capacity("disk", "MiB", diskAmount)
 	x := promised
-	x.Passes = func(f *Fleet, r *Request, i int) bool { return promised.Passes(f, r, i) && r.Data.Fits(f.Hosts[i]) }
+	x.Passes = func(f *Fleet, r *Request, i int) bool {
+		return promised.Passes(f, r, i) && r.dataFor(i).Fits(f.Hosts[i])
+	}
 	x.Why = func(f *Fleet, r *Request, i int) string {
-		if part := r.Data.findExcess(f.Hosts[i]); part != nil {
+		if part := r.dataFor(i).findExcess(f.Hosts[i]); part != nil {
 			return fmt.Sprintf("its disks hold about %d MiB, and pool %s has %d free",
 				part.mib, part.pool.Dir(), f.Hosts[i].spaceForData(part.pool))
 		}
 		return promised.Why(f, r, i)
 	}
 	x.Lack = func(f *Fleet, r *Request, i int) float64 {
-		if part := r.Data.findExcess(f.Hosts[i]); part != nil {
+		if part := r.dataFor(i).findExcess(f.Hosts[i]); part != nil {
 			return 1 - float64(f.Hosts[i].spaceForData(part.pool))/float64(part.mib)
 		}
 		return promised.Lack(f, r, i)
@@ -27,7 +29,7 @@ func disk() Filter {
 }
 
 func diskAmount(f *Fleet, r *Request, i int) amount {
-	wanted := r.wantedDiskMiB()
+	wanted := max(0, r.wantedDiskMiB()-r.Replica.KeptMiB(i, r.Pool))
 	if r.InPlace || r.Existing && wanted == 0 {
 		return amount{}
 	}

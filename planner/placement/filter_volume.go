@@ -57,7 +57,7 @@ func unmetVolume(f *Fleet, r *Request, i int) string {
 		}
 		p := f.Hosts[i].Pool(v.Pool)
 		wanted[p.Path] += v.MiB
-		if left := p.AllowedMiB - p.Used(); wanted[p.Path] > left {
+		if left := max(0, p.AllowedMiB-p.Used()) + r.Replica.KeptMiB(i, v.Pool); wanted[p.Path] > left {
 			return fmt.Sprintf("wants %d MiB for %s, %d of %d left in pool %s%s",
 				v.MiB, v.Address, max(0, left-wanted[p.Path]+v.MiB), p.AllowedMiB, p.Path, p.Room.Advice())
 		}

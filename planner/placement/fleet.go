@@ -64,6 +64,7 @@ type Occupant struct {
 	Luggage  *CarriedVolumes // set only for a migration
 	Demand   *Demand         // counts on a host on which no hardware is fixed for it
 	Data     *Data           // set only for a migration
+	Replica  *Replica        // set only for a migration that can use it
 
 	inPlace bool // its disks keep their room in a shared pool while it has no host
 }
@@ -195,6 +196,9 @@ func (f *Fleet) account(i int, o Occupant, sign int) {
 		for _, v := range o.Luggage.Volumes {
 			*f.Hosts[i].Pool(v.Pool).used += int64(sign) * v.MiB
 		}
+	}
+	if o.Replica != nil {
+		f.accountReplica(i, o, int64(sign))
 	}
 }
 

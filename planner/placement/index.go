@@ -46,8 +46,12 @@ func NewIndex(s *Scheduler, f *Fleet) *Index {
 	return x
 }
 
-// Pick returns the ordinal of the best host for r, or -1. The caller puts the instance there.
+// Pick returns the ordinal of the best host for r, or -1. That is the host of its replica, if that takes it. The caller
+// puts the instance there.
 func (x *Index) Pick(r *Request) int {
+	if r.Replica != nil && x.Accepts(r, r.Replica.To) {
+		return r.Replica.To
+	}
 	key := classKey{facts: r.facts(), group: r.Group, own: x.scheduler.own.classOf(r)}
 	if !isIndexable(r) || x.fleet.hints.mentions(r.Instance) {
 		return x.scan(r, x.narrow(r, x.candidates(key.facts, r)))

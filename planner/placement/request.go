@@ -34,6 +34,8 @@ type Request struct {
 	InPlace  bool  // its disks stay where they are, in a shared pool, and need no room
 	Data     *Data // what a move copies; nil if that is unknown, or certain to fit where its disks do
 
+	Replica *Replica // nil unless a move can make that the instance's disks
+
 	Hardware compat.Hardware // the devices and firmware that it asks for
 	Machine  string          // the machine type that a new instance asks for; "" for any
 
@@ -54,6 +56,7 @@ type Request struct {
 // Occupant returns the resources that the instance takes once it is placed.
 func (r *Request) Occupant() Occupant {
 	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool, Demand: r.Demand, Data: r.Data, inPlace: r.InPlace}
+	o.Replica = r.Replica
 	if r.Group != nil {
 		o.Group = r.Group.Address
 	}
@@ -91,6 +94,7 @@ type facts struct {
 	existing bool
 	inPlace  bool
 	data     string
+	replica  string
 	spares   bool
 }
 
@@ -102,7 +106,7 @@ func (r *Request) facts() facts {
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
 		needs:    hostNeeds{spice: r.SPICE, largeQueues: r.LargeQueues, tags: r.Tagged, filters: r.Filtered},
 		hardware: r.Hardware, machine: r.Machine, returns: r.Returns, spares: r.SparesDevices,
-		existing: r.Existing, inPlace: r.InPlace, cpu: r.CPU,
+		existing: r.Existing, inPlace: r.InPlace, cpu: r.CPU, replica: r.Replica.key(),
 	}
 	if r.Demand != nil {
 		f.demand = r.Demand.key

@@ -58,13 +58,8 @@ func (s *search) findResources() {
 			take(c, 1, resource{name: "places within max_instances_per_host",
 				free: func(i int) int64 { return int64(hosts[i].Limits.MaxInstances - hosts[i].used.Instances) }})
 		}
-		take(c, r.wantedDiskMiB(), s.diskResource(r))
-		for _, part := range r.Data.all() {
-			take(c, part.mib, resource{name: "of data in pool " + part.pool.Dir(), isSize: true,
-				free: func(i int) int64 { return hosts[i].spaceForData(part.pool) }})
-		}
-		for _, v := range r.Volumes {
-			take(c, v.MiB, s.poolResource(v.Pool))
+		if r.Replica == nil { // Otherwise its disks need no room on one of the hosts.
+			s.findDiskUses(r, func(amount int64, x resource) { take(c, amount, x) })
 		}
 		if g := r.Group; g != nil && g.Policy == spec.AntiAffinity {
 			take(c, 1, resource{name: "places in the anti-affinity of " + string(g.Address),
@@ -75,6 +70,18 @@ func (s *search) findResources() {
 		}
 	}
 	s.priceResources()
+}
+
+// findDiskUses calls take with the room that a request's disks, their data and its volumes need.
+func (s *search) findDiskUses(r *Request, take func(amount int64, r resource)) {
+	take(r.wantedDiskMiB(), s.diskResource(r))
+	for _, part := range r.Data.all() {
+		take(part.mib, resource{name: "of data in pool " + part.pool.Dir(), isSize: true,
+			free: func(i int) int64 { return s.fleet.Hosts[i].spaceForData(part.pool) }})
+	}
+	for _, v := range r.Volumes {
+		take(v.MiB, s.poolResource(v.Pool))
+	}
 }
 
 func (h *Host) freeMemoryMiB() int64 { return h.Limits.AllowedMemoryMiB() - h.used.MemoryMiB }

@@ -78,7 +78,7 @@ func (s *search) formKinds() {
 		if follows || len(r.DifferentHost) > 0 || s.fleet.hints.mentions(r.Instance) {
 			key.barred = r.Instance
 		}
-		s.hasTwins = s.hasTwins && !follows
+		s.hasTwins = s.hasTwins && !follows && r.Replica == nil
 		c := byKey[key]
 		if c == nil {
 			c = &kind{request: r, tied: follows || r.Group != nil && r.Group.Policy == spec.Affinity}
@@ -278,8 +278,12 @@ func (s *search) hardestKind() (hardest *kind) {
 	return hardest
 }
 
-// chooseHost returns the open host that the weighers prefer, or else the one that a request fills best.
+// chooseHost returns the open host that has the replica or that the weighers prefer, or else the one that a request
+// fills best. Every fourth attempt disregards replicas, because their hosts may lead to no solution.
 func (s *search) chooseHost(c *kind) int {
+	if r := c.request.Replica; r != nil && c.open[r.To] && s.attempt%4 != 3 {
+		return r.To
+	}
 	scan := &s.index.scratch
 	scan.hosts, scan.weights = scan.hosts[:0], scan.weights[:0]
 	s.budget.spend(len(c.open) + 4*c.count)

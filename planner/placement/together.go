@@ -2,8 +2,9 @@ package placement
 
 import "slices"
 
-// Together returns the ordinal of the best host that takes all requests at once, or -1. Hosts are ranked by the first
-// request, and limited to among unless that is nil. None of the instances may be in the fleet, which is left unchanged.
+// Together returns the ordinal of the best host that takes all requests at once, or -1. Those of their replicas come
+// first. The others are ranked by the first request. All are limited to among unless that is nil. None of the instances
+// may be in the fleet, which is left unchanged.
 func (x *Index) Together(rs []*Request, among []int) int {
 	first := *rs[0]
 	first.SameHost, first.DifferentHost = nil, nil // The hints may name one of the other requests.
@@ -12,6 +13,12 @@ func (x *Index) Together(rs []*Request, among []int) int {
 		candidates = slices.DeleteFunc(slices.Clone(candidates), func(i int32) bool {
 			return !slices.Contains(among, int(i))
 		})
+	}
+	for _, r := range rs {
+		if c := r.Replica; c != nil && slices.Contains(candidates, int32(c.To)) && x.fleet.Hosts[c.To].IsOpen() &&
+			x.scheduler.takesAll(x.fleet, rs, c.To) {
+			return c.To
+		}
 	}
 	best := x.scan(&first, candidates)
 	if best < 0 || x.scheduler.takesAll(x.fleet, rs, best) {

@@ -143,6 +143,9 @@ const (
 	ActVerifyBackup  ChangeAction = "verify-backup"
 	ActScanBackups   ChangeAction = "scan-backups"
 
+	ActPlaceReplica ChangeAction = "place-replica" // choose the host that has the replica of an instance's disks
+	ActDropReplica  ChangeAction = "drop-replica"
+
 	ActCreateVolume ChangeAction = "create-volume"
 	ActDeleteVolume ChangeAction = "delete-volume"
 	ActGrowVolume   ChangeAction = "grow-volume"

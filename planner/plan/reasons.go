@@ -55,6 +55,15 @@ const (
 	ReasonHardware       = "hardware-changed" // CD-ROMs, boot order, properties or the XML patch were edited
 	ReasonNetwork        = "network-changed"  // a network block or a nic block was edited
 	ReasonPrecache       = "precache"         // a pool lacks an image that is to be kept ready
+	ReasonReplica        = "replica-wanted"   // its replica has no host, or one that no longer suits it
+	ReasonNoReplica      = "replica-removed"  // its replica block is gone
+)
+
+// These message codes are about the replicas of local disks.
+const (
+	CodeNoReplicaHost     = "no-replica-host"     // no host can take a replica
+	CodeFullCopy          = "full-copy"           // a move can't use its guest's replica
+	CodeHostHoldsReplicas = "host-holds-replicas" // a host left the spec with the files of replicas
 )
 
 // Message codes state why something is not done. They appear in Unplaced.Reason, Plan.Errors and Plan.Warnings.

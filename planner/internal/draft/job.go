@@ -53,7 +53,7 @@ func (j *Job) Shrinks() bool { return j.Early && j.Op.Action == state.Resize }
 func (j *Job) MayBoot() bool {
 	switch j.Op.Action {
 	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
-		state.MoveDisks, state.Rewire, state.PutBack:
+		state.MoveDisks, state.Rewire, state.PutBack, state.PlaceReplica:
 		return false
 	}
 	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)
@@ -90,6 +90,12 @@ func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 // hasSpace reports whether the pool has room for the job's disks. A move within a shared pool needs none.
 func hasSpace(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 	o := j.Occupant
+	if j.Op.OntoReplica { // The replica has the room for all disks but swap.
+		o.Size, o.Luggage, o.Data = o.Size.WithoutReplicated(), nil, nil
+		if o.Size.TotalDiskMiB() == 0 {
+			return true
+		}
+	}
 	p := f.Hosts[at].Pool(o.Pool)
 	if !o.Luggage.Fits(f.Hosts[at], o) || !o.Data.Fits(f.Hosts[at]) {
 		return false

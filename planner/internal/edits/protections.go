@@ -138,6 +138,7 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 	if !is.Ignores("security_groups") {
 		w.compareFilters(was, is)
 	}
+	w.note(was.Replica != nil && is.Replica == nil, "replica", "its disks no longer have a replica")
 	w.compareBackups(was.Backup, is.Backup)
 }
 

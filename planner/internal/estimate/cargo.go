@@ -89,6 +89,9 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 		for _, layer := range layers {
 			bytes = min(bytes+layer, d.Bytes)
 		}
+		if op.OntoReplica {
+			bytes, layers = m.difference(in, d, bytes), nil
+		}
 		c.addDisk(bytes)
 		virtual, merges = virtual+d.Bytes, merges || len(layers) > 1
 		if d.Format == "raw" {
@@ -99,6 +102,18 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 		c.holes = virtual - c.disks
 	}
 	return c
+}
+
+// difference returns how many of the bytes that a disk holds are sent by a move onto the guest's replica.
+func (m meter) difference(in *state.Instance, d state.Disk, bytes int64) int64 {
+	r := m.st.ReplicaOf(in)
+	switch {
+	case r == nil || r.Copy.DiskOf(d.Path) == nil || r.Copy.Mark == "":
+		return bytes
+	case in.Stopped:
+		return 0
+	}
+	return min(bytes, max(0, int64(m.seen.At.Sub(r.Copy.At).Seconds()))*changesPerSecond)
 }
 
 // copies reports whether an operation copies the disk at a position.

@@ -15,6 +15,7 @@ const (
 	holesPerSecond         = 20 << 30  // between what QEMU 7.2 and 10.0 achieve
 	memoryFill             = 0.6       // part of a guest's memory that is in use, unless that was measured
 	qemuMiB                = 40        // resident memory of a QEMU beside that of its guest
+	changesPerSecond       = 256 << 10 // of a disk, in bytes
 	secondsPerCreate       = 5
 	secondsPerMove         = 3
 	secondsPerStop         = 20

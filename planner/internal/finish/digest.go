@@ -162,6 +162,7 @@ func (w *hasher) operation(op *state.Operation) {
 	w.flag("overrules", op.Overrules)
 	w.flag("keeps source", op.KeepsSource)
 	w.flag("reverts", op.Reverts)
+	w.flag("onto replica", op.OntoReplica)
 	w.flag("firmware "+op.Firmware, op.Firmware != "")
 	w.setup(op.Setup)
 	w.assignments(op)

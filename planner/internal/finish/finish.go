@@ -88,6 +88,8 @@ func rankOfLine(ch *plan.Change) int {
 		return 5
 	case ch.Action == plan.ActCreate, ch.Action == plan.ActAdopt:
 		return 6
+	case ch.Action == plan.ActPlaceReplica:
+		return 7
 	}
 	return 4
 }

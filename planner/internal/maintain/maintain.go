@@ -41,7 +41,8 @@ type move struct {
 	guest    *guest
 	from, to int
 	reason   state.Reason
-	refix    func() // see placement.Fleet.Unfix
+	refix    func()             // see placement.Fleet.Unfix
+	request  *placement.Request // the guest's before the move
 }
 
 // Run plans the rebalance or the roll that the options ask for.
@@ -81,24 +82,32 @@ func (b *board) refuse(code, summary string, detail ...string) {
 // move tries a move.
 func (b *board) move(g *guest, to int, reason state.Reason) {
 	from := g.host
-	b.future.Discard(g.host, g.Have.Pool, b.leftBehindMiB(g))
+	b.future.Discard(g.host, g.Have.Pool, b.leftBehindMiB(g, to))
 	b.shift(g, to)
-	b.moves = append(b.moves, move{g, from, to, reason, b.future.Unfix(from, g.Address())})
+	b.moves = append(b.moves, move{g, from, to, reason, b.future.Unfix(from, g.Address()), g.request})
+	if c := g.request.Replica; c != nil {
+		g.request = new(*g.request)
+		g.request.Replica = c.After(to)
+	}
 }
+
+// missesReplica reports whether a move copies all disks of a guest that could have gone onto its replica.
+func (m move) missesReplica() bool { return m.request.Replica != nil && !m.request.Replica.IsOn(m.to) }
 
 // undo takes back all moves but the first n.
 func (b *board) undo(n int) {
 	for _, m := range slices.Backward(b.moves[n:]) {
 		m.refix()
+		m.guest.request = m.request
 		b.shift(m.guest, m.from)
-		b.future.Discard(m.from, m.guest.Have.Pool, -b.leftBehindMiB(m.guest))
+		b.future.Discard(m.from, m.guest.Have.Pool, -b.leftBehindMiB(m.guest, m.to))
 	}
 	b.moves = b.moves[:n]
 }
 
 // leftBehindMiB returns the size of the disks that a guest's move leaves in the trash of its source.
-func (b *board) leftBehindMiB(g *guest) int64 {
-	if g.Have.Found == nil || g.Have.Pool.Shared {
+func (b *board) leftBehindMiB(g *guest, to int) int64 {
+	if g.Have.Found == nil || g.Have.Pool.Shared || g.request.Replica.IsOn(to) {
 		return 0
 	}
 	return b.given.WrittenMiB(g.Have)

@@ -28,10 +28,11 @@ const (
 type balancer struct {
 	*board
 	spec.Rebalance
-	open           []int
-	used, capacity []amounts // by host; used follows the moves
-	total, mean    amounts   // of the capacity, and of the share in use
-	gaveUp         bool      // packing has reached a limit of work
+	open             []int
+	used, capacity   []amounts // by host; used follows the moves
+	total, mean      amounts   // of the capacity, and of the share in use
+	gaveUp           bool      // packing has reached a limit of work
+	onlyOntoReplicas bool      // a guest that has a replica goes nowhere else
 }
 
 func (b *board) rebalance() {
@@ -50,8 +51,7 @@ func (b *board) rebalance() {
 	if r.Strategy == spec.Pack {
 		before, after = r.pack()
 	} else {
-		r.mendSoftGroups(r.open)
-		r.spread(result.Before * float64(100-cmp.Or(r.Gain, 100)) / 100)
+		r.even(result.Before * float64(100-cmp.Or(r.Gain, 100)) / 100)
 		before, after = result.Before, r.imbalance()
 	}
 	for k, i := range r.open {
@@ -64,6 +64,21 @@ func (b *board) rebalance() {
 	}
 	result.After, b.draft.Balance = r.imbalance(), result
 	b.commit()
+}
+
+// even mends the soft groups and spreads the guests. It copies all disks of a guest with a replica only if the moves
+// onto replicas aren't enough, and never in the rebalance that ends a roll.
+func (r *balancer) even(goal float64) {
+	if r.given.State.Replicas.Len() > 0 {
+		r.onlyOntoReplicas = true
+		r.mendSoftGroups(r.open)
+		if r.spread(goal); r.given.State.Roll != nil {
+			return
+		}
+		r.onlyOntoReplicas = false
+	}
+	r.mendSoftGroups(r.open)
+	r.spread(goal)
 }
 
 // measure fills in the use and the capacity of the hosts. Promises count against a host's limits, and load against its
@@ -198,6 +213,9 @@ func (r *balancer) undo(n int) {
 }
 
 func (r *balancer) accepts(g *guest, to int) bool {
+	if c := g.request.Replica; r.onlyOntoReplicas && c != nil && !c.IsOn(to) {
+		return false
+	}
 	r.future.Remove(g.host, g.request.Footprint())
 	defer r.future.Put(g.host, g.request.Footprint())
 	return r.picker.Index.Accepts(g.request, to)

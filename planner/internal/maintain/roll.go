@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -201,12 +202,17 @@ func (r *roller) orders(hosts []int) (all [][]int) {
 func (r *roller) fillWaves(order []int, most int) (waves [][]int) {
 	for r.waiting = slices.Clone(order); len(r.waiting) > 0; {
 		wave, _ := largestSet(r.waiting, most, func(hosts []int) bool {
-			defer r.undo(len(r.moves))
+			before := len(r.moves)
+			defer r.undo(before)
 			budget := r.extra
 			if len(hosts) == 1 {
 				budget = r.budget
 			}
-			return !r.stopsTooMany(hosts) && !r.costsMajority(hosts) && r.emptyWave(hosts, budget.Part(waveWork(hosts)))
+			if r.stopsTooMany(hosts) || r.costsMajority(hosts) || !r.emptyWave(hosts, budget.Part(waveWork(hosts))) {
+				return false
+			}
+			// One more wave takes less time than a copy of all disks of a guest.
+			return len(hosts) == 1 || !slices.ContainsFunc(r.moves[before:], move.missesReplica)
 		})
 		if len(wave) == 0 || !r.passWave(wave) {
 			break
@@ -248,7 +254,14 @@ func (r *roller) showWave(hosts []int) {
 	wave.Stay -= len(wave.Stops)
 	for _, m := range r.moves[before:] {
 		op := state.Operation{Action: state.Migrate, Kind: state.Cold, Instance: m.guest.Address(),
-			From: r.future.Hosts[m.from].Address, To: r.future.Hosts[m.to].Address}
+			From: r.future.Hosts[m.from].Address, To: r.future.Hosts[m.to].Address,
+			OntoReplica: m.request.Replica.IsOn(m.to)}
+		if m.missesReplica() {
+			relocate.WarnOfFullCopy(r.draft, m.guest.Instance, fmt.Sprintf("%s, which has its replica then, can't take it",
+				r.future.Hosts[m.request.Replica.To].Name))
+		} else if _, why := r.picker.ReplicaFor(m.guest.Instance); why != "" {
+			relocate.WarnOfFullCopy(r.draft, m.guest.Instance, why)
+		}
 		if m.guest.isActive() {
 			op.Kind = state.Live
 		}

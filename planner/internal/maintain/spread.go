@@ -87,7 +87,7 @@ func (r *balancer) bestMove(sources []int) (best option) {
 			for _, to := range emptier {
 				gain, isWorthwhile := r.gainOf(size, from, to)
 				isBetter := gain > best.gain ||
-					gain == best.gain && best.guest != nil && g.Have.Pool.Shared && !best.guest.Have.Pool.Shared
+					gain == best.gain && best.guest != nil && !g.copiesDisks(to) && best.guest.copiesDisks(best.to)
 				if isWorthwhile && isBetter && r.softGain(g, to) >= 0 && r.accepts(g, to) {
 					best = option{g, to, gain}
 				}
@@ -96,6 +96,9 @@ func (r *balancer) bestMove(sources []int) (best option) {
 	}
 	return best
 }
+
+// copiesDisks reports whether a move of the guest to a host copies all of its disks.
+func (g *guest) copiesDisks(to int) bool { return !g.Have.Pool.Shared && !g.request.Replica.IsOn(to) }
 
 // gainOf returns by how much a move lowers the variances. It isn't worthwhile if it does little more than exchange the
 // shares of the two hosts.

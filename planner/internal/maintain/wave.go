@@ -48,6 +48,9 @@ func (r *roller) leaving(hosts []int) (all []*guest) {
 	for _, i := range slices.Sorted(slices.Values(hosts)) {
 		all = append(all, slices.Concat(r.bundlesOn(i)...)...)
 	}
+	slices.SortStableFunc(all, func(a, b *guest) int {
+		return relocate.CompareByReplica(a.request.Replica, b.request.Replica)
+	})
 	return all
 }
 
@@ -77,15 +80,22 @@ func (r *roller) reasonOf(host int) state.Reason {
 	return state.Reason{Code: plan.ReasonRoll, Message: fmt.Sprintf("a roll services %s", r.future.Hosts[host].Name)}
 }
 
-// search prefers the hosts that no later wave empties, so that most guests move only once.
+// search prefers the hosts that no later wave empties, so that most guests move only once. A guest with a replica goes
+// there all the same, because a second short move costs less than one copy of its disks.
 func (r *roller) search(rs []*placement.Request, budget *placement.Budget) placement.Solution {
 	if !r.future.HasRoomInTotal(rs) {
 		return placement.Solution{Outcome: placement.Impossible}
 	}
+	n := 0 // leaving has put those with a replica first.
+	for n < len(rs) && rs[n].Replica != nil {
+		n++
+	}
+	hosts := r.picker.Index.PickEach(rs[:n])
+	r.future.PutAll(rs[:n], hosts)
 	reopen := r.future.Close(r.waiting...)
-	hosts := r.picker.Index.PickEach(rs)
+	hosts = append(hosts, r.picker.Index.PickEach(rs[n:])...)
 	reopen()
-	r.future.PutAll(rs, hosts)
+	r.future.PutAll(rs[n:], hosts[n:])
 	for k, q := range rs {
 		if hosts[k] < 0 {
 			hosts[k] = r.picker.Index.Pick(q)

@@ -15,7 +15,7 @@ import (
 func (s *simulation) breakCycle(blocked []*draft.Job) bool {
 	for _, j := range blocked {
 		if j.Op.Action != state.Migrate || j.Op.Kind.FromDead() || j.Approved || j.Op.Unit != "" ||
-			j.Op.Reason.Code == plan.ReasonHop || j.Op.KeepsSource || j.Op.Reverts || !s.isReady(j) {
+			j.Op.Reason.Code == plan.ReasonHop || j.Op.KeepsSource || j.Op.Reverts || j.Op.OntoReplica || !s.isReady(j) {
 			continue
 		}
 		via := s.chooseHopHost(j)

@@ -41,8 +41,8 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 }
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot,
-// rebuild, move, stop, resize, other changes, pause or suspend, backup. An early stop or resize comes right before the
-// move. An early resume comes first, but a paused guest gets its new filters before it runs again.
+// rebuild, move, stop, resize, other changes, pause or suspend, replica, backup. An early stop or resize comes right
+// before the move. An early resume comes first, but a paused guest gets its new filters before it runs again.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	paused := jobsByInstance(out, func(j *draft.Job) bool { return j.Early && j.Op.Action == state.Resume })
@@ -98,7 +98,7 @@ func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 		return 4
 	case j.Op.Action == state.Resize:
 		return 5
-	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend:
+	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend, j.Op.Action == state.PlaceReplica:
 		return 7
 	}
 	return 6

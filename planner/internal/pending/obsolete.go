@@ -55,6 +55,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return isMigrationObsolete(given, hosts, op, want)
 	case state.Replicate:
 		return isReplicaObsolete(given, hosts, op, want)
+	case state.PlaceReplica:
+		return want == nil || op.To == "" && want.Replica != nil && op.Reason.Code == plan.ReasonNoReplica ||
+			op.To != "" && (want.Replica == nil || isBadDestination(given, hosts, op.To, &spec.Instance{Zone: want.Zone}))
 	case state.Terminate, state.Forget:
 		return want != nil
 	case state.Resize:
@@ -147,6 +150,8 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 		return true
 	case op.Kind.FromDead() && !hosts.IsFenced(op.From): // The host is no longer fenced.
 		return true
+	case op.OntoReplica && !hasCopyAtDestination(given, op):
+		return true
 	case op.Reverts:
 		_, recorded := given.State.Instances.Get(string(op.Instance))
 		return !recorded || given.State.CheckRevert(op) != nil
@@ -160,6 +165,16 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 		return false
 	}
 	return isBadDestination(given, hosts, op.To, want)
+}
+
+// hasCopyAtDestination reports whether the replica that a migration is to use is still on its destination.
+func hasCopyAtDestination(given *input.Given, op *state.Operation) bool {
+	in, recorded := given.State.Instances.Get(string(op.Instance))
+	if !recorded {
+		return false
+	}
+	c, _ := given.State.UsableReplica(in)
+	return c != nil && c.Host == op.To
 }
 
 // isReplicaObsolete reports whether a pending copy of shelved images lost its reason or one of its hosts.

@@ -90,7 +90,7 @@ func resumeOperation(
 	}
 	out.Track(address, j)
 	applyOutcome(given, future, out, j, shrink)
-	if op.Action == state.Adopt || op.Action == state.Replicate { // No guest arrives.
+	if op.Action == state.Adopt || op.Action == state.Replicate || op.Action == state.PlaceReplica { // No guest arrives.
 		j.To = -1
 	}
 	if op.Instance != "" && op.Action != state.Migrate && !j.Vacates() { // The instance stays, and frees no room.
@@ -145,6 +145,9 @@ func applyOutcome(
 	}
 	if j.Op.Action == state.MoveDisks && j.Op.Phase == state.Pending {
 		holdRoomForDisks(given, future, j)
+	}
+	if j.Op.Action == state.PlaceReplica && j.To >= 0 {
+		holdRoomForReplica(given, future, out, j)
 	}
 	if !setOccupant(given, j, shrink) {
 		return
@@ -201,12 +204,26 @@ func holdRoomForDisks(given *input.Given, future *placement.Fleet, j *draft.Job)
 	}
 }
 
+// holdRoomForReplica reserves the room that a pending placement of a replica will take.
+func holdRoomForReplica(given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job) {
+	in, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	if build := out.JobsOf(j.Op.Instance)[0].Op.Build; !recorded && build != nil { // That job creates or adopts it.
+		in = fleet.WithOwnDisks(build)
+	}
+	if in != nil && j.Op.Phase == state.Pending {
+		future.HoldAll(j.To, fleet.ReplicaRoom(in), 1)
+	}
+}
+
 // setOccupant fills in the resources of the job's instance, after any shrink, and reports whether they are known.
 func setOccupant(given *input.Given, j *draft.Job, shrink *state.Operation) bool {
 	if in, recorded := given.State.Instances.Get(string(j.Op.Instance)); recorded {
 		j.Occupant = given.Occupant(in)
 		if shrink != nil {
 			j.Occupant.Size = shrink.Size
+		}
+		if j.Op.OntoReplica && j.From >= 0 && j.To >= 0 {
+			j.Occupant.Replica = fleet.NewReplica(in, j.From, j.To, nil)
 		}
 		return true
 	}

@@ -96,7 +96,7 @@ func (r *relocator) failedHosts(inst *fleet.Instance) []spec.Address {
 	if inst.MoveAsk != nil {
 		return nil
 	}
-	return r.given.Failures(inst.Address(), state.Migrate).Tried
+	return r.forgiveReplica(inst, r.given.Failures(inst.Address(), state.Migrate).Tried)
 }
 
 // tryMove moves an instance to another host in the future fleet. If there is none, it leaves the fleet unchanged and
@@ -136,7 +136,7 @@ func (r *relocator) withRefusal(p *placement.Placement, q *placement.Request) *p
 // occupant returns the resources that an instance frees on its host if it migrates. Volumes on a dead host stay there.
 func (r *relocator) occupant(inst *fleet.Instance) placement.Occupant {
 	o := r.given.Occupant(inst.Have)
-	o.Demand, o.Data = schedule.Demand(inst), r.picker.Data(inst.Have)
+	o.Demand, o.Data, o.Replica = schedule.Demand(inst), r.picker.Data(inst.Have), r.replicaOf(inst)
 	if carried := r.picker.Carried(inst); len(carried) > 0 {
 		o.Luggage = &placement.CarriedVolumes{Volumes: carried}
 	}
@@ -186,8 +186,12 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	j := &draft.Job{
 		Op: state.Operation{Action: state.Migrate, Instance: m.inst.Address(), From: from.Address(), To: to.Address(),
 			Kind: m.kind, Reason: reason, Size: m.inst.Have.Size, Keep: r.sourceRetention(m),
-			KeepsSource: r.keepsSource(m.inst, m.kind)},
+			KeepsSource: r.keepsSource(m.inst, m.kind), OntoReplica: r.isOntoReplica(m)},
 		From: from.Ordinal, To: m.to, Occupant: r.occupant(m.inst),
+	}
+	if !j.Op.OntoReplica { // Its source gets all room back.
+		j.Occupant.Replica = nil
+		r.explainFullCopy(m)
 	}
 	if r.movesWithGroup(m.inst) && !m.kind.FromDead() {
 		r.joinGroupMove(r.groupOf[m.inst], j)
@@ -196,7 +200,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	if interrupts {
 		j.Op.Block = r.given.State.UpdateScope(m.inst.Want)
 	}
-	if j.Op.Keep > 0 || m.inst.Have.Found != nil && !m.inst.Have.Pool.Shared && !m.kind.FromDead() {
+	if j.Op.Keep > 0 || m.inst.Have.Found != nil && !m.inst.Have.Pool.Shared && !m.kind.FromDead() && !j.Op.OntoReplica {
 		r.future.Discard(j.From, j.Occupant.Pool, j.Occupant.TrashMiB)
 	}
 	j.HoldSource(r.given, r.future)
@@ -248,7 +252,7 @@ func (r *relocator) describeSource(m *move) (details []string) {
 
 // sourceRetention returns how long the files that a move leaves behind are kept.
 func (r *relocator) sourceRetention(m *move) time.Duration {
-	if r.keepsSource(m.inst, m.kind) {
+	if r.keepsSource(m.inst, m.kind) || r.isOntoReplica(m) {
 		return 0
 	}
 	if want := m.inst.Want; m.kind == state.Cold && !m.inst.Have.Pool.Shared && want != nil && want.KeepsOld() {
@@ -268,6 +272,8 @@ func (r *relocator) describeMove(m *move) string {
 		detail = "cold, already off"
 	}
 	switch keep := r.sourceRetention(m); {
+	case r.isOntoReplica(m):
+		detail += ", onto its replica"
 	case !m.inst.Have.HasLocalData():
 		detail += ", shared disk"
 	case m.inst.Have.Found != nil:

@@ -67,6 +67,7 @@ func Run(mover *Mover, updater *inplace.Updater, found *diff.Result, creates []*
 		moves: r.withoutLocked(found.Moves), resizes: slices.Clone(found.Resizes), lost: byPriority(found.Lost),
 		drains: maps.Clone(found.Drains), kept: found.Kept, creates: creates,
 	}
+	r.sortByReplica()
 	r.shrinkFirst()
 	r.formGroups(found.Grouped)
 	release := r.evacuateByPriority(found.Rivals)

@@ -16,6 +16,7 @@ import (
 type contents struct {
 	staying      []string       // instances and volumes that this plan does not remove
 	images       []string       // wanted snapshots and shelved instances that no remaining host can reach
+	replicas     []string       // instances that stay, and whose replicas have files there
 	terminations []*draft.Job   // of its instances
 	trashed      []spec.Address // owners of the present and future trash that no remaining host can delete
 }
@@ -63,6 +64,7 @@ func listContents(
 		}
 	}
 	listCopies(given, hosts, addImage, addTrash)
+	listReplicas(given, out, byHost)
 	return byHost
 }
 

@@ -68,7 +68,7 @@ func releaseHost(
 		renamed[h] = now
 		return false
 	}
-	if refuseIfHoldsImages(given, out, h, c.images) {
+	if refuseIfHoldsImages(given, out, h, c.images) || warnIfHoldsReplicas(out, h, c.replicas) {
 		return false
 	}
 	if len(c.trashed) > 0 && (h.Reachable || h.Observed == nil || !h.Observed.Reachable) { // Otherwise it isn't ours.

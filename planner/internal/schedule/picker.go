@@ -91,9 +91,10 @@ func (pk *Picker) RankAsNew(have *state.Instance, want *spec.Instance) *placemen
 // instance out of the future fleet, so the picker is of no further use.
 func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placement) {
 	want := pk.given.Index.Instances[op.Instance]
-	if want == nil || op.Unit != "" || op.Kind == state.Undelete && !op.Build.Pool.Shared ||
+	if want == nil || op.Unit != "" || op.OntoReplica || op.Kind == state.Undelete && !op.Build.Pool.Shared ||
 		op.Kind.Returns() && !op.Build.TPM().IsZero() && !pk.given.State.FirmwareOf(op.Build.UUID).IsFinal() {
 		// Part of a group cannot go to another host, and an undeleted instance cannot leave its local disks or TPM.
+		// Whoever approved a move onto a replica hasn't agreed to hours of copying, so that is left to the next plan.
 		return "", &placement.Placement{}
 	}
 	q := pk.Request(want)

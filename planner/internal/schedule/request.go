@@ -140,10 +140,8 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 		pk.volumes.AddGrowth(q.Volumes)
 	}
 	if inst.Shelved == nil {
-		kind := state.Cold
-		if d := inst.Domain; d != nil && d.Power.Active() && (inst.MoveAsk == nil || !inst.MoveAsk.Cold) {
-			kind = state.Live
-		}
+		kind := moveKind(inst)
+		q.Replica, _ = pk.ReplicaFor(inst)
 		there := inst.Have.Rehomed(kind, pk.given.State.PoolAfter(inst.Have, kind))
 		q.Pool = there.Pool
 		pk.askForMove(q, there)

@@ -136,7 +136,7 @@ func (t *planText) groupText(g *group) string {
 		parts = append(parts, details)
 	}
 	switch {
-	case first.Action == "create" && first.To != "":
+	case first.Action == "create" && first.To != "", first.Action == "place-replica":
 		parts = append(parts, t.fleet.destinations(g.rows))
 	case first.Action == "adopt":
 		parts = append(parts, "on "+t.fleet.name(first.To))

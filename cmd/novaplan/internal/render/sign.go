@@ -70,6 +70,9 @@ var signs = map[string]sign{
 	"verify-backup":  {"~", "verify", rankChange},
 	"scan-backups":   {"~", "look for backups", rankChange},
 
+	"place-replica": {"+", "replica", rankCreate},
+	"drop-replica":  {"-", "give up its replica", rankChange},
+
 	"create-volume": {"+", "volume", rankCreate},
 	"delete-volume": {"-", "delete volume", rankTerminate},
 	"grow-volume":   {"~", "grow", rankChange},
