@@ -262,6 +262,11 @@ func (l *lab) checkInvariants() {
 			used[l.poolPrefix(tr.PoolOf(d).Shared, tr.Host)+d.Path] = true
 		}
 	}
+	for _, r := range st.Replicas.All() {
+		for _, f := range r.Copy.Files() {
+			used[l.poolPrefix(false, f.Host)+f.Path] = true
+		}
+	}
 	for _, s := range st.Shelved.All() {
 		for _, set := range s.Sets() {
 			for _, d := range set.Disks() {

@@ -72,6 +72,8 @@ func (c *Controller) repairingTasks(repair task.Func) []task.Task {
 		{Name: "repairs", About: "observes hosts and repairs drift", Loop: repair, IsVital: true},
 		{Name: "dhcp-entries", About: "updates DHCP in libvirt networks", Loop: c.RunReservations, IsVital: true,
 			HasOwnAlert: true}, // that of dhcp-check
+		{Name: "replicas", About: "sends the changes of disks to their replicas", Loop: c.RunReplicas, IsVital: true,
+			HasOwnAlert: true}, // that of a replica which is behind
 	}
 }
 

@@ -105,6 +105,9 @@ func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64)
 	if err := checkBackupWindow(st, op, time.Now()); err != nil {
 		return nil, workerResult{it, endImpossible, err}
 	}
+	if err := c.env.AwaitRound(ctx, op); err != nil {
+		return nil, workerResult{it, endParked, err}
+	}
 	// Every finished operation wakes many refused ones. Check the limits first, to keep refusals out of the raft log.
 	if op.Phase == state.Pending && it.refusal != "" {
 		if r := st.OverLimit(op); r != nil {

@@ -24,6 +24,8 @@ type Replica struct {
 	Next *ReplicaRound `json:"next,omitempty"`
 	// Spent are the files of earlier rounds that are still to be deleted. None has the only copy of any data.
 	Spent []ReplicaFile `json:"spent,omitempty"`
+	// SpentMarks are the marks that the guest's disks may still have, and that nothing needs.
+	SpentMarks []string `json:"spent_marks,omitempty"`
 }
 
 // ReplicaCopy is all disks of a guest as they were at one instant.
@@ -43,12 +45,40 @@ type ReplicaDisk struct {
 	Base  string `json:"base"`            // a path
 	Layer string `json:"layer,omitempty"` // a path; the file is deleted only once the record has stopped naming it
 	Bytes int64  `json:"bytes"`           // the virtual size
+	// Fingerprint changes with any write to Layer, or to Base if there is no Layer. It is "" if it isn't known.
+	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // ReplicaRound is the names that one attempt at a round may use.
 type ReplicaRound struct {
 	Token string        `json:"token"`
 	Files []ReplicaFile `json:"files"`
+}
+
+// Mark returns the mark that the round sets. It begins like every mark of novaplan.
+func (r *ReplicaRound) Mark() string { return "novaplan-replica-" + r.Token }
+
+// LiveMarks returns the marks of the copy and of the next round.
+func (r *Replica) LiveMarks() (marks []string) {
+	if r.Copy != nil && r.Copy.Mark != "" {
+		marks = append(marks, r.Copy.Mark)
+	}
+	if r.Next != nil {
+		marks = append(marks, r.Next.Mark())
+	}
+	return marks
+}
+
+// spendMarks adds the marks to SpentMarks that only the replica's earlier version needed. That may be nil.
+func (r *Replica) spendMarks(earlier *Replica) {
+	if earlier != nil {
+		r.SpentMarks = slices.DeleteFunc(slices.Concat(r.SpentMarks, earlier.LiveMarks()), func(mark string) bool {
+			return slices.Contains(r.LiveMarks(), mark)
+		})
+	}
+	if len(r.SpentMarks) == 0 {
+		r.SpentMarks = nil
+	}
 }
 
 // ReplicaFile is a file that a round makes.
@@ -229,6 +259,7 @@ func (t *transition) setReplica(next Replica) {
 	if !ok {
 		return
 	}
+	next.spendMarks(t.ReplicaOf(in))
 	t.indexReplica(in, -1)
 	t.Replicas = t.Replicas.With(next.UUID, &next)
 	t.indexReplica(in, 1)

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// NoteReplicas records the results of rounds. It adds nothing to the history. It needs LevelDrift.
+// NoteReplicas records the results of rounds. Only an Event adds to the history. It needs LevelDrift.
 type NoteReplicas struct {
 	Epoch uint64        `json:"epoch"`
 	Notes []ReplicaNote `json:"notes"`
@@ -24,6 +24,12 @@ type ReplicaNote struct {
 	Copy      *ReplicaCopy  `json:"copy,omitempty"`
 	Next      *ReplicaRound `json:"next,omitempty"`
 	Spent     []ReplicaFile `json:"spent,omitempty"`
+	// SpentMarks are those that are still to be dropped. The record adds the marks that the note stops naming.
+	SpentMarks []string `json:"spent_marks,omitempty"`
+	// Lost are files of the former Copy that are missing, or that somebody else has written to. They go to the trash.
+	Lost []ReplicaFile `json:"lost,omitempty"`
+	// Event tells the history why a full copy is needed.
+	Event string `json:"event,omitempty"`
 }
 
 func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
@@ -39,10 +45,14 @@ func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
 			continue
 		}
 		next := *old
-		next.Copy, next.Next, next.Spent = note.Copy, note.Next, note.Spent
+		next.Copy, next.Next, next.Spent, next.SpentMarks = note.Copy, note.Next, note.Spent, note.SpentMarks
 		if in, ok := t.Instances.Get(string(old.Instance)); ok && t.mayNote(in, note.Operation) && next.fits(in, old) {
 			next.Spent = t.trashUnreachable(in, next.Spent)
 			t.setReplica(next)
+			t.trashReplicaFiles(in, &Replica{Spent: note.Lost}, t.retentionOf(in, in.Disks...))
+			if note.Event != "" {
+				t.addEvent(Event{Kind: "drift", Address: in.Address, By: ByController, Message: note.Event, Routine: Notable})
+			}
 		}
 	}
 	return nil

@@ -73,6 +73,13 @@ func (at Ref) Create(ctx context.Context, h hypervisor.Storage, format string, b
 	return backendOf(at.Pool).Create(ctx, h, at.Pool, Volume{Name: at.Name, Format: format, Bytes: bytes})
 }
 
+// CreateUnique is Create for a name that no file has ever had, which saves a scan of the pool.
+func (at Ref) CreateUnique(
+	ctx context.Context, h hypervisor.Storage, format string, bytes int64,
+) (hypervisor.Volume, error) {
+	return backendOf(at.Pool).Create(ctx, h, at.Pool, Volume{Name: at.Name, Format: format, Bytes: bytes, Unique: true})
+}
+
 // Clone makes the volume with the content of an image in its pool, or blank for the zero Image; see Backend.
 func (at Ref) Clone(
 	ctx context.Context, h Host, of Image, format string, bytes int64,

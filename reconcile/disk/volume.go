@@ -59,6 +59,11 @@ func ScratchName(uuid, token string, n int) string {
 	return fmt.Sprintf("np-%s-scratch-%s-%d.qcow2", uuid, token, n)
 }
 
+// LayerName returns the name of the file that brings the changes of the n-th disk to a replica.
+func LayerName(uuid, token string, n int) string {
+	return fmt.Sprintf("np-%s-%s-%d.layer", uuid, token, n)
+}
+
 const snapshotInfix = "snapshot-"
 
 // IsSnapshot reports whether a volume has the name of a copy of an instance's root disk.

@@ -101,6 +101,7 @@ type Env struct {
 	baselines baselineCache
 	routes    routeCache
 	uploads   uploadLine
+	rounds    roundTable
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName

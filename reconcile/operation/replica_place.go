@@ -1,6 +1,32 @@
 package operation
 
-// placeReplicaSteps change no host. The rounds that follow make the copy, so that the guest is free meanwhile.
+import (
+	"context"
+	"slices"
+)
+
+// placeReplicaSteps copy nothing. The rounds that follow make the copy, so that the guest is free meanwhile.
 func placeReplicaSteps() []Step {
-	return []Step{{Name: "note", Does: "Record where the replica belongs. Its rounds then fill it.", Do: doNothing}}
+	return []Step{{Name: "note", Does: "Record where the replica belongs. Its rounds then fill it. " +
+		"If it is given up, remove its bitmaps from the guest's disks.", Do: dropReplicaMarks}}
+}
+
+// dropReplicaMarks removes the marks of a replica that is given up. One that stays costs only a little memory.
+func dropReplicaMarks(ctx context.Context, r *Runner) error {
+	replica := r.env.Record.State().ReplicaOf(r.inst)
+	if r.op.To != "" || replica == nil || r.isFenced(r.inst.Host) {
+		return nil
+	}
+	marks := slices.Concat(replica.LiveMarks(), replica.SpentMarks)
+	if len(marks) == 0 {
+		return nil
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err == nil {
+		err = h.DropMarks(ctx, r.inst.UUID, marks)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.warn("the replica's bitmaps may stay in the guest's disks: " + err.Error())
+	}
+	return ctx.Err()
 }

@@ -61,6 +61,7 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if r.op.IsReleased() {
 		return r.resumeReleased(ctx, seq)
 	}
+	r.endRound(ctx)
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}

@@ -27,6 +27,8 @@ type Runner struct {
 	times   Times
 	log     *slog.Logger
 	aborted <-chan struct{} // closed to abort the run; may be nil
+	// onProgress, unless it is nil, gets the progress instead of Env.Report.
+	onProgress func(planner.Progress)
 
 	desired      *state.Desired
 	cluster      string
@@ -271,11 +273,12 @@ func (r *Runner) isAborted() bool {
 
 // report publishes the progress of the operation.
 func (r *Runner) report(p planner.Progress) {
-	if r.env.Report == nil {
-		return
+	if r.onProgress != nil {
+		r.onProgress(p)
+	} else if r.env.Report != nil {
+		p.At, p.Operation = time.Now(), r.op
+		r.env.Report(p)
 	}
-	p.At, p.Operation = time.Now(), r.op
-	r.env.Report(p)
 }
 
 // warn tells the user of something that doesn't make the operation fail.

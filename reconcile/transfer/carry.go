@@ -107,13 +107,42 @@ func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 		}
 	}
 	progress := t.Progress("copying " + t.From.Name)
-	if err := to.Upload(ctx, dest, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) }); err != nil {
+	err = to.Upload(ctx, dest, t.paced(content), f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
+	if err != nil {
 		return errors.Join(d.failure(), err)
 	}
 	if t.verifiesInRelay() {
 		return t.checkDigest(fmt.Sprintf("%s%x", SHA256, sum.Sum(nil)))
 	}
 	return nil
+}
+
+// Receive fills a volume of a host with the file of that length that write produces, and reads it back. Once ctx ends,
+// it doesn't wait for that host.
+func (e *Env) Receive(
+	ctx context.Context, h disk.Host, to disk.Ref, name string, length int64, write func(io.Writer) error,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	reader, writer := io.Pipe()
+	defer context.AfterFunc(ctx, func() { _ = reader.CloseWithError(ctx.Err()) })()
+	progress, uploaded := e.Progress("sending "+name), make(chan error, 1)
+	go func() {
+		err := to.Upload(ctx, h, e.paced(reader), length, func(n int64) { progress(n, length) })
+		uploaded <- err
+		_ = reader.CloseWithError(err)
+	}()
+	err := write(writer)
+	_ = writer.CloseWithError(err)
+	if err != nil {
+		return err
+	}
+	select {
+	case err = <-uploaded:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // upload puts a file of a backup into a volume as it is.

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -36,6 +37,8 @@ type Env struct {
 	CallerEndsCopiers bool
 	// BytesPerSecond limits checksums and compressions, unless it is 0.
 	BytesPerSecond int64
+	// Pace, unless it is nil, gets the data that the controller relays, and may hold it up.
+	Pace io.Writer
 }
 
 // Routes knows the ways between hosts.
@@ -54,6 +57,13 @@ func (e *Env) hostName(address spec.Address) string {
 		return desired.Index.Hosts[address].Name
 	}
 	return address.Short()
+}
+
+func (e *Env) paced(content io.Reader) io.Reader {
+	if e.Pace == nil {
+		return content
+	}
+	return io.TeeReader(content, e.Pace)
 }
 
 func (e *Env) describe(ctx context.Context, at disk.Ref) (File, error) {

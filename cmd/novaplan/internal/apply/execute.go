@@ -75,6 +75,7 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 
 // finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
 func (a *applier) finish(ctx context.Context, r Outcome) error {
+	interruptible := ctx
 	ctx = context.WithoutCancel(ctx)
 	// Housekeeping lists the whole fleet, when the heap is at its largest anyway.
 	defer tuning.StopGrowing()()
@@ -82,6 +83,9 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 	if local := a.p.Session.Local; local != nil && !r.Interrupted {
 		if err := local.Housekeeping(ctx); err != nil {
 			a.c.Warnf("clearing up: %v", err)
+		}
+		if err := local.UpdateReplicas(interruptible, a.c.Notef); err != nil {
+			a.c.Warnf("%v", err)
 		}
 	}
 	if !a.opts.JSON {

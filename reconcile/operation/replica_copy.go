@@ -1,0 +1,391 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
+	"github.com/novaplan/novaplan/reconcile/transfer"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const (
+	// smallLayer is the largest file that goes through the controller, because that costs less than two copiers.
+	smallLayer = 16 * mib
+	// A round relies on the room that a pool had up to roomMaxAge ago, if it needs less than one part in roomMargin of
+	// that. Measuring a pool opens all its files.
+	roomMaxAge = 5 * time.Minute
+	roomMargin = 64
+)
+
+// These say what a pool's room is for, and what to do without it.
+const (
+	forReading = "the temporary files from which a replica is sent: make room there"
+	forReplica = "a replica: make room there, or remove the guest's replica block, apply, and add it again"
+)
+
+// errMarkLost means that a disk had to be copied whole although its changes had just been measured.
+var errMarkLost = errors.New("a bitmap of the guest's changes was lost during the round")
+
+type measuredRoom struct {
+	scratchRoom
+	at time.Time
+}
+
+// copyDisks fills a layer or a new base for each disk that has changed.
+func (rd *round) copyDisks(ctx context.Context) error {
+	rd.announceFullCopies()
+	var full int64
+	for _, d := range rd.disks {
+		if d.isFull {
+			full += d.toCopy
+		}
+	}
+	for _, key := range []turnKey{{from: rd.inst.Host, isLong: true}, {to: rd.replica.Host, isLong: true}} {
+		if full >= longCopy {
+			release, err := rd.takeTurn(ctx, key)
+			if err != nil {
+				return err
+			}
+			defer release()
+		}
+	}
+	there, err := rd.findRoom(ctx, rd.replica.Host, forReplica)
+	if err != nil {
+		return err
+	}
+	here, err := rd.findRoom(ctx, rd.inst.Host, forReading)
+	fitsBeside := err == nil
+	if !fitsBeside && !errors.As(err, new(roomError)) {
+		return err
+	}
+	if err := rd.reserveNames(ctx); err != nil {
+		return err
+	}
+	partner, err := rd.claimedHost(ctx, rd.replica.Host)
+	if err != nil {
+		return err
+	}
+	err = rd.whileRoomLasts(ctx, partner, there, false, func(ctx context.Context) error {
+		if fitsBeside {
+			return rd.copyAndSend(ctx, here)
+		}
+		return rd.stream(ctx, here)
+	})
+	rd.hasCopied = err == nil
+	return err
+}
+
+// roomError is a lack of room that was found before anything was written.
+type roomError struct{ error }
+
+func (e roomError) Unwrap() error { return e.error }
+
+// findRoom returns the room in a host's pools, with a roomError if the round's files don't fit.
+func (rd *round) findRoom(ctx context.Context, host spec.Address, purpose string) (rooms []scratchRoom, lack error) {
+	needs := map[hypervisor.Pool]int64{}
+	for _, d := range rd.disks {
+		needs[d.from.Pool] += d.toCopy + d.toCopy/4096 + mib // The rest is for the tables of the qcow2 file.
+		if purpose == forReplica && !d.isFull {
+			needs[d.from.Pool] += d.toCopy // The merge may add as much to the base.
+		}
+	}
+	for _, d := range rd.disks {
+		pool := d.from.Pool
+		if slices.ContainsFunc(rooms, func(known scratchRoom) bool { return known.pool == pool }) {
+			continue
+		}
+		room, err := rd.measureRoom(ctx, host, pool, needs[pool])
+		if err != nil {
+			return nil, err
+		}
+		room.host, room.purpose = rd.hostName(host), purpose
+		if rooms = append(rooms, room); needs[pool] > room.spare() {
+			lack = roomError{fmt.Errorf("%w: pool %s on %s can spare %s, and needs %s for %s", hypervisor.ErrNoSpace,
+				pool.Path, room.host, phrase.RoughBytes(room.spare()), phrase.RoughBytes(needs[pool]), purpose)}
+		}
+	}
+	return rooms, lack
+}
+
+// spare returns the bytes that can be used without endangering the pool's guests.
+func (s scratchRoom) spare() int64 { return max(0, s.free-max(s.reserve, s.forRoot)) }
+
+// measureRoom returns the room in a pool, exactly enough to decide about that many bytes.
+func (rd *round) measureRoom(
+	ctx context.Context, host spec.Address, pool hypervisor.Pool, needed int64,
+) (scratchRoom, error) {
+	key := poolKey{host, pool.Path}
+	if stored, ok := rd.env.rounds.rooms.Load(key); ok {
+		if known := stored.(measuredRoom); time.Since(known.at) < roomMaxAge && needed < known.spare()/roomMargin {
+			known.free -= needed
+			rd.env.rounds.rooms.Store(key, known)
+			return known.scratchRoom, nil
+		}
+	}
+	h, err := rd.claimedHost(ctx, host)
+	if err != nil {
+		return scratchRoom{}, err
+	}
+	room, err := rd.measureScratchRoom(ctx, h, pool, "")
+	if err != nil {
+		return room, fmt.Errorf("pool %s on %s: %w", pool.Path, rd.hostName(host), err)
+	}
+	rd.env.rounds.rooms.Store(key, measuredRoom{room, time.Now()})
+	return room, nil
+}
+
+func (rd *round) scratchRef(token string, n int) disk.Ref {
+	return rd.disks[n].from.Sibling(disk.ScratchName(rd.inst.UUID, token, n))
+}
+
+func (rd *round) layerRef(token string, n int) disk.Ref {
+	return disk.Named(rd.replica.Host, rd.disks[n].from.Pool, disk.LayerName(rd.inst.UUID, token, n))
+}
+
+// targetRef returns the file that gets the copy of the n-th disk: a layer, or a base that can become the guest's disk.
+func (rd *round) targetRef(token string, n int) disk.Ref {
+	at := rd.layerRef(token, n)
+	if rd.disks[n].isFull {
+		return at.Sibling(rd.journal().RestoredName(rd.disks[n].NamedDisk, token, disk.CopyFormat))
+	}
+	return at
+}
+
+func replicaFile(at disk.Ref) state.ReplicaFile {
+	return state.ReplicaFile{Host: at.Host, Pool: at.RecordedPool(), Path: at.Path()}
+}
+
+// nameRound returns the files that a round with a token may make.
+func (rd *round) nameRound(token string) *state.ReplicaRound {
+	next := &state.ReplicaRound{Token: token}
+	for n, d := range rd.disks {
+		next.Files = append(next.Files, replicaFile(rd.scratchRef(token, n)), replicaFile(rd.layerRef(token, n)))
+		if d.isFull && d.arrived == "" {
+			next.Files = append(next.Files, replicaFile(rd.targetRef(token, n)))
+		}
+	}
+	return next
+}
+
+// reserveNames makes sure that the record has the names of the round's files. Usually the last round has noted them.
+func (rd *round) reserveNames(ctx context.Context) error {
+	if next := rd.replica.Next; next != nil && slices.Equal(next.Files, rd.nameRound(next.Token).Files) {
+		return nil
+	}
+	if rd.replica.Next == nil {
+		rd.slot.unused = newToken()
+	}
+	return rd.note(ctx, func(n *state.ReplicaNote) { n.Next = rd.nameRound(rd.slot.unused) })
+}
+
+// create makes an empty file of the round, for a disk of that many bytes.
+func (rd *round) create(ctx context.Context, at disk.Ref, bytes int64) (hypervisor.Volume, error) {
+	h, err := rd.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return hypervisor.Volume{}, err
+	}
+	return at.CreateUnique(ctx, h, disk.CopyFormat, bytes)
+}
+
+// readFunc reads disks through the guest's host, and sets a mark.
+type readFunc func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) error
+
+// read holds the guest while it drops the spent marks, creates the temporary files and calls fn. It returns those files
+// as they were while empty.
+func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (empty []hypervisor.Volume, err error) {
+	next := rd.replica.Next
+	err = rd.readGuest(ctx, func(ctx context.Context) error {
+		h, err := rd.checkDomain(ctx)
+		if err == nil && len(rd.replica.SpentMarks) > 0 {
+			err = h.DropMarks(ctx, rd.inst.UUID, rd.replica.SpentMarks)
+		}
+		if err != nil {
+			return err
+		}
+		rd.droppedMarks, rd.slot.unused = rd.replica.SpentMarks, ""
+		var copies []hypervisor.DiskCopy
+		for n, d := range rd.disks {
+			v, err := rd.create(ctx, rd.scratchRef(next.Token, n), d.Bytes)
+			if err != nil {
+				return err
+			}
+			empty = append(empty, v)
+			copies = append(copies, hypervisor.DiskCopy{
+				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since,
+			})
+		}
+		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = false })
+		err = rd.whileRoomLasts(ctx, h, rooms, !rd.isOff, func(ctx context.Context) error {
+			rd.at = time.Now().UTC()
+			return fn(ctx, h, copies, next.Mark())
+		})
+		rd.endReading(ctx, err)
+		return err
+	})
+	return empty, err
+}
+
+// endReading leaves the guest without a block job. An operation that has interrupted the round sees to that itself.
+func (rd *round) endReading(ctx context.Context, result error) {
+	if result == nil {
+		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet, s.gaveWay = true, false })
+		return
+	}
+	if errors.Is(context.Cause(ctx), errGuestNeeded) {
+		return
+	}
+	if err := rd.endAbandonedReading(context.WithoutCancel(ctx)); err != nil {
+		rd.log.Debug("the reading of the disks is ended later", "error", err)
+	}
+}
+
+// copyAndSend has the host copy the disks into temporary files, lets the guest go, and sends those.
+func (rd *round) copyAndSend(ctx context.Context, rooms []scratchRoom) error {
+	var done hypervisor.Copied
+	empty, err := rd.read(ctx, rooms,
+		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) (err error) {
+			done, err = h.BackUpDisks(ctx, rd.inst.UUID, copies, mark, func(now hypervisor.JobProgress) {
+				rd.reportBytes("reading its disks", now)
+			})
+			return err
+		})
+	if err == nil {
+		err = rd.noteIncremental(done)
+	}
+	if err != nil {
+		return err
+	}
+	return rd.inTurn(ctx, turnKey{from: rd.inst.Host, to: rd.replica.Host}, func(ctx context.Context) error {
+		for n := range rd.disks {
+			if err := rd.send(ctx, n, empty[n]); err != nil {
+				return err
+			}
+		}
+		rd.deleteScratch(ctx)
+		return nil
+	})
+}
+
+// noteIncremental notes which copies have only changes. A host may find a mark although it can't measure it.
+func (rd *round) noteIncremental(done hypervisor.Copied) error {
+	for n, isIncremental := range done.Incremental {
+		if !isIncremental && !rd.disks[n].isFull {
+			return errMarkLost
+		}
+		rd.disks[n].isFull = !isIncremental
+	}
+	return nil
+}
+
+// send sends the temporary copy of the n-th disk, unless it is still empty.
+func (rd *round) send(ctx context.Context, n int, empty hypervisor.Volume) error {
+	d, token := &rd.disks[n], rd.replica.Next.Token
+	from, to := rd.scratchRef(token, n), rd.targetRef(token, n)
+	v, err := rd.readFile(withoutScan(ctx), from)
+	if err != nil || d.isUnchanged() && v.FileBytes > 0 && v.FileBytes == empty.FileBytes {
+		return err
+	}
+	v.Format = disk.CopyFormat
+	source := transfer.Volume(from, v)
+	source.Name = d.Name
+	err = rd.roundTransfers(ctx).Run(ctx, transfer.Request{
+		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: max(v.FileBytes, v.Allocated) <= smallLayer,
+		Create: func(ctx context.Context, at disk.Ref, _ hypervisor.Volume) error {
+			_, err := rd.create(ctx, at, d.Bytes)
+			return err
+		},
+	})
+	if err == nil {
+		d.arrived = to.Path()
+	}
+	return err
+}
+
+// deleteScratch deletes the temporary files. Those that stay are noted as spent.
+func (rd *round) deleteScratch(ctx context.Context) {
+	for n := range rd.disks {
+		if rd.deleteReplicaFile(ctx, replicaFile(rd.scratchRef(rd.replica.Next.Token, n))) != nil {
+			return
+		}
+	}
+}
+
+// roundTransfers returns what makes the round's copies. They commit no steps: the replica names their files, and their
+// copiers always have the same UUID.
+func (rd *round) roundTransfers(ctx context.Context) *transfer.Env {
+	e := rd.transfers()
+	e.Commit, e.Steps = func(context.Context, string) error { return nil }, func(...string) []string { return nil }
+	e.Copier, e.CallerEndsCopiers = rd.roundCopierUUID(), true
+	e.Pace = backup.Pace(ctx, io.Discard, func() int64 {
+		return int64(rd.env.Record.State().Desired.Spec.Migration.BandwidthMiBps) << 20
+	})
+	return e
+}
+
+// roundCopierUUID differs from the guest's, so that an operation on the guest ends no sending and no merge.
+func (rd *round) roundCopierUUID() string {
+	return state.InstanceUUID(rd.cluster, spec.Address("replica "+rd.inst.UUID), 0)
+}
+
+// stream sends the disks through the controller while they are read, and so holds the guest until they have arrived.
+// The temporary files get only the blocks that the guest overwrites meanwhile.
+func (rd *round) stream(ctx context.Context, rooms []scratchRoom) error {
+	rd.warn(noRoomBeside.Warning("the replica of " + string(rd.inst.Address)))
+	token := rd.replica.Next.Token
+	rd.slot.unused = ""
+	partner, err := rd.claimedHost(ctx, rd.replica.Host)
+	for n := 0; n < len(rd.disks) && err == nil; n++ {
+		_, err = rd.create(ctx, rd.targetRef(token, n), rd.disks[n].Bytes)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = rd.read(ctx, rooms,
+		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) error {
+			done, err := timed.UntilAborted(ctx, func(ctx context.Context) (hypervisor.Copied, error) {
+				return h.StreamDisks(ctx, rd.inst.UUID, rd.streamsTo(ctx, partner, copies), mark)
+			})
+			if err != nil {
+				return err
+			}
+			return rd.noteIncremental(done)
+		})
+	if err != nil {
+		return err
+	}
+	for n := range rd.disks {
+		rd.disks[n].arrived = rd.targetRef(token, n).Path()
+	}
+	rd.deleteScratch(ctx)
+	return nil
+}
+
+// streamsTo returns the streams that fill the round's targets.
+func (rd *round) streamsTo(
+	ctx context.Context, partner hypervisor.Host, copies []hypervisor.DiskCopy,
+) (streams []hypervisor.DiskStream) {
+	for n, d := range rd.disks {
+		if d.isFull { // Its target is named as a base.
+			copies[n].Since = ""
+		}
+		to, transfers := rd.targetRef(rd.replica.Next.Token, n), rd.roundTransfers(ctx)
+		streams = append(streams, hypervisor.DiskStream{
+			DiskCopy: copies[n], Bytes: d.Bytes,
+			Scanned: func(offset int64) { rd.transferProgress("scanning "+d.Name)(offset, d.Bytes) },
+			Save: func(length int64, write func(io.Writer) error) error {
+				return transfers.Receive(ctx, partner, to, d.Name, length, write)
+			},
+		})
+	}
+	return streams
+}

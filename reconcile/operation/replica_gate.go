@@ -1,0 +1,206 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// errRoundGivesWay ends a round for other work on its guest or its replica. That is no failure.
+var errRoundGivesWay = errors.New("the round has given way")
+
+// errGuestNeeded is the errRoundGivesWay of an operation, which ends the round's block job by itself.
+var errGuestNeeded = fmt.Errorf("%w to an operation", errRoundGivesWay)
+
+// backupPatience is how long a round may read before a scheduled backup stops waiting for it.
+const backupPatience = time.Minute
+
+// roundTable is what a controller knows of the rounds of replicas, beyond the record.
+type roundTable struct {
+	mu          sync.Mutex
+	slots       map[string]*roundSlot // by the UUID of the guest
+	batch       *noteBatch            // the notes that wait for company
+	running     int
+	isScheduled bool // RunRounds is running
+
+	turns sync.Map // by turnKey, a channel with an element for each turn that is taken
+	rooms sync.Map // by poolKey, a measuredRoom
+}
+
+// roundSlot is the part of the roundTable for one replica.
+type roundSlot struct {
+	// The table's mutex guards these.
+	status       RoundStatus
+	job, reading *roundWork // the background round, and the part of it that holds the guest
+	notBefore    time.Time  // the end of the pause after a failure
+	isQuiet      bool       // no round has left a block job or a freeze in the guest
+	gaveWay      bool       // a scheduled backup has ended a reading, and none was completed since
+
+	// These belong to the round that runs.
+	unused    string              // the token of Replica.Next, if none of its names was used
+	gone      []state.ReplicaFile // the files that were deleted since the last note
+	idle      string              // see fingerprintGuest
+	explained bool                // the history tells of a full copy, and no other kind of round has followed it
+}
+
+// roundWork is work in another goroutine.
+type roundWork struct {
+	began time.Time
+	stop  context.CancelCauseFunc
+	ended chan struct{}
+}
+
+func beginRoundWork(ctx context.Context) (context.Context, *roundWork) {
+	ctx, stop := context.WithCancelCause(ctx)
+	return ctx, &roundWork{began: time.Now(), stop: stop, ended: make(chan struct{})}
+}
+
+// end interrupts the work for an operation, and waits until it has returned. w may be nil.
+func (w *roundWork) end() {
+	if w != nil {
+		w.stop(errGuestNeeded)
+		<-w.ended
+	}
+}
+
+// slotOf returns the slot of a guest. The caller holds the mutex.
+func (t *roundTable) slotOf(uuid string) *roundSlot {
+	if t.slots == nil {
+		t.slots = map[string]*roundSlot{}
+	}
+	if t.slots[uuid] == nil {
+		t.slots[uuid] = &roundSlot{}
+	}
+	return t.slots[uuid]
+}
+
+// update calls change with the slot of a guest, under the mutex.
+func (t *roundTable) update(uuid string, change func(*roundSlot)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change(t.slotOf(uuid))
+}
+
+// endRound takes the guest from the rounds of its replica, and the replica too if the operation uses it. No new round
+// takes them while the record has the operation as running. It never calls the replica's host.
+func (r *Runner) endRound(ctx context.Context) {
+	if r.inst == nil || r.op.Action == state.CheckReady {
+		return
+	}
+	replica := r.env.Record.State().ReplicaOf(r.inst)
+	if replica == nil {
+		return
+	}
+	var job, reading *roundWork
+	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) {
+		job, reading = s.job, s.reading
+		if reading != nil {
+			s.isQuiet, s.gaveWay = false, s.gaveWay || r.op.MakesBackup()
+		}
+	})
+	if r.op.OntoReplica {
+		job.end()
+	}
+	reading.end()
+	// An operation with steps has come by here before, and the guest's block jobs are its own.
+	if reading == nil && replica.Next == nil || r.journal().HasSteps() || r.op.Kind.FromDead() {
+		return
+	}
+	if err := r.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.
+		r.log.Warn("a round of the replica may still be reading the disks", "error", err)
+	}
+}
+
+func (r *Runner) isQuiet() (is bool) {
+	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { is = s.isQuiet })
+	return is
+}
+
+// endAbandonedReading thaws the guest and ends its block job, if a round of any controller may have left one.
+func (r *Runner) endAbandonedReading(ctx context.Context) error {
+	if r.isQuiet() || r.isFenced(r.inst.Host) {
+		return nil
+	}
+	if err := r.checkLeader(); err != nil {
+		return err
+	}
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err == nil {
+		err = h.EndCopy(ctx, r.inst.UUID)
+	}
+	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { s.isQuiet = err == nil })
+	return err
+}
+
+// holdGuest runs work that needs the guest's domain or its disks. An operation on the guest interrupts it.
+func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error) error {
+	if rd.scheduler == nil { // The round is a part of an operation.
+		return work(ctx)
+	}
+	ctx, reading := beginRoundWork(ctx)
+	defer reading.stop(nil)
+	isFree := false
+	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) {
+		st := rd.env.Record.State()
+		now, ok := st.Instances.Get(string(rd.inst.Address))
+		isFree = ok && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
+			now.Host == rd.inst.Host && slices.Equal(now.Disks, rd.inst.Disks)
+		if isFree {
+			s.reading = reading
+		}
+	})
+	if !isFree {
+		return errRoundGivesWay
+	}
+	defer close(reading.ended)
+	defer rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.reading = nil })
+	clear(rd.claimChecked)
+	if err := rd.checkLeader(); err != nil {
+		return err
+	}
+	return causeOf(ctx, work(ctx))
+}
+
+// causeOf returns the reason for which ctx has ended instead of err, which is only its effect then.
+func causeOf(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// AwaitRound lets a scheduled backup that hasn't begun wait for a round that reads the same guest. A reading that
+// outlasts backupPatience loses its turn to the backup, but only once: for the next one, AwaitRound returns an error,
+// and the backup must be tried again later.
+func (w *Env) AwaitRound(ctx context.Context, op *state.Operation) error {
+	st := w.Record.State()
+	in, ok := st.Instances.Get(string(op.Instance))
+	if !ok || op.Phase != state.Pending || !op.MakesBackup() || st.ReplicaOf(in) == nil {
+		return nil
+	}
+	for other := range st.Open() {
+		if slices.Contains(other.After, op.ID) {
+			return nil
+		}
+	}
+	var reading *roundWork
+	var gaveWay bool
+	w.rounds.update(in.UUID, func(s *roundSlot) { reading, gaveWay = s.reading, s.gaveWay })
+	if reading == nil {
+		return nil
+	}
+	select {
+	case <-reading.ended:
+	case <-ctx.Done():
+	case <-time.After(time.Until(reading.began.Add(backupPatience))):
+		if gaveWay {
+			return errors.New("its disks are being read for its replica, which has given way to a backup before")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,364 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// round brings a guest's replica up to date, in the background or as a part of an operation.
+type round struct {
+	*Runner
+	scheduler *roundScheduler // nil in an operation
+	slot      *roundSlot
+	replica   *state.Replica    // as the round has last read or noted it
+	tops      map[string]string // see catchUpReplica
+	stall     *time.Timer       // see inTurn; the table's mutex guards it
+
+	at           time.Time // no later than the instant of the disks
+	disks        []roundDisk
+	isOff        bool // the guest had no QEMU when the round began
+	hasCopied    bool // the round has made all its copies, so no copier is left anywhere
+	droppedMarks []string
+}
+
+// roundDisk is a disk of the guest in a round. Its Bytes are its real size.
+type roundDisk struct {
+	state.NamedDisk
+	from    disk.Ref           // the file that the guest writes to
+	was     *state.ReplicaDisk // its copy on the replica's host, or nil
+	since   string             // the mark whose changes can be added to that copy, or ""
+	isFull  bool               // the host doesn't know of such changes
+	toCopy  int64              // bytes
+	arrived string             // the path of the layer or the base that the round has filled, or ""
+}
+
+func (d roundDisk) isUnchanged() bool { return !d.isFull && d.toCopy == 0 && d.Bytes == d.was.Bytes }
+
+func (r *Runner) newRound(tops map[string]string) *round {
+	rd := &round{Runner: r, replica: r.env.Record.State().ReplicaOf(r.inst), tops: tops}
+	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { rd.slot = s })
+	return rd
+}
+
+// run is the whole round. After a failure it removes what it has made, if the hosts answer.
+func (rd *round) run(ctx context.Context) error {
+	err := rd.cleanUp(ctx)
+	if err != nil {
+		return err
+	}
+	err = rd.advance(ctx)
+	if ctx.Err() != nil || errors.Is(err, ErrLost) {
+		return err
+	}
+	rd.replica = rd.env.Record.State().ReplicaOf(rd.inst)
+	if rd.replica == nil {
+		return err
+	}
+	if failure := rd.cleanUp(ctx); failure != nil {
+		rd.log.Debug("the files of a round stay until the next", "error", failure)
+	}
+	if err == nil && len(rd.slot.gone) > 0 && rd.scheduler != nil && !rd.scheduler.keepsOn {
+		return rd.note(ctx, func(*state.ReplicaNote) {}) // The next controller wouldn't know that they are gone.
+	}
+	return err
+}
+
+// cleanUp ends a round that was abandoned, and deletes the spent files on the hosts that answer.
+func (rd *round) cleanUp(ctx context.Context) error {
+	if next := rd.replica.Next; next != nil && next.Token != rd.slot.unused {
+		if !rd.isQuiet() {
+			if err := rd.holdGuest(ctx, rd.endAbandonedReading); err != nil {
+				return err
+			}
+		}
+		if err := rd.note(ctx, rd.spendNext); err != nil {
+			return err
+		}
+	}
+	var hosts []spec.Address
+	for _, f := range rd.undeleted(rd.replica.Spent) {
+		isNeeded := f.Host == rd.inst.Host || f.Host == rd.replica.Host
+		if rd.scheduler != nil {
+			isNeeded = rd.scheduler.whyUnusable(rd.env.Record.State(), f.Host) == ""
+		}
+		if isNeeded && !slices.Contains(hosts, f.Host) {
+			hosts = append(hosts, f.Host)
+		}
+	}
+	for _, host := range hosts {
+		if err := rd.deleteSpent(ctx, host); err != nil && ctx.Err() == nil {
+			rd.log.Warn("files that a replica no longer needs stay for now", "host", string(host), "error", err)
+		}
+	}
+	return nil
+}
+
+// spendNext gives up the names of the next round.
+func (rd *round) spendNext(n *state.ReplicaNote) {
+	if n.Next != nil && n.Next.Token != rd.slot.unused {
+		n.Spent = append(n.Spent, rd.undeleted(n.Next.Files)...)
+	}
+	n.Next = nil
+}
+
+// advance takes the replica to the present instant.
+func (rd *round) advance(ctx context.Context) error {
+	if why := rd.inst.WhyNoReplica(); why != "" {
+		return fmt.Errorf("%w: %s", ErrInvalid, why)
+	}
+	if rd.copyAtPartner() != nil {
+		if err := rd.dropLostFiles(ctx); err != nil && !errors.Is(err, errReplicaBroken) {
+			return err
+		}
+	}
+	if rd.copyAtPartner() != nil {
+		if err := rd.merge(ctx); err != nil {
+			return err
+		}
+	}
+	if err := rd.readGuest(ctx, rd.survey); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() }) {
+		rd.slot.explained = false
+		return rd.note(ctx, func(n *state.ReplicaNote) {
+			n.Copy.At = rd.at
+			if rd.isOff {
+				rd.spendNext(n)
+			}
+		})
+	}
+	if err := rd.copyDisks(ctx); err != nil {
+		return err
+	}
+	if err := rd.noteCopy(ctx); err != nil {
+		return err
+	}
+	return rd.merge(ctx)
+}
+
+// copyAtPartner returns the copy that the round can add to, or nil. After a new placement there is none.
+func (rd *round) copyAtPartner() *state.ReplicaCopy {
+	if c := rd.replica.Copy; c != nil && c.Host == rd.replica.Host {
+		return c
+	}
+	return nil
+}
+
+// survey finds out what has to be copied of each disk.
+func (rd *round) survey(ctx context.Context) error {
+	rd.at = time.Now().UTC()
+	for _, d := range rd.inst.ReplicatedDisks() {
+		from := disk.At(rd.inst.Host, rd.inst.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))
+		rd.disks = append(rd.disks, roundDisk{NamedDisk: d, from: from, was: rd.copyAtPartner().DiskOf(d.Path)})
+	}
+	h, err := rd.checkDomain(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range rd.disks {
+		d := &rd.disks[i]
+		v, err := rd.describeDisk(withoutScan(ctx), d.from, d.Disk)
+		if err != nil {
+			return err
+		}
+		d.Bytes = v.Bytes
+		if d.was != nil && d.was.Bytes <= d.Bytes {
+			d.since = rd.replica.Copy.Mark
+		}
+	}
+	if isIdle, err := rd.isStillIdle(ctx); isIdle || err != nil {
+		return err
+	}
+	if err := rd.measure(ctx, h); err != nil {
+		return err
+	}
+	return rd.rememberIfIdle(ctx)
+}
+
+// withoutScan lets a host describe a file without scanning its pool. The sizes are current all the same.
+func withoutScan(ctx context.Context) context.Context { return hypervisor.WithMaxAge(ctx, time.Hour) }
+
+// checkDomain returns the guest's host, and fails unless the domain there is the recorded one, on the recorded disks.
+// Its generation may be lower than the record's, which a failed operation has raised.
+func (rd *round) checkDomain(ctx context.Context) (hypervisor.Host, error) {
+	h, err := rd.claimedHost(ctx, rd.inst.Host)
+	if err != nil {
+		return nil, err
+	}
+	domain, err := h.GetDomain(ctx, rd.inst.UUID)
+	if err == nil {
+		err = rd.checkStamp(domain, rd.inst.Generation, rd.inst.Host)
+	}
+	if err == nil && rd.tops == nil {
+		err = rd.checkDisksInUse(ctx, rd.inst.Host, &domain)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range rd.disks {
+		if !slices.Contains(domain.Disks, d.from.Path()) {
+			return nil, fmt.Errorf("%w: domain %s on %s doesn't write to %s; `novaplan plan` shows how to go on",
+				errOtherDisks, domain.Name, rd.hostName(rd.inst.Host), d.from.Path())
+		}
+	}
+	if domain.Migrating || domain.Held || isInTransition(&domain) {
+		return nil, fmt.Errorf("%w: libvirt is busy with domain %s", hypervisor.ErrState, domain.Name)
+	}
+	rd.isOff = !domain.Power.Active()
+	return h, nil
+}
+
+// measure asks for the changes of the disks, and for the data of those whose changes are unknown.
+func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
+	var marked []hypervisor.DiskCopy
+	for _, d := range rd.disks {
+		if d.since != "" {
+			marked = append(marked, hypervisor.DiskCopy{Path: d.from.Path(), Since: d.since})
+		}
+	}
+	var changes map[string]int64
+	if len(marked) > 0 {
+		if changes, err = h.MeasureChanges(ctx, rd.inst.UUID, marked); err != nil {
+			return err
+		}
+	}
+	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return rd.storageHostFor(ctx, rd.inst.Host, p) }
+	for i := range rd.disks {
+		d := &rd.disks[i]
+		bytes, isKnown := changes[d.from.Path()]
+		d.toCopy, d.isFull = bytes, !isKnown
+		if isKnown {
+			continue
+		}
+		file := d.Disk
+		file.Path = d.from.Path()
+		d.toCopy, err = transfer.CopyBytes(ctx, open, rd.inst, []state.Disk{file}, 0)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fingerprintGuest returns a text that stays the same while nothing writes to the guest's disks, and the replica keeps
+// its mark. The bitmaps of a guest that is off can be read only by a copier, which this saves.
+func (rd *round) fingerprintGuest(ctx context.Context) (string, error) {
+	var all []string
+	for _, d := range rd.disks {
+		fingerprint, err := rd.fingerprint(ctx, d.from)
+		if err != nil {
+			return "", err
+		}
+		all = append(all, d.since, fingerprint)
+	}
+	return strings.Join(all, " "), nil
+}
+
+// isStillIdle reports whether the guest has been off since a round found its disks unchanged. An operation doesn't rely
+// on that.
+func (rd *round) isStillIdle(ctx context.Context) (bool, error) {
+	if !rd.isOff || rd.slot.idle == "" || rd.scheduler == nil {
+		return false, nil
+	}
+	now, err := rd.fingerprintGuest(ctx)
+	return now == rd.slot.idle, err
+}
+
+// rememberIfIdle prepares isStillIdle.
+func (rd *round) rememberIfIdle(ctx context.Context) error {
+	rd.slot.idle = ""
+	if !rd.isOff || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() }) {
+		return nil
+	}
+	idle, err := rd.fingerprintGuest(ctx)
+	if err == nil {
+		_, err = rd.checkDomain(ctx)
+	}
+	if err == nil && rd.isOff {
+		rd.slot.idle = idle
+	}
+	return err
+}
+
+// noteCopy makes the files that have arrived a part of the replica, for all disks at once.
+func (rd *round) noteCopy(ctx context.Context) error {
+	clear(rd.claimChecked)
+	if rd.copyAtPartner() != nil { // The copy may have taken hours, and a layer hides the fingerprint of its base.
+		if err := rd.dropLostFiles(ctx); err != nil {
+			return err
+		}
+	}
+	now := &state.ReplicaCopy{Host: rd.replica.Host, At: rd.at, Mark: rd.replica.Next.Mark()}
+	var recopied []string
+	for _, d := range rd.disks {
+		copied, err := rd.describeCopy(ctx, d)
+		if err != nil {
+			return err
+		}
+		now.Disks = append(now.Disks, copied)
+		if d.was != nil && copied.Base != d.was.Base {
+			recopied = append(recopied, d.Name)
+		}
+	}
+	err := rd.note(ctx, func(n *state.ReplicaNote) {
+		old := slices.DeleteFunc(n.Copy.Files(), func(f state.ReplicaFile) bool { return slices.Contains(now.Files(), f) })
+		slices.Reverse(old) // A layer may name its base as its backing file, and so has to go first.
+		scratch := slices.DeleteFunc(rd.undeleted(n.Next.Files), func(f state.ReplicaFile) bool {
+			return f.Host != rd.inst.Host
+		})
+		if len(recopied) > 0 && !rd.slot.explained {
+			n.Event = "its replica got a full copy of " + phrase.Join(recopied, "and") + ", because " + whyRecopied(n.Copy)
+		}
+		n.Copy, n.Next, n.Spent = now, nil, slices.Concat(n.Spent, old, scratch)
+	})
+	if err == nil {
+		rd.slot.explained = len(recopied) > 0
+	}
+	return err
+}
+
+// whyRecopied returns why a copy couldn't be added to.
+func whyRecopied(c *state.ReplicaCopy) string {
+	if c.Mark == "" {
+		return "an operation had given the guest disks without a bitmap of their changes"
+	}
+	return "the bitmap of the changes was lost, as it is when a guest's process or its host crashes"
+}
+
+// describeCopy returns what the replica has of a disk once the round is noted.
+func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.ReplicaDisk, err error) {
+	if d.arrived == "" {
+		return *d.was, nil
+	}
+	copied = state.ReplicaDisk{Of: d.Path, Pool: rd.inst.PoolOf(d.Disk), Base: d.arrived, Bytes: d.Bytes}
+	if !d.isFull {
+		copied.Base, copied.Layer = d.was.Base, d.arrived
+	}
+	copied.Fingerprint, err = rd.fingerprintTop(ctx, rd.replica.Host, copied)
+	return copied, err
+}
+
+// announceFullCopies tells the user of an operation why it takes long.
+func (rd *round) announceFullCopies() {
+	for _, d := range rd.disks {
+		if d.isFull {
+			rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.status.Full = rd.scheduler != nil })
+			rd.report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
+				"the replica needs a full copy of %s, with %s", d.Name, phrase.RoughBytes(d.toCopy))})
+		}
+	}
+}

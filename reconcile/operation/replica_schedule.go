@@ -1,0 +1,346 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/task"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const (
+	// roundGroups is the number of instants in an interval at which rounds begin. Those of one instant share their notes.
+	roundGroups = 10
+	// roundRecheck is how soon a round is considered again that waits for something, or has given way.
+	roundRecheck = 10 * time.Second
+	// These are the pauses after one failed round, and after many.
+	firstRoundPause, longestRoundPause = 30 * time.Second, 15 * time.Minute
+	// roundReportInterval is how often RunDueRounds shows the progress of a round.
+	roundReportInterval = 10 * time.Second
+)
+
+// RoundStatus is how the rounds of a replica fare in this controller.
+type RoundStatus struct {
+	Waits    string // why a round that is due doesn't begin
+	Error    string // why the last round has failed
+	Failures int    // in a row
+
+	// Began is zero unless a round runs. The other fields describe that round.
+	Began       time.Time
+	Activity    string // such as "sending root"
+	Done, Total int64  // the bytes of the activity
+	Full        bool   // a disk is copied whole
+}
+
+// RoundStatuses returns the status of each replica's rounds, by the UUID of its guest.
+func (w *Env) RoundStatuses() map[string]RoundStatus {
+	w.rounds.mu.Lock()
+	defer w.rounds.mu.Unlock()
+	all := make(map[string]RoundStatus, len(w.rounds.slots))
+	for uuid, slot := range w.rounds.slots {
+		all[uuid] = slot.status
+	}
+	return all
+}
+
+// roundScheduler starts the background rounds of one epoch.
+type roundScheduler struct {
+	env      *Env
+	epoch    uint64
+	isSilent func(spec.Address) bool
+	keepsOn  bool // it will start further rounds
+	jobs     sync.WaitGroup
+	ended    chan struct{}           // signals that a round has ended
+	started  map[string]spec.Address // the partner that each guest's last round has counted on, or ""
+}
+
+func (w *Env) newRoundScheduler(isSilent func(spec.Address) bool) *roundScheduler {
+	return &roundScheduler{
+		env: w, epoch: w.Record.Term(), isSilent: isSilent, ended: make(chan struct{}, 1),
+		started: map[string]spec.Address{},
+	}
+}
+
+// RunRounds keeps the replicas up to date, until ctx ends or another epoch begins. changes returns a channel that is
+// closed when the record changes. isSilent reports whether a host is known not to answer.
+func (w *Env) RunRounds(ctx context.Context, changes func() <-chan struct{}, isSilent func(spec.Address) bool) error {
+	s := w.newRoundScheduler(isSilent)
+	s.keepsOn = true
+	w.rounds.mu.Lock()
+	w.rounds.isScheduled = true
+	w.rounds.mu.Unlock()
+	defer s.jobs.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for {
+		changed := changes()
+		var wake <-chan time.Time
+		if next := s.startDue(ctx); !next.IsZero() {
+			if term := w.Record.Term(); term != s.epoch {
+				return fmt.Errorf("%w: epoch %d is over, it is %d", ErrLost, s.epoch, term)
+			}
+			wake = time.After(time.Until(next))
+			task.Report(ctx, nil)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-wake:
+		case <-s.ended:
+		}
+	}
+}
+
+// RunDueRounds runs the rounds that are due once, unless RunRounds does. It calls show now and then for each that runs,
+// and at the end for each that has succeeded or has to wait. It returns the errors of the others.
+func (w *Env) RunDueRounds(
+	ctx context.Context, isSilent func(spec.Address) bool, show func(spec.Address, RoundStatus),
+) error {
+	w.rounds.mu.Lock()
+	isScheduled := w.rounds.isScheduled
+	w.rounds.mu.Unlock()
+	if isScheduled || w.Record.State().Replicas.Len() == 0 {
+		return nil
+	}
+	s, done := w.newRoundScheduler(isSilent), make(chan struct{})
+	s.startDue(ctx)
+	go func() {
+		s.jobs.Wait()
+		close(done)
+	}()
+	var errs []error
+	for isOver := false; !isOver; {
+		select {
+		case <-done:
+			isOver = true
+		case <-time.After(roundReportInterval):
+		}
+		all := w.RoundStatuses()
+		for uuid, replica := range w.Record.State().Replicas.All() {
+			switch status := all[uuid]; {
+			case !status.Began.IsZero():
+				show(replica.Instance, status)
+			case !isOver || ctx.Err() != nil:
+			case status.Error != "":
+				errs = append(errs, fmt.Errorf("the replica of %s is behind: %s", replica.Instance, status.Error))
+			case s.started[uuid] != "" || status.Waits != "":
+				show(replica.Instance, status)
+			}
+		}
+	}
+	return cmp.Or(ctx.Err(), errors.Join(errs...))
+}
+
+// startDue starts the rounds that are due, and stops those that the record no longer allows. It returns when to call it
+// again, or the zero time if only a change can bring work.
+func (s *roundScheduler) startDue(ctx context.Context) (next time.Time) {
+	table := &s.env.rounds
+	table.mu.Lock()
+	defer table.mu.Unlock()
+	st, now := s.env.Record.State(), time.Now() // An operation that starts later will find the round in its slot.
+	for _, uuid := range slices.Collect(maps.Keys(table.slots)) {
+		if _, exists := st.Replicas.Get(uuid); !exists && table.slots[uuid].job != nil {
+			table.slots[uuid].job.stop(errRoundGivesWay)
+		} else if !exists {
+			delete(table.slots, uuid)
+			delete(s.started, uuid)
+		}
+	}
+	for uuid, replica := range st.Replicas.All() {
+		in, ok := st.Instances.Get(string(replica.Instance))
+		if !ok {
+			continue
+		}
+		at := s.consider(ctx, st, in, table.slotOf(uuid), now)
+		if !at.IsZero() && (next.IsZero() || at.Before(next)) {
+			next = at
+		}
+	}
+	return next
+}
+
+// consider is startDue for one guest.
+func (s *roundScheduler) consider(
+	ctx context.Context, st state.State, in *state.Instance, slot *roundSlot, now time.Time,
+) time.Time {
+	replica := st.ReplicaOf(in)
+	if slot.job != nil {
+		partner := s.started[in.UUID]
+		if whyGuestRests(st, in) != "" || partner != "" && (partner != replica.Host || whyHostRests(st, partner) != "") {
+			slot.job.stop(errRoundGivesWay)
+		}
+		return time.Time{}
+	}
+	isAbandoned := replica.Next != nil && replica.Next.Token != slot.unused
+	due := slot.notBefore
+	if at := nextRoundAt(st, in, now); !isAbandoned && at.After(due) {
+		due = at
+	}
+	if due.After(now) {
+		return due
+	}
+	slot.status.Waits = cmp.Or(whyGuestRests(st, in), s.whyUnusable(st, in.Host))
+	if slot.status.Waits != "" {
+		return now.Add(roundRecheck)
+	}
+	slot.status.Waits = s.whyUnusable(st, replica.Host)
+	if op := st.Busy(in.Address); op != nil {
+		slot.status.Waits = fmt.Sprintf("operation %s (%s) has the guest", op.ID, op.Intent())
+		isAbandoned = isAbandoned && slot.isQuiet && !op.OntoReplica
+	}
+	switch {
+	case slot.status.Waits == "":
+		s.start(ctx, st, in, slot, replica.Host)
+	case isAbandoned: // The guest's file systems may be frozen, and the round's files take room.
+		s.start(ctx, st, in, slot, "")
+	default:
+		return now.Add(roundRecheck)
+	}
+	return time.Time{}
+}
+
+// nextRoundAt returns when a guest's next round is due. Its UUID decides at which point of each interval that is.
+func nextRoundAt(st state.State, in *state.Instance, now time.Time) time.Time {
+	replica, interval := st.ReplicaOf(in), spec.DefaultReplicaInterval
+	c := replica.Copy
+	if !c.Covers(in) || c.Host != replica.Host || c.At.After(now) || slices.ContainsFunc(c.Disks, isUnsettled) {
+		return now
+	}
+	if block := st.Desired.Index.Instances[in.Address]; block != nil && block.Replica != nil {
+		interval = cmp.Or(block.Replica.Interval, interval)
+	}
+	phase := interval / roundGroups * time.Duration(crc32.ChecksumIEEE([]byte(in.UUID))%roundGroups)
+	return c.At.Add(-phase).Truncate(interval).Add(phase + interval)
+}
+
+// whyGuestRests returns why the record allows no round to touch a guest, or "".
+func whyGuestRests(st state.State, in *state.Instance) string {
+	switch {
+	case st.Site.Holds():
+		return "the site is shut down"
+	case st.IsHeld(in.Address.Tenant()):
+		return "its stack is held, because the record was restored"
+	case in.Phase != state.Active:
+		return "the guest is " + string(in.Phase)
+	case in.Rescued():
+		return "the guest is rescued"
+	}
+	return whyHostRests(st, in.Host)
+}
+
+// whyHostRests returns why the record allows no round to use a host, or "".
+func whyHostRests(st state.State, address spec.Address) string {
+	block := st.Desired.Index.Hosts[address]
+	switch host, known := st.Hosts.Get(string(address)); {
+	case block == nil:
+		return string(address) + " has left the spec"
+	case st.ModeOf(block) == spec.ModeFenced:
+		return string(address) + " is fenced"
+	case known && (host.Unread || host.Gone):
+		return "nobody knows what " + string(address) + " holds"
+	case st.Roll.StageOf(block) == state.RollEmpty:
+		return string(address) + " is being serviced"
+	case st.FencingOf(block).Stage != state.HostUp:
+		return string(address) + " is " + string(st.FencingOf(block).Stage)
+	}
+	return ""
+}
+
+// whyUnusable returns why no new work goes to a host, or "". One missed observation doesn't end a round that runs.
+func (s *roundScheduler) whyUnusable(st state.State, host spec.Address) string {
+	if why := whyHostRests(st, host); why != "" || !s.isSilent(host) {
+		return why
+	}
+	return string(host) + " doesn't answer"
+}
+
+// start begins a round towards a partner. Without one, it only cleans up after an abandoned round. The caller holds the
+// table's mutex.
+func (s *roundScheduler) start(
+	ctx context.Context, st state.State, in *state.Instance, slot *roundSlot, partner spec.Address,
+) {
+	table := &s.env.rounds
+	ctx, job := beginRoundWork(ctx)
+	slot.job, slot.status.Began, s.started[in.UUID] = job, job.began, partner
+	table.running++
+	s.jobs.Go(func() {
+		defer job.stop(nil)
+		err := causeOf(ctx, s.runRound(ctx, st, in, partner))
+		table.update(in.UUID, func(slot *roundSlot) {
+			table.running--
+			slot.job, slot.status = nil, RoundStatus{Error: slot.status.Error, Failures: slot.status.Failures}
+			switch {
+			case isAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
+				slot.notBefore, slot.status.Waits = time.Now().Add(roundRecheck), s.whyInterrupted(in)
+			case err != nil:
+				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
+				slot.notBefore = time.Now().Add(loop.Delay(slot.status.Failures, firstRoundPause, longestRoundPause))
+			default:
+				slot.status, slot.notBefore = RoundStatus{}, time.Now().Add(time.Second)
+			}
+		})
+		close(job.ended)
+		select {
+		case s.ended <- struct{}{}:
+		default:
+		}
+	})
+}
+
+// whyInterrupted returns what a guest's round waits for that has ended early without a failure.
+func (s *roundScheduler) whyInterrupted(in *state.Instance) string {
+	st := s.env.Record.State()
+	if replica := st.ReplicaOf(in); replica != nil && s.whyUnusable(st, replica.Host) != "" {
+		return s.whyUnusable(st, replica.Host)
+	}
+	return errRoundGivesWay.Error()
+}
+
+// runRound runs a round with a Runner of its own, whose operation is in no record.
+func (s *roundScheduler) runRound(ctx context.Context, st state.State, in *state.Instance, partner spec.Address) error {
+	r, err := NewRunner(s.env, state.Operation{Action: state.PlaceReplica, Instance: in.Address, Epoch: s.epoch},
+		FirstRun, nil)
+	if err != nil {
+		return errRoundGivesWay // The guest has gone meanwhile.
+	}
+	r.log = s.env.Log.With("replica", string(in.Address))
+	rd := r.newRound(nil)
+	if rd.replica == nil || r.inst.UUID != in.UUID || rd.replica.Host != st.ReplicaOf(in).Host {
+		return errRoundGivesWay
+	}
+	rd.scheduler, r.onProgress = s, rd.noteProgress
+	if partner == "" {
+		return rd.cleanUp(ctx)
+	}
+	err = rd.run(ctx)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errRoundGivesWay) {
+		r.log.Warn("a round of a replica has failed", "error", err)
+	}
+	return err
+}
+
+// noteProgress keeps the progress of a background round for its status.
+func (rd *round) noteProgress(p planner.Progress) {
+	if p.Step == state.StepWarning || p.Step == state.StepNote {
+		return
+	}
+	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) {
+		if rd.stall != nil && (s.status.Activity != p.Step || s.status.Done != p.Done) {
+			rd.stall.Reset(rd.stallLimit())
+		}
+		if !s.status.Began.IsZero() {
+			s.status.Activity, s.status.Done, s.status.Total = p.Step, p.Done, p.Total
+		}
+	})
+}

@@ -1,0 +1,75 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const (
+	// roundTurns is how many background rounds at once may read on a host, merge on a host, or send from one host to
+	// another. A round takes only the turn of its present stage, so a host that hangs holds up no rounds but its own.
+	roundTurns = 4
+	// longCopy is the size from which full copies wait for each other, so that they leave turns and bandwidth to the rest.
+	longCopy = 4 << 30
+)
+
+// turnKey names the turns of the host that is read, of the host that is written, or of the way between them.
+type turnKey struct {
+	from, to spec.Address
+	isLong   bool // it is the only turn for a longCopy
+}
+
+// takeTurn waits for a turn, and returns the function that gives it back. A round in an operation needs none.
+func (rd *round) takeTurn(ctx context.Context, key turnKey) (release func(), err error) {
+	if rd.scheduler == nil {
+		return func() {}, nil
+	}
+	limit := roundTurns
+	if key.isLong {
+		limit = 1
+		rd.report(planner.Progress{Step: "waiting for another full copy"})
+	}
+	stored, _ := rd.env.rounds.turns.LoadOrStore(key, make(chan struct{}, limit))
+	turns := stored.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+		return func() { <-turns }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// stallLimit is how long a background round may have a turn without any progress. It outlasts a guest's slowest freeze.
+func (rd *round) stallLimit() time.Duration { return 3 * rd.times.Stall }
+
+// inTurn runs a stage of the round in its turn, and ends it if it stalls.
+func (rd *round) inTurn(ctx context.Context, key turnKey, work func(context.Context) error) error {
+	release, err := rd.takeTurn(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if rd.scheduler == nil {
+		return work(ctx)
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	stall := time.AfterFunc(rd.stallLimit(), func() {
+		stop(fmt.Errorf("it has made no progress for %s: `novaplan doctor` shows whether a pool hangs",
+			phrase.Duration(rd.stallLimit())))
+	})
+	defer stall.Stop()
+	rd.env.rounds.update(rd.inst.UUID, func(*roundSlot) { rd.stall = stall })
+	defer rd.env.rounds.update(rd.inst.UUID, func(*roundSlot) { rd.stall = nil })
+	return causeOf(ctx, work(ctx))
+}
+
+// readGuest is holdGuest in a turn of the guest's host.
+func (rd *round) readGuest(ctx context.Context, work func(context.Context) error) error {
+	return rd.inTurn(ctx, turnKey{from: rd.inst.Host}, func(ctx context.Context) error { return rd.holdGuest(ctx, work) })
+}
