@@ -181,14 +181,16 @@ func (c *Controller) commitOutcome(
 		}
 		command.Finish = &state.Finish{
 			Operation: op.ID, Epoch: op.Epoch, Build: c.omitIfRecorded(op, o.Build),
-			Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached, Left: o.Left,
+			Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached, Left: o.Left, Replica: o.Replica,
 		}
 	case operation.MovedButOff:
 		c.logOutcome(ctx, slog.LevelWarn, op, "it has moved, and is off there", "error", o.Err)
 		if op.Phase == state.Revoking {
 			return c.commitRevokedMove(ctx, op, o)
 		}
-		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Build: o.Build}
+		command.Finish = &state.Finish{
+			Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Build: o.Build, Replica: o.Replica,
+		}
 	case operation.Undone:
 		c.logOutcome(ctx, slog.LevelWarn, op, "operation failed", "error", o.Err)
 		if op.Phase == state.Revoking {

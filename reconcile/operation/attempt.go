@@ -40,12 +40,17 @@ func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.
 	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
+	if err := r.chooseBases(ctx); err != nil {
+		return err
+	}
 	if err := r.reserveDestNames(ctx, r.lastAttempt()); err != nil {
 		return err
 	}
 	for i, to := range r.journal().DestDisks() {
 		var err error
-		if r.journal().IsCopied(to) {
+		if r.journal().IsOnBase(i) {
+			err = r.prepareBase(ctx, i, to)
+		} else if r.journal().IsCopied(to) {
 			err = each(i, to)
 		} else if r.inst.Travels(to) && !r.journal().IsReverted(to) {
 			err = r.provideBorrowed(ctx, i)
@@ -61,7 +66,8 @@ func (r *Runner) createDestFiles(ctx context.Context, each func(i int, to state.
 func (r *Runner) destRenames() (files []hypervisor.DiskRename) {
 	for i, d := range r.journal().DestDisks() {
 		if r.inst.Travels(d) {
-			files = append(files, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: d.Path})
+			from, to := r.journal().MigratedPaths(i)
+			files = append(files, hypervisor.DiskRename{From: from, To: to})
 		}
 	}
 	return files
@@ -86,6 +92,11 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 			return old.Err
 		case old.Missing:
 			return r.freezeError(r.observeMigration(ctx))
+		}
+	}
+	if keep == 0 {
+		if err := r.giveBasesBack(ctx); err != nil {
+			return err
 		}
 	}
 	tokens := r.journal().Attempts()

@@ -19,7 +19,7 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 		return nil
 	}
 	at := r.journal().HomeRef(r.op.From, roots[0])
-	if !disk.TraitsOf(at.Pool).Overlays {
+	if !disk.TraitsOf(at.Pool).Overlays || r.op.MovesOntoReplica() {
 		return nil
 	}
 	source, err := r.storageHost(ctx, r.op.From)

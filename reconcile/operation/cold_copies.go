@@ -19,7 +19,7 @@ func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
 		return true, nil
 	case len(r.journal().Attempts()) == 0:
 		return r.isCommitted("copy"), nil
-	case !r.isCommitted(journal.StepCopied + r.lastAttempt()):
+	case !r.isCommitted(journal.StepCopied + r.lastAttempt()), r.isCommitted(state.StepBasesBack + r.lastAttempt()):
 		return false, nil
 	}
 	if exist, err := r.disksExist(ctx, r.op.To, r.journal().DestDisks()); err != nil || !exist {

@@ -46,6 +46,7 @@ func (r *Runner) readDomain(
 	if err := r.checkStamp(d, maxGeneration, address); err != nil {
 		return nil, err
 	}
+	r.lookBelowLayers(address, &d)
 	if address == r.inst.Host {
 		r.seen = d
 	}

@@ -85,10 +85,16 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
 			return Outcome{}, false
 		}
+		if r.op.MovesOntoReplica() && undoLayers(ctx, r, destErr) != nil {
+			return Outcome{}, false
+		}
 		return Outcome{
 			End: Undone, Err: fmt.Errorf("%s died on the way: %w", r.hostName(r.op.To), destErr),
 			Left: r.strandedDisks(r.op.To),
 		}, true
+	}
+	if r.op.MovesOntoReplica() && s.Stage == newest.Current {
+		return r.finishWithoutDest(ctx, s)
 	}
 	if r.inst.NeedsCopy() || source != nil && !r.removeStaleSource(ctx, source) {
 		return Outcome{}, false

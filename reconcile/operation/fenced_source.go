@@ -25,7 +25,7 @@ func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) 
 	if o, ended := r.endGuestlessIfFenced(ctx, seq); ended {
 		return o, ended
 	}
-	if o, ended := r.endIfSourceFenced(ctx); ended {
+	if o, ended := r.endIfSourceFenced(ctx, seq); ended {
 		return o, ended
 	}
 	return r.endIfDestFenced(ctx)
@@ -69,7 +69,7 @@ func (r *Runner) abandonOnFencedHost(ctx context.Context, cause error) Outcome {
 // have run there is frozen. Otherwise the destination is cleaned up and the instance stays recorded on the dead host.
 //
 // It reports false if the source answers or the migration no longer needs it.
-func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
+func (r *Runner) endIfSourceFenced(ctx context.Context, seq Sequence) (Outcome, bool) {
 	if r.op.Action != state.Migrate || r.op.Kind.FromDead() || r.isCommitted("moved") {
 		return Outcome{}, false
 	}
@@ -88,7 +88,7 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 	case s.New.Err != nil:
 		return Outcome{}, false
 	case hasArrived && s.New.Found != nil && s.New.Found.Stamp.Generation == r.inst.Generation+1:
-		return r.finishWithoutSource(ctx, sourceErr), true
+		return r.finishWithoutSource(ctx, seq, sourceErr), true
 	case s.isUndecided(), hasArrived && r.inst.NeedsCopy(),
 		r.isCommitted(stepLeaving) && s.Old.Written != newest.No: // The copies may be all that is left of the guest.
 		return r.frozenOutcome(s), true
@@ -104,9 +104,9 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 }
 
 // finishWithoutSource completes a migration whose source was fenced before the final step was committed.
-func (r *Runner) finishWithoutSource(ctx context.Context, sourceErr error) Outcome {
+func (r *Runner) finishWithoutSource(ctx context.Context, seq Sequence, sourceErr error) Outcome {
 	err := r.stopRevoking(ctx)
-	if r.op.Kind == state.Live && (err == nil || errors.Is(err, ErrFrozen)) { // An older record ends it as revoked.
+	if r.op.Kind == state.Live && !r.op.OntoReplica && (err == nil || errors.Is(err, ErrFrozen)) { // An older record ends it as revoked.
 		moved := r.migratedInstance()
 		return Outcome{End: Complete, Build: r.result(), Moved: &moved}
 	}
@@ -117,7 +117,7 @@ func (r *Runner) finishWithoutSource(ctx context.Context, sourceErr error) Outco
 		return Outcome{End: Parked, Err: err}
 	}
 	r.oldSideErr = sourceErr
-	return r.rollForward(ctx, Sequence{Steps: coldSteps()})
+	return r.rollForward(ctx, seq)
 }
 
 // frozenOutcome leaves the choice between two copies of the disks to the operator.

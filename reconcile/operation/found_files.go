@@ -108,7 +108,7 @@ func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
 // reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
 func (r *Runner) reserveDestNames(ctx context.Context, token string) error {
 	for i, d := range r.inst.Disks {
-		if !d.Found || !r.journal().IsCopied(d) || r.journal().IsRehomed(d) {
+		if !d.Found || !r.journal().IsCopied(d) || r.journal().IsRehomed(d) || r.journal().IsOnBase(i) {
 			continue
 		}
 		free, err := r.checkDestName(ctx, i)

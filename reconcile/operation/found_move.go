@@ -40,7 +40,7 @@ func checkFoundMove(ctx context.Context, r *Runner) error {
 	}
 	copied := map[hypervisor.Pool][]state.Disk{}
 	for i, d := range r.inst.Disks {
-		if !d.Found || !r.journal().IsCopied(d) {
+		if !d.Found || !r.journal().IsCopied(d) || r.op.OntoReplica && r.inst.IsReplicated(d) {
 			continue
 		}
 		to := r.refOf(r.op.To, d)

@@ -300,7 +300,8 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 	}
 	limits := r.desired.Spec.Migration
 	req := hypervisor.MigrateRequest{
-		Dest: target, Stamp: stamp, NICs: nics, Renames: r.destRenames(), Flatten: r.inst.Found != nil,
+		Dest: target, Stamp: stamp, NICs: nics, Renames: r.destRenames(),
+		Flatten:        r.inst.Found != nil && !r.op.OntoReplica,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
 		Address: r.route.Address, Encryption: encryptionOf(&limits), Pinning: r.destPinning(&moved),
@@ -308,10 +309,11 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 	if r.inst.LeavesNova(r.op.Kind) {
 		req.Name = moved.Domain
 	}
-	for _, d := range r.inst.Disks {
+	for i, d := range r.inst.Disks {
 		req.SharedStorage = req.SharedStorage || r.inst.PoolOf(d).Shared
 		if r.journal().IsCopied(d) && d.Role != string(hypervisor.DiskConfig) {
-			req.CopyDisks = append(req.CopyDisks, d.Path)
+			from, _ := r.journal().MigratedPaths(i)
+			req.CopyDisks = append(req.CopyDisks, from)
 		}
 	}
 	return req, nil

@@ -160,6 +160,11 @@ func (rd *round) copyAtPartner() *state.ReplicaCopy {
 
 // survey finds out what has to be copied of each disk.
 func (rd *round) survey(ctx context.Context) error {
+	if rd.scheduler != nil { // An operation sees to its layers itself.
+		if err := rd.mergeLayers(ctx); err != nil {
+			return err
+		}
+	}
 	rd.at = time.Now().UTC()
 	for _, d := range rd.inst.ReplicatedDisks() {
 		from := disk.At(rd.inst.Host, rd.inst.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))

@@ -36,6 +36,8 @@ type Outcome struct {
 	Snapshot *state.DiskSnapshot // the snapshot that was taken
 	Images   []state.DiskImage   // the images of a shelved instance's disks
 	Cached   *state.CachedImage  // the image that was precached
+	// Replica is the disks that a migration onto a replica has left, if they are the new replica.
+	Replica *state.ReplicaCopy
 	// Moved is the instance at its new host, if a migration completed despite an undo or a dead host.
 	Moved *state.Instance
 	// Left lists the files that an undone operation may have left on a dead host, or the copies that a
@@ -98,6 +100,9 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 	if r.op.Action == state.CheckReady {
 		return nil
 	}
+	if err := r.retryUnanswered(ctx, func() error { return r.mergeLeftLayers(ctx) }); err != nil {
+		return err
+	}
 	if !r.resumed {
 		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
 			return err
@@ -114,7 +119,7 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 
 // complete sets the End of a run that went through all steps.
 func (r *Runner) complete(o Outcome) Outcome {
-	o.End = Complete
+	o.End, o.Replica = Complete, r.leftReplica
 	if r.startErr != nil {
 		o.End, o.Err = MovedButOff, wrapStepError("start", r.startErr)
 	}

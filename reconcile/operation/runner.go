@@ -67,6 +67,8 @@ type Runner struct {
 	uploaded *state.CachedImage  // the image that a create had to upload
 	backing  Image               // the backing file for a new root disk
 
+	leftReplica *state.ReplicaCopy // see handOverReplica
+
 	place          *uploadPlace // of a released backup, while it has its turn
 	firmwareCopies firmware.Copies
 	sourceAnswers  bool // the fenced source has answered in this run

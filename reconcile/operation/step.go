@@ -34,6 +34,8 @@ type Sequence struct {
 	Action state.Action
 	Kind   state.Kind // the variant of the action, if it has several
 	Steps  []Step
+	// OntoReplica marks the variant of a live or cold migration that sends only what the replica lacks.
+	OntoReplica bool
 }
 
 // Steps returns every sequence there is. Documentation and tests read it.
@@ -44,6 +46,8 @@ func Steps() []Sequence {
 		{Action: state.Terminate, Steps: terminateSteps()},
 		{Action: state.Migrate, Kind: state.Live, Steps: liveSteps()},
 		{Action: state.Migrate, Kind: state.Cold, Steps: coldSteps()},
+		{Action: state.Migrate, Kind: state.Live, Steps: liveOntoReplicaSteps(), OntoReplica: true},
+		{Action: state.Migrate, Kind: state.Cold, Steps: coldOntoReplicaSteps(), OntoReplica: true},
 		{Action: state.Migrate, Kind: state.Evacuate, Steps: evacuateSteps()},
 		{Action: state.Migrate, Kind: state.RebuildElsewhere, Steps: rebuildElsewhereSteps()},
 		{Action: state.Migrate, Kind: state.RestoreElsewhere, Steps: restoreElsewhereSteps()},
@@ -111,7 +115,7 @@ func sequenceOf(op state.Operation) (Sequence, error) {
 		op.Kind = ""
 	}
 	for _, s := range sequences() {
-		if s.Action == op.Action && s.Kind == op.Kind {
+		if s.Action == op.Action && s.Kind == op.Kind && s.OntoReplica == op.MovesOntoReplica() {
 			return s, nil
 		}
 	}

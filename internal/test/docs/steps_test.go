@@ -27,8 +27,11 @@ func TestGeneratedSteps(t *testing.T) {
 				own += fmt.Sprintf("\n- `%s`: %s", s.Name, s.Does)
 			}
 		}
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n", strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)),
-			strings.TrimSpace(strings.Join(order, ", ")+".\n"+own))
+		name := strings.TrimSpace(string(seq.Kind) + " " + string(seq.Action))
+		if seq.OntoReplica {
+			name += " onto a replica"
+		}
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n", name, strings.TrimSpace(strings.Join(order, ", ")+".\n"+own))
 	}
 	checkGenerated(t, "docs/contributing/operation-steps.md", b.String())
 }

@@ -11,7 +11,8 @@ import (
 // Files returns the files that the operation may have made on its present hosts. The files of one disk are in the order
 // of their attempts. Only a host knows which of its files exist.
 func (j Journal) Files() []File {
-	files := slices.Concat(j.createdFiles(), j.FilledFiles(), j.MovedFiles(), j.SharedProbes(), j.unpackedFiles())
+	files := slices.Concat(j.createdFiles(), j.FilledFiles(), j.MovedFiles(), j.SharedProbes(), j.unpackedFiles(),
+		j.sourceTops())
 	for _, token := range j.Attempts() {
 		for _, f := range j.attemptFiles(token) {
 			f.Attempt, f.Latest = token, token == j.LastAttempt()

@@ -133,6 +133,9 @@ func (j Journal) migratedFiles(token string) (files []File) {
 		if j.IsCommitted(FileStep(StepFlat, i, token)) && !copied {
 			files = append(files, scratchFile(j.FlatCopy(i, token)))
 		}
+		if j.IsOnBase(i) {
+			continue
+		}
 		f := newFile(j.RefOf(j.Op.To, d), d, stage, traits)
 		f.Of = i
 		if j.IsCommitted(FileStep(StepFree, i, token)) {
@@ -142,6 +145,7 @@ func (j Journal) migratedFiles(token string) (files []File) {
 			files = append(files, f)
 		}
 	}
+	files = append(files, j.destTops(token, stage)...)
 	if j.mayHaveProbed(token) {
 		files = append(files, probeFile(j.InPool(j.Op.To, j.ProbeName(token))))
 	}
@@ -152,7 +156,9 @@ func (j Journal) migratedFiles(token string) (files []File) {
 func (j Journal) attemptDisks(token string) []state.Disk {
 	disks := j.WithKeptDisks()
 	for i, d := range disks {
-		if j.IsRehomed(d) {
+		if j.IsOnBase(i) {
+			disks[i].Path = j.baseOf(i)
+		} else if j.IsRehomed(d) {
 			disks[i] = j.rehomed(i, token)
 		} else if j.IsCopied(d) && !j.IsCommitted(FileStep(StepFree, i, token)) {
 			disks[i].Path = j.RefOf(j.Op.To, d).Sibling(j.NewName(i, token)).Path()
