@@ -6,21 +6,31 @@ import "context"
 // ends an abandoned one.
 type Layers interface {
 	// MergeLayer writes the clusters of Top, zeros included, into Base. No domain may use either. Top needn't name Base
-	// as its backing file, and stays as it is. Base grows to the size of Top, and loses its marks. After an error, Base
-	// is right only with Top laid over it. It returns ErrNotFound, and changes nothing, if a file is missing.
+	// as its backing file, and keeps its content. Base grows to the size of Top, and loses its marks. After an error,
+	// Base is right only with Top laid over it. It returns ErrNotFound, and changes nothing, if a file is missing.
 	MergeLayer(ctx context.Context, uuid string, l Layer, progress func(JobProgress)) error
 	// MarkFile sets a mark in a qcow2 file that no domain uses. The mark sees all later writes of any domain, also
 	// those that a migration copies into the file.
 	MarkFile(ctx context.Context, uuid, path, mark string) error
 	// AddLayers makes an active domain write to each Top from one instant on, for all or for none. Each Top is an empty
 	// volume whose backing file is Base, a disk of the domain. The persistent definition follows, and the marks go on.
-	// It returns ErrState if the domain is off, and ErrNotFound if a file is missing.
+	// It returns ErrState if the domain is off, ErrNotFound if a file is missing, and ErrUnsupported unless
+	// HostInfo.CanCommit. The name of each Top begins with "np-".
 	AddLayers(ctx context.Context, uuid string, layers []Layer) error
 	// CommitLayer merges Top, a disk of a domain that may be off, into its backing file Base. It returns once the domain
 	// and its persistent definition use Base, which then has the marks of Top. Top is then unused, and may be deleted.
-	// It returns ErrNotFound if the domain has neither disk.
+	// It returns ErrNotFound if the domain has neither disk, and ErrState if it has a managed save with Top.
 	CommitLayer(ctx context.Context, uuid string, l Layer, progress func(JobProgress)) error
 }
 
 // Layer is the paths of two qcow2 files on one host.
 type Layer struct{ Base, Top string }
+
+// CapabilityLiveCommit is "false" among the capabilities of a host that forbids commits, and absent elsewhere.
+const CapabilityLiveCommit = "live_commit"
+
+// CanCommit reports whether AddLayers and CommitLayer work on the host. Before libvirt 12.1, a guest's AppArmor profile
+// denies writes to its backing files, which outranks the permission that libvirt adds for a commit.
+func (i HostInfo) CanCommit() bool {
+	return i.System.Security != SecurityAppArmor || i.LibvirtVersion >= 12_001_000
+}

@@ -2,30 +2,220 @@ package libvirt
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// MergeLayer implements hypervisor.Layers.
-func (h *host) MergeLayer(
-	ctx context.Context, uuid string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
-) error {
-	return hypervisor.ErrUnsupported
+// libvirt gives a new layer an empty bitmap for each one of its base, reads a mark from both files, and merges the
+// layer's bitmaps into the base when it pivots.
+
+// layeredDomain is the disks that a domain has now.
+type layeredDomain struct {
+	ref    golibvirt.Domain
+	active bool
+	all    []string          // the names of all its drives
+	devs   map[string]string // those of its disks, by path
 }
 
-// MarkFile implements hypervisor.Layers.
-func (h *host) MarkFile(ctx context.Context, uuid, path, mark string) error {
-	return hypervisor.ErrUnsupported
+func (h *host) readLayered(ctx context.Context, dom golibvirt.Domain) (layeredDomain, error) {
+	d := layeredDomain{ref: dom, devs: map[string]string{}}
+	text, err := h.readXML(ctx, dom, 0)
+	if err != nil {
+		return d, err
+	}
+	drives, err := domainxml.LiveDisks(text)
+	if err != nil {
+		return d, err
+	}
+	decoded, err := h.decodeDomain(ctx, text)
+	d.active, d.all = decoded.Live, slices.Sorted(maps.Keys(drives))
+	for _, disk := range decoded.Disks {
+		d.devs[disk.Path] = disk.Dev
+	}
+	return d, err
 }
 
-// AddLayers implements hypervisor.Layers.
-func (h *host) AddLayers(ctx context.Context, uuid string, layers []hypervisor.Layer) error {
-	return hypervisor.ErrUnsupported
+// AddLayers implements hypervisor.Layers with an external snapshot of which libvirt keeps no record.
+func (h *host) AddLayers(ctx context.Context, id string, layers []hypervisor.Layer) error {
+	ctx = h.apartIfOnCeph(ctx, id)
+	return h.moveDisks("add layers to the disks", id, func(dom golibvirt.Domain) error {
+		info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
+		if err != nil {
+			return err
+		}
+		if !info.CanCommit() {
+			return fmt.Errorf("%w: AppArmor lets no layer be committed before libvirt 12.1", hypervisor.ErrUnsupported)
+		}
+		d, err := h.readLayered(ctx, dom)
+		if err != nil {
+			return err
+		}
+		if !d.active {
+			return fmt.Errorf("%w: it is off", hypervisor.ErrState)
+		}
+		if err := h.snapshotOnto(ctx, d, layers); err != nil {
+			return err
+		}
+		var renames []hypervisor.DiskRename // libvirt skips a disk that the two definitions describe differently.
+		for _, l := range layers {
+			renames = append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
+		}
+		return h.RepointDisks(ctx, id, renames)
+	})
 }
 
-// CommitLayer implements hypervisor.Layers.
+// snapshotOnto adds the layers that an active domain doesn't have yet.
+func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hypervisor.Layer) error {
+	tops := map[string]string{}
+	for _, l := range layers {
+		if d.devs[l.Top] != "" {
+			continue
+		}
+		base, top, err := h.readLayer(ctx, l)
+		switch {
+		case err != nil:
+			return err
+		case d.devs[l.Base] == "":
+			return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
+		case top.BackingPath != l.Base || top.Bytes != base.Bytes: // libvirt checks neither.
+			return fmt.Errorf("%w: %s is no overlay of %s with its size", hypervisor.ErrRefused, l.Top, l.Base)
+		}
+		tops[d.devs[l.Base]] = l.Top
+	}
+	if len(tops) == 0 {
+		return nil
+	}
+	const flags = golibvirt.DomainSnapshotCreateDiskOnly | golibvirt.DomainSnapshotCreateAtomic |
+		golibvirt.DomainSnapshotCreateReuseExt | golibvirt.DomainSnapshotCreateNoMetadata
+	defer h.forgetDomain(d.ref)
+	return h.doWithTimeout(ctx, flushPatience, func(rpc *golibvirt.Libvirt) error {
+		if err := activateDisks(rpc, d.ref); err != nil {
+			return err
+		}
+		if err := (bitmaps{rpc, d.ref}).forget(); err != nil { // An older libvirt takes no snapshot beside checkpoints.
+			return err
+		}
+		_, err := rpc.DomainSnapshotCreateXML(d.ref, storagexml.EncodeLayers(d.all, tops), uint32(flags))
+		return err
+	})
+}
+
+// CommitLayer implements hypervisor.Layers. Until the pivot, the guest reads and writes Top, which hides whatever part
+// of it Base has. A commit can therefore be ended at any time.
 func (h *host) CommitLayer(
-	ctx context.Context, uuid string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+	ctx context.Context, id string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
-	return hypervisor.ErrUnsupported
+	ctx = h.apartIfOnCeph(ctx, id)
+	return h.moveDisks("commit the layer "+l.Top, id, func(dom golibvirt.Domain) error {
+		defer h.forgetDomain(dom)
+		d, err := h.readLayered(ctx, dom)
+		switch {
+		case err != nil:
+		case d.devs[l.Top] != "" && d.active:
+			err = h.commitRunning(ctx, id, d, l, progress)
+		case d.devs[l.Top] != "":
+			return h.commitStopped(ctx, id, dom, l, progress)
+		case d.devs[l.Base] == "":
+			err = fmt.Errorf("%w: it has neither that disk nor %s", hypervisor.ErrNotFound, l.Base)
+		}
+		if err != nil {
+			return err
+		}
+		return h.pointAtBase(ctx, id, l)
+	})
+}
+
+// pointAtBase gives the persistent definition Base, without the backing chain that libvirt may have written there.
+func (h *host) pointAtBase(ctx context.Context, id string, l hypervisor.Layer) error {
+	return h.RepointDisks(ctx, id, []hypervisor.DiskRename{{From: l.Top, To: l.Base}, {From: l.Base, To: l.Base}})
+}
+
+func (h *host) pointAtTop(ctx context.Context, id string, l hypervisor.Layer) error {
+	return h.RepointDisks(ctx, id, []hypervisor.DiskRename{{From: l.Base, To: l.Top}})
+}
+
+func (h *host) commitRunning(
+	ctx context.Context, id string, d layeredDomain, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+) error {
+	if err := h.pointAtTop(ctx, id, l); err != nil { // After a crash, the guest must not start on half a commit.
+		return err
+	}
+	return h.commitAndPivot(ctx, d.ref, d.devs[l.Top], l, progress)
+}
+
+// commitStopped has a copier commit the layer. QEMU's locks keep the guest from starting only until that has ended.
+func (h *host) commitStopped(
+	ctx context.Context, id string, dom golibvirt.Domain, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+) error {
+	saved, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
+		return rpc.DomainHasManagedSaveImage(dom, 0)
+	})
+	if err != nil {
+		return err
+	}
+	if saved != 0 {
+		return fmt.Errorf("%w: its managed save names that layer, so it must be started first", hypervisor.ErrState)
+	}
+	if _, _, err := h.readLayer(ctx, l); err != nil {
+		return err
+	}
+	if err := h.endCopier(ctx, copierID(id)); err != nil {
+		return err
+	}
+	disks := []domainxml.CopierSource{{Path: l.Top, Format: "qcow2", Sparse: true}}
+	err = h.withCopier(ctx, copierID(id), disks, func(copier golibvirt.Domain) error {
+		return h.commitAndPivot(ctx, copier, domainxml.CopierDisk(0), l, progress)
+	})
+	if err == nil {
+		err = h.pointAtBase(ctx, id, l)
+	}
+	if err != nil {
+		return err
+	}
+	d, err := h.readLayered(ctx, dom)
+	if err == nil && d.devs[l.Top] != "" { // Somebody has started the guest just before its definition changed.
+		return h.CommitLayer(ctx, id, l, progress)
+	}
+	return err
+}
+
+// commitAndPivot commits the topmost file of an active domain's disk, or goes on with that, until the disk is Base.
+func (h *host) commitAndPivot(
+	ctx context.Context, dom golibvirt.Domain, dev string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+) error {
+	_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
+		state, err := readMirror(rpc, dom, l.Base)
+		if err != nil || state.dev != "" || state.pivoted {
+			return struct{}{}, err
+		}
+		if err := activateDisks(rpc, dom); err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, beginCommit(rpc, dom, dev, l.Base)
+	})
+	if err == nil {
+		err = h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollMirror(rpc, dom, l.Base, progress) })
+	}
+	if err == nil {
+		err = h.pivotDisk(ctx, dom, hypervisor.Mirror{From: l.Top, To: l.Base})
+		if isNotFound(err) { // The job has ended instead. Callers would take that for a statement about the disk.
+			err = errCopyEnded
+		}
+	}
+	if err != nil {
+		return h.explainMirror(ctx, l.Base, err)
+	}
+	return nil
+}
+
+func beginCommit(rpc *golibvirt.Libvirt, dom golibvirt.Domain, dev, base string) error {
+	return rpc.DomainBlockCommit(dom, dev, golibvirt.OptString{base}, nil, 0, golibvirt.DomainBlockCommitActive)
 }

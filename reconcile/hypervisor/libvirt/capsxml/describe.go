@@ -20,8 +20,8 @@ type Platform struct {
 	Libvirt, QEMU int        // versions, as in hypervisor.HostInfo
 }
 
-// Describe sets the machine type, CPU and capabilities of info, which must have its versions, and returns the host's
-// platform. dom is for the best virtualisation type.
+// Describe sets the machine type, CPU and capabilities of info, which must have its versions and System, and returns
+// the host's platform. dom is for the best virtualisation type.
 func Describe(host Host, dom Domain, info *hypervisor.HostInfo) Platform {
 	p := Platform{Domain: dom, CPU: dom.HostModel, Libvirt: info.LibvirtVersion, QEMU: info.HypervisorVersion}
 	info.Machine, info.CPUModel = dom.Machine, host.Model
@@ -48,6 +48,9 @@ func Describe(host Host, dom Domain, info *hypervisor.HostInfo) Platform {
 	}
 	if len(dom.Graphics) > 0 {
 		info.Capabilities["spice"] = strconv.FormatBool(slices.Contains(dom.Graphics, "spice"))
+	}
+	if !info.CanCommit() {
+		info.Capabilities[hypervisor.CapabilityLiveCommit] = "false"
 	}
 	return p
 }

@@ -37,6 +37,12 @@ var errBitmap = fmt.Errorf("%w", hypervisor.ErrRefused)
 // left it inconsistent, or the file can't hold it.
 func IsAboutBitmap(err error) bool { return isRefusal(err, errBitmap) }
 
+// IsBitmapTaken reports whether QEMU has refused to add a bitmap because the disk has one of that name.
+func IsBitmapTaken(err error) bool {
+	e, ok := From(err)
+	return ok && strings.Contains(e.Message, "Bitmap already exists")
+}
+
 // IsFreezeLapsed reports whether the agent of a Windows guest has answered a thaw by saying that Windows has ended the
 // freeze by itself, which it does after ten seconds. The guest is thawed then.
 func IsFreezeLapsed(err error) bool {
