@@ -60,6 +60,19 @@ type Progress struct {
 	Stalled   time.Duration // how long a stalled copy has come no nearer to its end; otherwise 0
 }
 
+// RoundStatus is how the rounds of a replica fare in a controller. It is not stored.
+type RoundStatus struct {
+	Waits    string // why a round that is due doesn't begin
+	Error    string // why the last round has failed
+	Failures int    // in a row
+
+	// Began is zero unless a round runs. The other fields describe that round.
+	Began       time.Time
+	Activity    string // such as "sending root"
+	Done, Total int64  // the bytes of the activity
+	Full        bool   // a disk is copied whole
+}
+
 // Check is one line of the report of `novaplan doctor`.
 type Check struct {
 	Host   spec.Address

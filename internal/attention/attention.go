@@ -31,6 +31,8 @@ type Input struct {
 	MatchesFolder func() bool
 	// Stalls holds a clause for each operation that gets no further, by its ID.
 	Stalls map[string]string
+	// Rounds holds what this process knows of the rounds of replicas, by the UUIDs of their guests.
+	Rounds map[string]planner.RoundStatus
 	// IsUnattended is set if no process carries out operations, as in a folder between two commands.
 	IsUnattended bool
 
@@ -132,6 +134,7 @@ func Find(in Input) List {
 		f.addStalls()
 		f.addHeldCopies()
 		f.addBackups()
+		f.addReplicas()
 		f.addFailover()
 		f.addGaps()
 		f.deferToTakeover()

@@ -22,7 +22,7 @@ func (f *finder) addGaps() {
 	}
 	gaps := slices.DeleteFunc(slices.Clone(f.Gaps), func(g drift.Gap) bool {
 		isOutdated := f.State.Restoration.Lists(g.Address.Tenant()) // Its stack is listed as held.
-		return mutant.HideGaps || isOutdated || f.isUnderWay(g.Address)
+		return mutant.HideGaps || isOutdated || f.isUnderWay(g.Address) || f.isListedAsLag(g)
 	})
 	staying := map[spec.Address][]drift.Gap{}
 	for _, g := range gaps {

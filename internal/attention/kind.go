@@ -37,6 +37,7 @@ const (
 	BackupDamaged    Kind = "backup_damaged"
 	BackupUnreadable Kind = "backup_unreadable"
 	BackupUncopied   Kind = "backup_uncopied"
+	ReplicaBehind    Kind = "replica_behind"
 	Failover         Kind = "failover"
 	NPlusOne         Kind = "n_plus_one"
 	MemberUnhealthy  Kind = "member_unhealthy"
@@ -100,6 +101,7 @@ var kinds = []traits{
 	{BackupDamaged, warning, shortDelay, "none of its backups is known to be damaged"},
 	{BackupUnreadable, warning, shortDelay, "none of its backups is known to be unreadable"},
 	{BackupUncopied, warning, longDelay, "its off-site copy is no longer behind"},
+	{ReplicaBehind, warning, longDelay, "no replica is behind for this cause any more"},
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
 	{NPlusOne, warning, longDelay, "N+1 holds again"},
 	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},

@@ -144,7 +144,7 @@ groups:
           max by (job, kind) (
             novaplan_attention{severity="warning",
               kind!~"unreached|failover|n_plus_one|drift|plan_waiting|spec_refused",
-              kind!~"backup_failing|backup_overdue|backup_damaged|backup_unreadable|backup_uncopied",
+              kind!~"backup_failing|backup_overdue|backup_damaged|backup_unreadable|backup_uncopied|replica_behind",
               kind!~"host_silent|storage_missing|pool_filling|fencing|fence_device|member_unhealthy|certificate"}
           ) > 0
         for: 15m
@@ -163,7 +163,7 @@ groups:
         expr: |
           max by (job, kind) (
             novaplan_attention{severity="warning",
-              kind=~"backup_failing|backup_overdue|backup_damaged|backup_unreadable|backup_uncopied|failover|n_plus_one"}
+              kind=~"backup_failing|backup_overdue|backup_damaged|backup_unreadable|backup_uncopied|replica_behind|failover|n_plus_one"}
           ) > 0
         for: 15m
         labels: {severity: warning}

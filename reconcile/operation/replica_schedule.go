@@ -29,18 +29,8 @@ const (
 	roundReportInterval = 10 * time.Second
 )
 
-// RoundStatus is how the rounds of a replica fare in this controller.
-type RoundStatus struct {
-	Waits    string // why a round that is due doesn't begin
-	Error    string // why the last round has failed
-	Failures int    // in a row
-
-	// Began is zero unless a round runs. The other fields describe that round.
-	Began       time.Time
-	Activity    string // such as "sending root"
-	Done, Total int64  // the bytes of the activity
-	Full        bool   // a disk is copied whole
-}
+// RoundStatus is declared in package planner, so that the API can show it.
+type RoundStatus = planner.RoundStatus
 
 // RoundStatuses returns the status of each replica's rounds, by the UUID of its guest.
 func (w *Env) RoundStatuses() map[string]RoundStatus {

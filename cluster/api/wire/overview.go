@@ -68,6 +68,7 @@ type InstanceRow struct {
 	Domain    string            `json:"domain,omitempty" doc:"only if it was adopted"`
 	Networks  []string          `json:"networks,omitempty" doc:"the addresses of those that it has NICs in"`
 	Pools     []string          `json:"pools,omitempty" doc:"the paths of those that have its disks and volumes"`
+	Replica   *Replica          `json:"replica,omitempty"`
 }
 
 // InstanceDetail is the response to GET /v1/instance.

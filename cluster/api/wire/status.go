@@ -203,6 +203,8 @@ type Instance struct {
 
 	RecordedStop *RecordedStop `json:"recorded_stop,omitempty" doc:"keeps it off, whatever its block says"`
 
+	Replica *Replica `json:"replica,omitempty" doc:"set if it has or wants a replica of its disks"`
+
 	StartObstacles []StartObstacle `json:"start_obstacles,omitempty" doc:"why an adopted guest may not start again"`
 
 	Outdated []string `json:"outdated,omitempty" doc:"those of user_data, keypair and image that await a rebuild"`

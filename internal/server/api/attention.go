@@ -14,7 +14,7 @@ import (
 // AttentionInput returns what this controller knows of things that need attention. It contacts no host.
 func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attention.Input {
 	in := attention.Input{State: st, Seen: seen, Now: time.Now(), Stalls: h.findStalls(st)}
-	in.IsUnattended = h.Executor == nil
+	in.IsUnattended, in.Rounds = h.Executor == nil, h.replicaRounds()
 	if h.DriftStatus != nil {
 		if s, ok := h.DriftStatus(); ok {
 			in.Drift, in.Gaps, in.HasPlan = &s, s.Gaps, s.HasPlan

@@ -127,6 +127,7 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *instance
 		return nil, err
 	}
 	opts := status.Options{Continuous: h.Shared || h.driftStatus() != nil, Backups: backups, Owns: scopeOf(ctx).Owns}
+	opts.Rounds = h.replicaRounds()
 	seen, reported := h.lastObserved()
 	named := &addressInput{Address: req.Address}
 	detail, err := findOne(ctx, named, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {

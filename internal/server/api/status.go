@@ -127,6 +127,7 @@ func (h *Handler) buildStatus(
 	drift := h.driftStatus()
 	s := status.Build(st, desired, seen, status.Options{
 		Continuous: h.Shared || drift != nil, Narrow: sc.Narrow, Backups: backups, Owns: sc.Owns,
+		Rounds: h.replicaRounds(),
 	})
 	status.AddGuestAddresses(s, reported)
 	if reported != nil && st.Mode == state.Real { // Simulated guests don't boot.

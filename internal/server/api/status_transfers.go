@@ -52,3 +52,16 @@ func (h *Handler) findStalls(st state.State) map[string]string {
 	}
 	return stalls
 }
+
+// ReplicaRounds is an optional interface of an Executor that makes the rounds of replicas.
+type ReplicaRounds interface {
+	// ReplicaRounds returns what is known of them, by the UUIDs of their guests.
+	ReplicaRounds() map[string]planner.RoundStatus
+}
+
+func (h *Handler) replicaRounds() map[string]planner.RoundStatus {
+	if rounds, ok := h.Executor.(ReplicaRounds); ok {
+		return rounds.ReplicaRounds()
+	}
+	return nil
+}

@@ -156,6 +156,14 @@ func (b *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
 	})
 }
 
+// ReplicaRounds implements api.ReplicaRounds.
+func (b *apiBackend) ReplicaRounds() map[string]planner.RoundStatus {
+	if active := b.controllers.leading(); active != nil {
+		return active.ReplicaRounds()
+	}
+	return nil
+}
+
 // ParkedCause implements api.ParkedOperations.
 func (b *apiBackend) ParkedCause(id string) error {
 	if active := b.controllers.leading(); active != nil {

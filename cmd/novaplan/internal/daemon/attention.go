@@ -37,7 +37,7 @@ func (s *server) outlook() *attention.Outlook {
 	if seen == nil {
 		return nil
 	}
-	return s.outlooks.Get(st.Index, func() *attention.Outlook {
+	return s.outlooks.Get(s.versions.Of(st), func() *attention.Outlook {
 		capacity := s.metrics.Capacity(st, seen)
 		if capacity == nil {
 			return nil

@@ -66,6 +66,7 @@ type server struct {
 	othersTasks atomic.Pointer[[]wire.Task] // nil unless this member leads; see pollTasks
 
 	outlooks attention.OutlookCache
+	versions attention.RecordVersions // for outlooks
 	stopping atomic.Bool
 	lastLed  atomic.Pointer[time.Time] // see WasLeaderless
 }

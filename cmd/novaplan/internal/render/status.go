@@ -33,6 +33,7 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 	}
 	b.WriteString(usageTable(s, o))
 	b.WriteString(volumeSection(s, o))
+	b.WriteString(replicaSection(s, o))
 	if len(s.Pending) > 0 {
 		b.WriteByte('\n')
 		b.WriteString(pendingTable(s, o))

@@ -54,7 +54,7 @@ func rowOf(in *wire.Instance, st state.State) wire.InstanceRow {
 		Address: in.Address, Name: in.Name, Host: in.Host, HostName: in.HostName, State: in.State, Wanted: in.Wanted,
 		Locked: in.Locked, Note: in.Note, Flavor: in.Flavor, Image: in.Image, VCPUs: in.VCPUs, MemoryMiB: in.MemoryMiB,
 		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata, Outdated: in.Outdated,
-		BootName: in.BootName,
+		BootName: in.BootName, Replica: in.Replica,
 	}
 	if in.Adopted { // The names of other domains have a part of the UUID.
 		row.Domain = in.Domain

@@ -72,6 +72,9 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 	}
 	for i := range status.Instances {
 		status.Instances[i].Note = redact(status.Instances[i].Note)
+		if r := status.Instances[i].Replica; r != nil {
+			r.Error, r.Waits = redact(r.Error), redact(r.Waits)
+		}
 	}
 	for i := range status.Pending {
 		p := &status.Pending[i]

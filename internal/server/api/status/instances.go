@@ -45,6 +45,7 @@ func (v *fleetView) describeInstances() []wire.Instance {
 func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.Instance {
 	out := v.describeInstance(want, &s.Instance)
 	out.Host, out.HostName, out.Domain, out.State, out.Hardware = "", "", "", string(spec.Shelved), nil
+	out.Replica = nil
 	out.Note = "since " + s.At.UTC().Format("2006-01-02 15:04")
 	if len(s.Images) > 0 {
 		out.Note += ", images in " + s.Pool.Dir()
@@ -118,6 +119,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 			wire.StartObstacle{Subject: o.Subject, Problem: o.Problem(), Remedy: o.Cure, Ignored: o.IsIgnoredBy(want)})
 	}
 	showRecordedStop(&out, have.RecordedStop)
+	out.Replica = v.describeReplica(want, have)
 	return out
 }
 

@@ -21,6 +21,8 @@ type Options struct {
 	Backups *wire.BackupFilter
 	// Owns selects the addresses whose backups are listed. If it is nil, all are.
 	Owns func(spec.Address) bool
+	// Rounds holds what is known of the rounds of replicas, by the UUIDs of their guests.
+	Rounds map[string]planner.RoundStatus
 }
 
 func (o Options) owns(a spec.Address) bool { return o.Owns == nil || o.Owns(a) }

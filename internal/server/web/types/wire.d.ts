@@ -35,8 +35,13 @@ declare namespace wire {
     address: string; name: string; host?: string; host_name?: string; addresses?: string[];
     state: string; wanted: string; locked?: string; note?: string; outdated?: string[];
     flavor?: string; image?: string; vcpus: number; memory_mib: number; disk_mib: number; metadata?: Labels;
-    networks?: string[]; pools?: string[]; boot_name?: string;
+    networks?: string[]; pools?: string[]; boot_name?: string; replica?: Replica;
   }
+  interface Replica {
+    host?: string; host_name?: string; at?: string; moving_to?: string; waits?: string; error?: string;
+    full_copy?: ReplicaProgress;
+  }
+  interface ReplicaProgress { step?: string; done: number; total: number }
   interface Disk {
     role: string; path: string; pool: string; pool_name?: string; shared?: boolean; volume?: string;
     size_mib: number; written_mib?: number;
@@ -144,7 +149,9 @@ declare namespace wire {
     rejections?: { filter: string; hosts: number; example?: string; reasons?: { host: string; message: string }[] }[];
   }
   interface Unplaced { address: string; reason: Reason; placement?: Placement }
-  interface Survival { loss: string; checked: number; failing: string[]; bound: number; local: number }
+  interface Survival {
+    loss: string; checked: number; failing: string[]; bound: number; local: number; on_replica?: number;
+  }
   interface FlavorCapacity { flavor: string; zone?: string; now: number; one_host_lost: number; worst_host?: string }
   interface Failover {
     host: string; name: string; obstacles?: string[]; total: number; back: number; waiting?: Record<string, number>;

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -33,6 +34,7 @@ type capacityCache struct {
 
 	mu        sync.Mutex // held while counting, so that concurrent scrapes share the result
 	last      *planner.Capacity
+	versions  attention.RecordVersions
 	index     uint64
 	reachable []bool // in the order of the spec's hosts
 	ended     time.Time
@@ -55,12 +57,12 @@ func (c *capacityCache) get(st state.State, seen *planner.Observed) *planner.Cap
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	age := time.Since(c.ended)
-	isCurrent := c.index == st.Index && slices.Equal(c.reachable, reachable) && age < maxCapacityAge
+	age, index := time.Since(c.ended), c.versions.Of(st)
+	isCurrent := c.index == index && slices.Equal(c.reachable, reachable) && age < maxCapacityAge
 	if c.last == nil || !isCurrent && age >= restFactor*c.took {
 		begun := time.Now()
 		c.last = c.count(st, seen, "")
-		c.index, c.reachable, c.ended, c.took = st.Index, reachable, time.Now(), time.Since(begun)
+		c.index, c.reachable, c.ended, c.took = index, reachable, time.Now(), time.Since(begun)
 	}
 	return c.last
 }

@@ -62,6 +62,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	if in, ok := c.Attention(); ok {
 		collectAttention(attention.Find(in), set)
 		collectBackups(st, in.Now, set)
+		collectReplicas(in, set)
 	}
 	collectRoll(st.Roll, set)
 	collectFencing(st, set)

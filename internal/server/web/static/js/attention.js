@@ -46,7 +46,7 @@ const titles = {
   member_unfit: 'Not fit to lead: %', too_few_servers: 'No server can be spared',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
   restored: 'Restored from an archive: %', task_failing: 'A task of % fails',
-  cannot_start: '% may not start again',
+  cannot_start: '% may not start again', replica_behind: 'Replica behind: %',
 };
 
 /** The views of the kinds whose subject has none of its own. @type {Record<string, string | undefined>} */

@@ -5,7 +5,7 @@ import { backupList } from './backups.js';
 import { h } from './dom.js';
 import { explanation } from './explain.js';
 import {
-  command, dotted, flavorName, instanceAddress, number, pairs, position, prefixOf, short, size,
+  bytes, command, dotted, flavorName, instanceAddress, number, pairs, position, prefixOf, short, size,
 } from './format.js';
 import { eventText } from './history.js';
 import { hasConsole, stateLabel } from './instances.js';
@@ -48,9 +48,19 @@ const firewall = ({ security_groups: groups = [], security_rules: rules = [], cl
       open && h('p.warn', `Not filtered: ${open.join(', ')}`),
     ]);
 
+/** @param {wire.Replica} replica */
+const replicaFact = ({ host, host_name: name, at, moving_to: next, full_copy: copy, waits, error }) =>
+  fact('Replica', host ? [linkTo(host, name), ' · ', at ? ['data of ', ago(at)] : 'no copy'] : 'on no host', [
+    next && h('p', `Moving to ${next}`),
+    copy && h('p', dotted('Full copy', copy.step, copy.total > 0 && `${bytes(copy.done)} of ${bytes(copy.total)}`)),
+    waits && h('p', `Waits: ${waits}`),
+    error && h('p.warn', `The last round failed: ${error}`),
+  ]);
+
 /** @param {wire.InstanceDetail} i */
 const facts = (i) => h('dl.facts',
   fact('Host', i.host && linkTo(i.host), i.zone),
+  i.replica && replicaFact(i.replica),
   i.nics.map(({ network, mac, ip, ipv6 }) => {
     const reported = i.guest_addresses?.filter((a) => a.mac === mac).map((a) => a.ip) ?? [];
     return fact(rowLink('networks', network),

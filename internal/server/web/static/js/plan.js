@@ -72,9 +72,10 @@ export const warningItem = ([first, ...others]) => h('li', others.length === 0 ?
 ]);
 
 /** Gives the verdict on N+1. The reasons of a failure are among the messages. @param {wire.Survival} survival */
-export function survivalNotice({ loss, checked, failing, bound, local }) {
+export function survivalNotice({ loss, checked, failing, bound, local, on_replica: replicated = 0 }) {
   const limits = [
     bound > 0 && `Not counted: ${count(bound, 'guest')} that would wait, being pinned or otherwise bound to a ${loss}.`,
+    replicated > 0 && `${count(replicated, 'guest')} with a replica would come back only on its host.`,
     local > 0 && `${count(local, 'guest')} with local disks would need a restore from a backup.`,
   ];
   if (failing.length) {

@@ -1,0 +1,35 @@
+package status
+
+import (
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// describeReplica returns nil for a guest that has no replica and wants none. want may be nil.
+func (v *fleetView) describeReplica(want *spec.Instance, have *state.Instance) *wire.Replica {
+	r := v.st.ReplicaOf(have)
+	if r == nil && (want == nil || want.Replica == nil) {
+		return nil
+	}
+	out := &wire.Replica{}
+	if want != nil && want.Replica != nil {
+		out.IntervalSeconds, out.MaxAgeSeconds = int64(want.Replica.Interval.Seconds()), int64(want.Replica.MaxAge.Seconds())
+	}
+	if r == nil {
+		return out
+	}
+	out.Host, out.HostName = string(r.Host), v.hostName(r.Host)
+	if c, _ := v.st.UsableReplica(have); c != nil {
+		out.At = c.At
+		if c.Host != r.Host {
+			out.Host, out.HostName, out.MovingTo = string(c.Host), v.hostName(c.Host), out.HostName
+		}
+	}
+	round := v.opts.Rounds[have.UUID]
+	out.Error, out.Waits = spec.WithoutLogins(round.Error), round.Waits
+	if !round.Began.IsZero() && round.Full { // Other rounds are short, and their progress would wake every client.
+		out.FullCopy = &wire.ReplicaProgress{Step: round.Activity, Done: round.Done, Total: round.Total}
+	}
+	return out
+}
