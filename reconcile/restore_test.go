@@ -412,6 +412,8 @@ var restoring = []scenario{
 	{"restore elsewhere", false, backedUpOnFirst("local"), loseAndRestore, 1},
 	{"restore elsewhere from shared storage", true, backedUpOnFirst("shared"), loseAndRestore, 1},
 	{"restore an adopted guest elsewhere", false, backedUpOnFirst("adopted"), loseAndRestore, 1},
+	{"fail over", false, replicatedOnFirst, killFirst, 1},
+	{"fail an adopted guest over", false, adoptedAndReplicated, killFirst, 1},
 	{"go back to a snapshot", false, func(l *lab) {
 		guests["adopted"].setup(l)
 		l.writeAll(1)

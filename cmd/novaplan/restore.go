@@ -44,7 +44,8 @@ are ready, and then started on them. The replaced disks go to the trash.
 
 If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-NAME.np.hcl, and leaves
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
-guest whose host is fenced is restored on another host.
+guest whose host is fenced is restored on another host. With -replica it starts on its replica instead,
+whatever its on_host_loss and max_age say.
 
 After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans
 every place that the backup blocks name, or only that of -from, and brings back every guest and volume
@@ -59,6 +60,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db -from /mnt/backups
+  novaplan restore instance.db -replica
   novaplan restore -all
   novaplan restore -all -from bucket.offsite`,
 	}
@@ -69,6 +71,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 	cmd.Flags().StringVar(&ask.Name, "backup", "",
 		"restore the backup with this `ID`, instead of the newest undamaged one")
 	cmd.Flags().StringVar(&ask.Snapshot, "snapshot", "", "restore the snapshot with this `NAME`, instead of a backup")
+	cmd.Flags().BoolVar(&ask.Replica, "replica", false, "start a guest whose host is fenced on its replica")
 	disks := cmd.Flags().StringArray("disk", nil,
 		"restore only the disk `NAME` from backup list -o wide; NAME=OTHER writes it to another disk; repeatable")
 	cmd.Flags().StringVar(&ask.From, "from", "",
@@ -82,6 +85,8 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		switch err = cmp.Or(r.checkSiteFlags(args), checkPlace(ask.From)); {
 		case err != nil:
 			return err
+		case ask.Replica && (r.site.all || len(*disks) > 0 || ask.Name+ask.Snapshot+ask.From != ""):
+			return cli.UsageError(cmd, "-replica doesn't go with -all, -backup, -disk, -from or -snapshot")
 		case r.site.all:
 			return r.restoreAll()
 		case len(args) != 1 || ask.From == "" && r.host != "":
@@ -187,6 +192,9 @@ func (r *restoreCommand) run() (err error) {
 	if r.request.From != "" && r.level < state.LevelIdentity {
 		return fmt.Errorf("-from needs level %d of the record, which is at level %d: upgrade all members, or choose "+
 			"with -backup among those that `novaplan backup list` shows", state.LevelIdentity, r.level)
+	}
+	if r.request.Replica && !r.isRecorded(r.at.Status) {
+		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup", r.at.Address)
 	}
 	if !r.isRecorded(r.at.Status) && (r.request.Snapshot == "" || r.at.Address.Kind() == "instance") {
 		return r.createAndRestore()

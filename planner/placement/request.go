@@ -34,7 +34,8 @@ type Request struct {
 	InPlace  bool  // its disks stay where they are, in a shared pool, and need no room
 	Data     *Data // what a move copies; nil if that is unknown, or certain to fit where its disks do
 
-	Replica *Replica // nil unless a move can make that the instance's disks
+	Replica   *Replica // nil unless a move can make that the instance's disks
+	FailsOver bool     // it is lost, and Host is that of its replica
 
 	Hardware compat.Hardware // the devices and firmware that it asks for
 	Machine  string          // the machine type that a new instance asks for; "" for any

@@ -15,6 +15,8 @@ const (
 	WaitsPower     = "may-be-on"    // its host may only be cut off, and its disks have no lock
 	WaitsLocal     = "local-disks"
 	WaitsBackup    = "no-backup" // it is to be restored, but can't be
+	WaitsReplica   = "replica"   // it has a replica, but may not start on it unasked
+	WaitsTooOld    = "too-old"   // its newest data lacks more than the max_age of its replica block
 	WaitsRoom      = "no-room"   // no other host passes the filters
 	WaitsUnsettled = "unsettled" // it is frozen, has no block, or may be on another host
 )

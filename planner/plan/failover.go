@@ -41,5 +41,6 @@ type GuestFailover struct {
 const (
 	ComesBackEvacuated = "evacuated"
 	ComesBackRestored  = "restored"
+	ComesBackOnReplica = "on-replica"
 	ComesBackRebuilt   = "rebuilt"
 )

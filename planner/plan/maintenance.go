@@ -53,6 +53,8 @@ type Survival struct {
 	Failing []string // the names of the hosts or zones whose guests could not be placed
 	Bound   int      // guests that aren't counted, because they are bound to their host or zone
 	Local   int      // guests that are counted, but would need a backup because their disks are local
+	// OnReplica counts the guests whose room was looked for on the host of their replica, and only there.
+	OnReplica int
 }
 
 // Balance compares the hosts before and after a rebalance.

@@ -128,6 +128,8 @@ type Ask struct {
 	Record bool `json:",omitempty"`
 	// Reason says why a recorded stop is made.
 	Reason string `json:",omitempty"`
+	// Replica makes a restore start an instance of a fenced host on its replica, instead of taking a backup.
+	Replica bool `json:",omitempty"`
 }
 
 // AskAction is the kind of a one-off command.

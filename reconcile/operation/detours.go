@@ -45,7 +45,7 @@ func DetourOf(st state.State, op *state.Operation) (why transfer.Detour) {
 			p, _ := s.Part(one.From.Name)
 			consider(snapshotSource(s, p), in.PoolOf(one.To.Disk))
 		}
-	case op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere:
+	case op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere && !op.OntoReplica:
 		for _, id := range op.Backup.IDs {
 			if b, ok := st.Backups.Get(id); ok && len(b.Disks) > 0 {
 				chain, _ := st.Chain(b)

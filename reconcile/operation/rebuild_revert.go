@@ -79,18 +79,20 @@ func (r *Runner) readOldDisk(ctx context.Context, at disk.Ref, d state.Disk) (hy
 
 func growOldDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.oldDisks() {
-		at := r.refOf(r.inst.Host, d)
-		v, err := r.describeDisk(ctx, at, d)
-		if err == nil && v.Bytes <= d.Bytes-mib { // Sizes are recorded in whole MiB.
-			err = r.changeDomain(ctx, at.Host, func(h hypervisor.Host) error {
-				return at.Grow(ctx, h, d.Bytes)
-			})
-		}
-		if err != nil {
+		if err := r.growTo(ctx, r.refOf(r.inst.Host, d), d); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// growTo gives an unused file the size of d, if the disk has grown since the file was a copy of it.
+func (r *Runner) growTo(ctx context.Context, at disk.Ref, d state.Disk) error {
+	v, err := r.describeDisk(ctx, at, d)
+	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
+		return err
+	}
+	return r.changeDomain(ctx, at.Host, func(h hypervisor.Host) error { return at.Grow(ctx, h, d.Bytes) })
 }
 
 func areOldDisksCopied(_ context.Context, r *Runner) (bool, error) {

@@ -10,20 +10,21 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// restoreElsewhereSteps bring an instance of a fenced host back on another, with the disks of a backup. It keeps its
-// UUID and addresses. Its old disks are not touched, and go to the trash. The move is committed before the guest
-// starts, so an undo meets a disk that it has written to only if somebody has started it by hand.
+// restoreElsewhereSteps bring an instance of a fenced host back on another, with the disks of a backup or its
+// replica. It keeps its UUID and addresses. Its old disks are not touched, and go to the trash. The move is committed
+// before the guest starts, so an undo meets a disk that it has written to only if somebody has started it by hand.
 func restoreElsewhereSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
 			"check that the guest is off there.",
 			Is: orMoved(canEvacuate), Do: doNothing},
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
-			"destination. Create swap and a config drive.",
-			Is: orMoved(areDisksFetched), Do: advisingOtherPool(fetchDisksToDest), Undo: deleteDestFiles},
+			"destination. A failover merges the layers of the replica instead, and takes its bases. Create swap " +
+			"and a config drive.",
+			Is: orMoved(areDisksFetched), Do: advisingOtherPool(fetchDisksToDest), Undo: deleteRestoredFiles},
 		giveTPMStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
-			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated},
+			Is: isDefinedAtDest, Do: defineAtDest, Undo: undefineRestored},
 		giveFirmwareStep(),
 		{Name: "source", Does: "If the source answers by now, undefine the domain there.",
 			Is: orMoved(hasLeftFencedSource), Do: leaveFencedSource},
@@ -74,7 +75,7 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	if err := deleteDestFiles(ctx, r); err != nil {
 		return err
 	}
-	chain, err := r.restoredChain()
+	chain, err := r.findRestoredData(ctx)
 	if err != nil {
 		return err
 	}
@@ -98,6 +99,14 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	return r.commitStep(ctx, journal.StepCopied+r.lastAttempt())
 }
 
+// findRestoredData returns the chain of the backup to restore. A failover has none, and takes the replica's bases.
+func (r *Runner) findRestoredData(ctx context.Context) ([]*state.Backup, error) {
+	if r.op.OntoReplica {
+		return nil, r.takeBases(ctx)
+	}
+	return r.restoredChain()
+}
+
 // checkKeptFilesAtDest fails if the destination lacks a file that the restore doesn't make, such as an ISO file.
 func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
 	for _, d := range r.inst.Disks {
@@ -116,10 +125,17 @@ func (r *Runner) checkKeptFilesAtDest(ctx context.Context) error {
 	return nil
 }
 
-// makeDestDisk makes the file of disk i: from the backup if the plan says so, and otherwise empty.
+// makeDestDisk makes the file of disk i, unless that is a base: from the backup if the plan says so, and else empty.
 func (r *Runner) makeDestDisk(ctx context.Context, chain []*state.Backup, i int, to state.Disk) error {
 	at := r.refOf(r.op.To, to)
-	for _, from := range chain[0].Disks {
+	if r.journal().IsOnBase(i) {
+		return nil
+	}
+	var saved []state.BackupDisk
+	if chain != nil {
+		saved = chain[0].Disks
+	}
+	for _, from := range saved {
 		if into, ok := r.op.Backup.Into[from.Name]; ok && into == i {
 			return atDest(func(ctx context.Context, r *Runner) error {
 				one := state.Replacement{From: from, To: state.NamedDisk{Disk: to}}

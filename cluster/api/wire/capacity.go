@@ -52,4 +52,6 @@ type Survival struct {
 	Failing []string `json:"failing" doc:"names of the hosts or zones whose guests could not be placed"`
 	Bound   int      `json:"bound" doc:"guests that aren't counted, because they are bound to their host or zone"`
 	Local   int      `json:"local" doc:"guests that are counted, but would need a backup because their disks are local"`
+
+	OnReplica int `json:"on_replica,omitempty" doc:"guests that are counted on the host of their replica, and only there"`
 }

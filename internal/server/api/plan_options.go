@@ -57,7 +57,8 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		}
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
-			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason})
+			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason,
+			Replica: ask.Replica})
 	}
 	return opts, nil
 }
@@ -78,6 +79,7 @@ func checkAskFields(ask wire.Ask) error {
 		{"name", ask.Name != "", []planner.AskAction{
 			planner.AskSnapshot, planner.AskRevert, planner.AskRestore, planner.AskScanBackups,
 		}},
+		{"replica", ask.Replica, []planner.AskAction{planner.AskRestore}},
 		{"disk", ask.Disk != "", []planner.AskAction{planner.AskRestore}},
 		{"from", ask.From != "", []planner.AskAction{planner.AskRestore}},
 		{"snapshot", ask.Snapshot != "", []planner.AskAction{planner.AskRestore}},
@@ -93,6 +95,10 @@ func checkAskFields(ask wire.Ask) error {
 		return &wire.Error{
 			Code: wire.CodeInvalid, Message: fmt.Sprintf("stop of %s: `hard` and `reason` need `record`", ask.Instance),
 		}
+	}
+	if ask.Replica && (ask.Name+ask.Disk+ask.From+ask.Snapshot != "" || spec.Address(ask.Instance).Kind() != "instance") {
+		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+			"restore of %s: `replica` is of a whole instance, and goes with no backup, snapshot or disk", ask.Instance)}
 	}
 	if err := state.CheckStopReason(ask.Reason); err != nil {
 		return &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}

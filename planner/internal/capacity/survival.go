@@ -59,7 +59,12 @@ func newTrial(
 		want := &given.Spec.Instances[k]
 		if at := future.Places(want.Address); len(at) > 0 && byHost[at[0]] != nil {
 			l := byHost[at[0]]
-			l.requests = append(l.requests, t.requestOf(given, out, want))
+			q := t.requestOf(given, out, want)
+			if to := hosts.Get(replicaHost(given, out, want)); to != nil && q.Host == "" &&
+				byHost[to.Ordinal] != l && to.Spec != nil && to.Mode() != spec.ModeFenced {
+				askForFailover(q, to.Address())
+			}
+			l.requests = append(l.requests, q)
 		}
 	}
 	for _, l := range t.losses {
@@ -75,7 +80,7 @@ func (t *trial) dropBound(given *input.Given, l *loss) {
 		isBound := slices.ContainsFunc(bundle, func(k int) bool {
 			q := l.requests[k]
 			have, recorded := given.State.Instances.Get(string(q.Instance))
-			return q.Host != "" || q.Zone != "" && t.result.Loss == spec.LoseZone ||
+			return q.Host != "" && !q.FailsOver || q.Zone != "" && t.result.Loss == spec.LoseZone ||
 				recorded && cmp.Or(have.Lacks(state.CanMove), have.Lacks(state.CanMoveCold)) != nil
 		})
 		for k := 0; isBound && k < len(bundle); k++ {
@@ -88,11 +93,39 @@ func (t *trial) dropBound(given *input.Given, l *loss) {
 		l.from = append(l.from, t.future.Places(q.Instance)[0])
 		have, recorded := given.State.Instances.Get(string(q.Instance))
 		isLocal := !q.Pool.Shared || recorded && have.HasLocalData()
-		if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 ||
+		if q.FailsOver {
+			t.result.OnReplica++
+		} else if isLocal && q.Wanted.OnHostLoss != spec.LossRebuild || len(q.Volumes) > 0 ||
 			!isLocal && given.State.HasUnsavedTPM(have) {
 			t.result.Local++
 		}
 	}
+}
+
+// askForFailover restricts a request to the host of its replica, where its disks have their room already.
+func askForFailover(q *placement.Request, host spec.Address) {
+	q.Host, q.FailsOver, q.Size, q.Existing = host, true, q.Size.WithoutReplicated(), true
+	q.Replica, q.Data, q.Volumes = nil, nil, nil
+}
+
+// replicaHost returns where an instance has its replica once the plan is carried out and the copy is made, or "".
+func replicaHost(given *input.Given, out *draft.Draft, want *spec.Instance) (host spec.Address) {
+	if want.Replica == nil {
+		return ""
+	}
+	if have, recorded := given.State.Instances.Get(string(want.Address)); recorded && given.State.ReplicaOf(have) != nil {
+		host = given.State.ReplicaOf(have).Host
+	}
+	for _, j := range out.JobsOf(want.Address) {
+		switch {
+		case j.Dropped:
+		case j.Op.Action == state.PlaceReplica:
+			host = j.Op.To
+		case j.Op.OntoReplica:
+			host = j.Op.From
+		}
+	}
+	return host
 }
 
 // requestOf returns the request of an instance as the plan leaves it.

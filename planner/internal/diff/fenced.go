@@ -121,7 +121,7 @@ func writerRisk(given *input.Given, inst *fleet.Instance) string {
 }
 
 // judgeLoss says why a lost instance waits for its host whatever room there is, with one of the plan.Waits codes. If
-// the instance comes back from a backup, it sets Restore.
+// the instance comes back from a backup or its replica, it sets Restore.
 func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	have, loss := inst.Have, inst.Want.OnHostLoss
 	isLocal := func(d state.NamedDisk) bool { return have.Travels(d.Disk) }
@@ -133,16 +133,19 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 			Message: "it has libvirt's autostart, so its host would start it a second time when it returns"}
 	case have.IsVolumeBacked() && !slices.ContainsFunc(have.BackedUpDisks(), isLocal): // All its data is shared.
 	case loss == spec.LossRestore && have.NeedsCopy():
-		if why := oneoff.RestoreNewest(given, inst); why != "" {
-			return state.Reason{Code: plan.WaitsBackup, Message: why}
+		if why := oneoff.RestoreNewest(given, inst); why.Code != "" {
+			return why
 		}
+	case loss == spec.LossRebuild && inst.Want.Replica != nil && oneoff.OfferReplica(given, inst) != "":
+		return state.Reason{Code: plan.WaitsReplica,
+			Message: `on_host_loss is "rebuild", which would give up the data in its replica`}
 	case slices.ContainsFunc(have.Disks, func(d state.Disk) bool { return d.Volume.Boot && have.Travels(d) }):
 		return state.Reason{Code: plan.WaitsLocal, Message: "its boot volume is local"}
 	case loss != spec.LossRebuild && have.HasLocalData():
 		return state.Reason{Code: plan.WaitsLocal, Message: `its disks are local, and on_host_loss is "wait"`}
 	}
 	isRebuilt := have.HasLocalData() && !have.IsVolumeBacked()
-	if inst.Restore == nil && !isRebuilt && !inst.Want.GivesUpTPM() && !inst.Want.PatchesTPM() &&
+	if (inst.Restore == nil && !isRebuilt || inst.FailsOver()) && !inst.Want.GivesUpTPM() && !inst.Want.PatchesTPM() &&
 		guard.FindSavedFirmware(given, have).LacksTPM {
 		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
@@ -168,6 +171,8 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsBackup:
 		c.warnStays(inst, waits.Message, advice, guard.AdviseRestoreElsewhere(inst,
 			advise.Command("restore %s", inst.Address())+" takes other backups too, or some disks of one."))
+	case plan.WaitsReplica, plan.WaitsTooOld:
+		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:
 		if !inst.Have.TPM().IsZero() {
 			restore := advise.Command("restore %s", inst.Address()) + " brings back a backup with its TPM."
@@ -176,6 +181,16 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 		c.warnStays(inst, waits.Message, advice)
 	}
 	return true
+}
+
+// adviseOnReplica says how a guest with a replica block comes back that doesn't by itself.
+func adviseOnReplica(given *input.Given, inst *fleet.Instance) string {
+	offer := cmp.Or(oneoff.OfferReplica(given, inst), guard.AdviseRestoreElsewhere(inst,
+		advise.Command("restore %s", inst.Address())+" takes a backup of any age."))
+	if inst.Want.OnHostLoss == spec.LossRebuild {
+		offer += " Without its replica block, it is rebuilt."
+	}
+	return offer
 }
 
 func (c *comparison) warnStays(inst *fleet.Instance, why string, advice ...string) {
@@ -220,11 +235,11 @@ func ReportFenced(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, foun
 		return
 	}
 	for _, h := range hosts.All {
-		reportFencedHost(out, h, found.alive[h.Ordinal], found.stranded[h.Ordinal])
+		reportFencedHost(given, out, h, found.alive[h.Ordinal], found.stranded[h.Ordinal])
 	}
 }
 
-func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.Instance) {
+func reportFencedHost(given *input.Given, out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.Instance) {
 	if len(alive) > 0 {
 		advice := `Switch the host off, or write mode = "drain" to move them.`
 		if h.Stage == state.HostFenced {
@@ -240,14 +255,32 @@ func reportFencedHost(out *draft.Draft, h *fleet.Host, alive, stranded []*fleet.
 		out.WarnUnreached(plan.Message{Code: plan.CodeFenced, Address: h.Address(), Source: h.FencedAt(),
 			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s",
 				h.Name(), phrase.Count(len(stranded), "instance waits", "instances wait"), listInstances(stranded)),
-			Detail: []string{
+			Detail: slices.Concat([]string{
 				"Instances with local disks or a pending termination are not evacuated. " + h.AdviseUnfence(),
+			}, offerReplicas(given, stranded), []string{
 				"One that has a backup comes back on another host. " + guard.AdviseRestoreElsewhere(stranded[0],
 					advise.Command("restore %s", stranded[0].Address())+" does that for the first."),
 				`With on_host_loss = "restore" that happens unasked.`,
 				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
-			}})
+			})})
 	}
+}
+
+// offerReplicas has a line for each of the first few waiting instances that could start on their replicas.
+func offerReplicas(given *input.Given, stranded []*fleet.Instance) (lines []string) {
+	const most = 8
+	for _, inst := range stranded {
+		if inst.Want == nil {
+			continue
+		}
+		if offer := oneoff.OfferReplica(given, inst); offer != "" {
+			lines = append(lines, fmt.Sprintf("%s has a replica. %s", inst.Address(), offer))
+		}
+	}
+	if more := len(lines) - most; more > 0 {
+		lines = append(lines[:most], fmt.Sprintf("The same command works for %d more.", more))
+	}
+	return lines
 }
 
 func listInstances(instances []*fleet.Instance) string {

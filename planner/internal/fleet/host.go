@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -131,4 +133,19 @@ func DescribePool(p state.Pool, h *Host) string {
 		return p.Dir()
 	}
 	return fmt.Sprintf("%s of %s", p.Dir(), h.Name())
+}
+
+// LastAlive returns when a lost host was last known to be alive. If nobody has seen it fall silent, that is now.
+func (h *Host) LastAlive(given *input.Given) time.Time {
+	last := given.Now
+	for _, step := range slices.Backward(given.State.FencingOf(h.Spec).Steps) {
+		if step.Stage == state.HostUp || step.Stage == state.HostReturning {
+			break
+		}
+		last = step.At
+	}
+	if o := h.Observed; o != nil && !o.HasSpoken() && !o.LastSeen.IsZero() && o.LastSeen.Before(last) {
+		return o.LastSeen
+	}
+	return last
 }

@@ -24,7 +24,7 @@ type Instance struct {
 	Resize     *Resize      // nil if it keeps its size
 	Rebuilt    bool         // it gets a new root disk and config drive
 	Recovers   bool         // a command replaces its lost disks, despite a rescue or an unconfirmed migration
-	Restore    *Restore     // set if it is to leave a fenced host with the disks of a backup
+	Restore    *Restore     // set if it is to leave a fenced host with the disks of a backup or its replica
 	EvacuateTo spec.Address // the host that an evacuation names for it, if any
 	// Shelved is set, and Host is nil, if the instance is shelved.
 	Shelved *state.Shelved
@@ -34,10 +34,11 @@ type Instance struct {
 
 // Restore is the decision about the disks of an instance that is restored on another host.
 type Restore struct {
-	Job     *state.BackupJob
-	At      time.Time // of the backup
-	Disks   int       // that are replaced
-	Details []string  // for its line of the plan
+	Job     *state.BackupJob   // nil for a failover
+	Replica *state.ReplicaCopy // the disks of a failover
+	At      time.Time          // of the data
+	Disks   int                // that are replaced
+	Details []string           // for its line of the plan
 }
 
 // Address returns the instance's address.
@@ -60,6 +61,9 @@ func (inst *Instance) Source() spec.Source {
 func (inst *Instance) IsLostWithHost() bool {
 	return inst.Host != nil && inst.Host.Mode() == spec.ModeFenced && inst.Have.Phase != state.Frozen
 }
+
+// FailsOver reports whether the instance is to leave its fenced host for its replica.
+func (inst *Instance) FailsOver() bool { return inst.Restore != nil && inst.Restore.Replica != nil }
 
 // IsRunningOrStopped reports whether the domain exists and is running, off or crashed. Operations that replace disks
 // can start only from these states.

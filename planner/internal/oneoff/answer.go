@@ -72,12 +72,15 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 		m.Detail = []string{"`novaplan apply` resumes the approved operation, or withdraws it if it is obsolete."}
 	} else if h := inst.Host; ask.Action == plan.AskRestore && h != nil && h.Spec != nil && !h.Reachable &&
 		h.Mode() != spec.ModeFenced && !h.Observed.HasSpoken() {
+		restore := advise.Command("restore %s", inst.Address())
+		if ask.Replica {
+			restore = advise.Command("restore -replica %s", inst.Address())
+		}
 		m.Detail = []string{
 			fmt.Sprintf("The guest may still run there. If %s is lost, make sure that it is off,", h.Name()),
 			"write mode = \"fenced\" in its block, and run `novaplan apply`.",
 			fmt.Sprintf("Or fence it: %s.", advise.Command("fence %s", h.Name())),
-			guard.AdviseRestoreElsewhere(inst,
-				"Then "+advise.Command("restore %s", inst.Address())+" brings it back on another host."),
+			guard.AdviseRestoreElsewhere(inst, "Then "+restore+" brings it back on another host."),
 		}
 	}
 	out.Fail(m)

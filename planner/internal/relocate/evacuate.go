@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
@@ -65,7 +66,7 @@ func (r *relocator) planEvacuation(m *move) {
 	}
 }
 
-// planRestore adds the job and the line of a move that takes its disks from a backup.
+// planRestore adds the job and the line of a move that takes its disks from a backup or the replica.
 func (r *relocator) planRestore(m *move) {
 	m.kind = state.RestoreElsewhere
 	r.planMove(m, fencedReason(m.inst.Host))
@@ -138,6 +139,10 @@ func (r *relocator) reportUnevacuated() {
 			r.beginMove(inst)
 			u.Placement = r.abortMove(inst, q)
 			u.Reason = state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(u.Placement)}
+			if q.FailsOver {
+				u.Reason.Message = fmt.Sprintf("it %s; it waits until that host takes it, unless %s takes a backup",
+					r.picker.DescribeFailover(q), advise.Command("restore %s", inst.Address()))
+			}
 		}
 		if r.outranked[inst] {
 			u.Reason.Message += "; " + outrankedText

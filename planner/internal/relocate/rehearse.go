@@ -28,7 +28,7 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 		if saved.Noun != "" {
 			g.FirmwareAge = max(time.Minute, m.given.Now.Sub(saved.At))
 		}
-		if to != "" && inst.Restore == nil {
+		if to != "" && (inst.Restore == nil || inst.FailsOver()) {
 			g.Detail = strings.Join(append([]string{detail}, saved.Describe(m.given.Now)...), "; ")
 		}
 		guests = append(guests, g)
@@ -56,7 +56,7 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 	defer a.vacate()
 	for _, inst := range a.left {
 		why := "it fits on no other host"
-		if m.given.Explains(inst.Address()) {
+		if m.given.Explains(inst.Address()) || inst.FailsOver() {
 			why = m.picker.DescribeHomeless(m.picker.MoveRequest(inst))
 		}
 		if outranked[inst] {
@@ -74,8 +74,11 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 func (m *Mover) describeReturn(inst *fleet.Instance) (outcome, detail string) {
 	outcome, detail = plan.ComesBackEvacuated, "with its own disks"
 	if inst.Restore != nil {
-		outcome, detail = plan.ComesBackRestored,
-			fmt.Sprintf("from a backup that is %s old", phrase.Age(max(time.Minute, m.given.Now.Sub(inst.Restore.At))))
+		age := phrase.Age(max(time.Minute, m.given.Now.Sub(inst.Restore.At)))
+		outcome, detail = plan.ComesBackRestored, fmt.Sprintf("from a backup that is %s old", age)
+		if inst.FailsOver() {
+			outcome, detail = plan.ComesBackOnReplica, fmt.Sprintf("on its replica, which is %s old", age)
+		}
 	} else if inst.Have.HasLocalData() {
 		outcome, detail = plan.ComesBackRebuilt, "from its image, without its data"
 	}

@@ -10,6 +10,10 @@ import (
 // why says so in a clause.
 func (pk *Picker) ReplicaFor(inst *fleet.Instance) (_ *placement.Replica, why string) {
 	st := pk.given.State
+	if inst.FailsOver() {
+		return fleet.NewReplica(inst.Have, inst.Host.Ordinal, pk.hosts.Ordinal(inst.Restore.Replica.Host),
+			pk.Carried(inst)), ""
+	}
 	if st.Replicas.Len() == 0 || inst.Host == nil || inst.IsLostWithHost() || inst.Want == nil ||
 		inst.Want.Replica == nil {
 		return nil, ""
@@ -45,4 +49,19 @@ func moveKind(inst *fleet.Instance) state.Kind {
 		return state.Live
 	}
 	return state.Cold
+}
+
+// DescribeFailover says why the host of its replica doesn't take the request of a failover.
+func (pk *Picker) DescribeFailover(q *placement.Request) string {
+	alone, at := *q, pk.future.Find(q.Host)
+	alone.Tried = nil
+	text := "can come back only on " + pk.given.HostName(q.Host) + ", which has its replica"
+	switch why := pk.given.Scheduler.Rejection(pk.future, &alone, at); {
+	case pk.future.Hosts[at].Refusal != "":
+		return text + " but " + pk.future.Hosts[at].Refusal
+	case why == "" || q.Instance.Tenant() != "": // Tenants see no host's load.
+		return text + " but can't take it"
+	default:
+		return text + " (" + why + ")"
+	}
 }

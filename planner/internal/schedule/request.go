@@ -172,6 +172,9 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 			q.Existing, q.InPlace = false, false
 		}
 	}
+	if inst.FailsOver() {
+		q.Host, q.FailsOver = inst.Restore.Replica.Host, true
+	}
 	if inst.MoveAsk != nil { // A requested migration must leave the current host.
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}
 	}

@@ -74,6 +74,9 @@ func (pk *Picker) DescribeFailure(rs []*placement.Request, found placement.Solut
 
 // DescribeHomeless says why no open host takes a request.
 func (pk *Picker) DescribeHomeless(q *placement.Request) string {
+	if q.FailsOver {
+		return string(q.Instance) + " " + pk.DescribeFailover(q)
+	}
 	alone := *q
 	alone.SameHost = slices.DeleteFunc(slices.Clone(q.SameHost), func(a spec.Address) bool {
 		return len(pk.future.Places(a)) == 0

@@ -5,19 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
-// RestoreNewest sets the Restore of a lost instance to its newest backup that is usable without its host, or returns
+// restoreNewest sets the Restore of a lost instance to its newest backup that is usable without its host, or returns
 // why it can't. Nobody is asked, so only local disks are replaced, none comes empty, and the backup is of this guest.
-func RestoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
+func restoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
 	for _, b := range given.BackupsOf(inst.Have) {
 		disks, lacking := matchLocalDisks(b, inst.Have.OnItsOwn())
 		for k, place := range b.Places() {
@@ -51,8 +49,7 @@ func (r *restorer) restoreUnasked(skipped string) (why string) {
 		return r.out.Errors[0].Summary
 	}
 	restore := r.inst.Restore
-	restore.Details = append(restore.Details, fmt.Sprintf("that data is %s old, and what was written since is lost",
-		phrase.Age(max(time.Minute, r.given.Now.Sub(r.source.At)))))
+	restore.Details = append(restore.Details, describeLoss(r.given, r.source.At))
 	if len(r.replaced) < len(r.inst.Have.BackedUpDisks()) {
 		restore.Details = append(restore.Details, "its shared disks stay as they are")
 	}

@@ -32,6 +32,10 @@ type restorer struct {
 // RestoreOnRequest plans to replace disks of an instance by those of a backup or a snapshot.
 func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	r := &restorer{given: given, out: out, inst: inst, ask: ask}
+	if ask.Replica {
+		r.refuseFailover()
+		return
+	}
 	if guard.RefuseRestore(out, inst) {
 		r.addProtectedVolumes(inst.Have)
 		return
@@ -50,7 +54,12 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 // RestoreLost decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore, or
 // adds an error and returns false. Package relocate finds the host.
 func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
-	return (&restorer{given: given, out: out, inst: inst, ask: ask}).restoreLost()
+	r := &restorer{given: given, out: out, inst: inst, ask: ask}
+	if ask.Replica {
+		return r.checkUnambiguous() && r.failOver()
+	}
+	defer r.warnOfNewerReplica()
+	return r.restoreLost()
 }
 
 func (r *restorer) restoreLost() bool {
@@ -88,12 +97,17 @@ func (r *restorer) restoreLost() bool {
 		details = append(details, "EMPTY, because the backup lacks it: "+phrase.List(empty, 8))
 	}
 	disks := len(r.replaced) + len(empty) + len(unmatched)
-	leaves := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", inst.Host.Name())
-	if inst.NewPools == nil {
-		leaves += " for " + phrase.Duration(have.TrashRetention)
-	}
-	inst.Restore = &fleet.Restore{Job: &r.job, At: r.source.At, Disks: disks, Details: append(details, leaves)}
+	details = append(details, r.describeLeaving())
+	inst.Restore = &fleet.Restore{Job: &r.job, At: r.source.At, Disks: disks, Details: details}
 	return true
+}
+
+func (r *restorer) describeLeaving() string {
+	text := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", r.inst.Host.Name())
+	if r.inst.NewPools == nil {
+		text += " for " + phrase.Duration(r.inst.Have.TrashRetention)
+	}
+	return text
 }
 
 // mayComeEmpty reports whether an instance may go on without the data of a disk on its dead host, and adds an error if

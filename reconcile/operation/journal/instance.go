@@ -145,6 +145,9 @@ func rescuedInstance(op state.Operation, recorded *state.Instance) *state.Instan
 // pools and formats of their new files.
 func withRestoredFormats(op state.Operation, recorded *state.Instance) *state.Instance {
 	c := *op.Recovery.Relocate(recorded).OnItsOwn().Confirmed()
+	if op.OntoReplica { // A replica has the formats of the disks.
+		return &c
+	}
 	for _, i := range op.Backup.Into {
 		c.Disks[i].Format = c.PoolOf(c.Disks[i]).Traits().Format
 	}

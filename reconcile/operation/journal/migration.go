@@ -180,7 +180,7 @@ func (j Journal) rehomed(i int, token string) state.Disk {
 
 // isRestoredElsewhere reports whether a restore on another host replaces a disk, which may be on shared storage.
 func (j Journal) isRestoredElsewhere(d state.Disk) bool {
-	if j.Op.Kind != state.RestoreElsewhere {
+	if j.Op.Kind != state.RestoreElsewhere || j.Op.OntoReplica { // A replica is of local disks only.
 		return false
 	}
 	restored := slices.Collect(maps.Values(j.Op.Backup.Into))

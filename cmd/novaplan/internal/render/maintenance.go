@@ -88,6 +88,10 @@ func (t *planText) writeSurvival(s *wire.Survival) {
 		t.line("  Not counted: %s that would wait, being pinned or otherwise bound to a %s.",
 			Count(s.Bound, "guest"), s.Loss)
 	}
+	if s.OnReplica > 0 {
+		t.line("  %s with a replica would have room on its host; `novaplan capacity -host HOST` says where.",
+			Count(s.OnReplica, "guest"))
+	}
 	if s.Local > 0 {
 		t.line("  %s with local disks would have room, but would need a restore from a backup.",
 			Count(s.Local, "guest"))

@@ -36,6 +36,7 @@ var sinceRelease = map[string]string{
 	"RestoreAll.ignore_locked":              "it is sent only from level 13 on",
 	"RestoreAll.of":                         "it is sent only from level 13 on",
 	"Ask.record":                            "it is sent only from level 13 on",
+	"Ask.replica":                           "only a new flag sends it",
 	"Ask.reason":                            "it is sent only from level 13 on",
 	"POST /v1/certificates/revoked?derived": "only a new flag sends it",
 	"DELETE /v1/join/tokens/{id}?derived":   "only a new flag sends it",

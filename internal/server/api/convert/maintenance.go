@@ -13,7 +13,7 @@ func fromSurvival(s *planner.Survival) *wire.Survival {
 	}
 	return &wire.Survival{
 		Loss: string(s.Loss), Checked: s.Checked, Failing: append([]string{}, s.Failing...), Bound: s.Bound,
-		Local: s.Local,
+		Local: s.Local, OnReplica: s.OnReplica,
 	}
 }
 

@@ -1,0 +1,147 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// findReplica returns the copy on which a lost instance can start, or says why there is none. Both are empty if the
+// instance has no replica and wants none. A copy on a host that is silent or closed counts, because that may pass.
+func findReplica(given *input.Given, inst *fleet.Instance) (_ *state.ReplicaCopy, flaw string) {
+	if given.State.ReplicaOf(inst.Have) == nil && inst.Want.Replica == nil {
+		return nil, ""
+	}
+	return given.State.UsableReplica(inst.Have)
+}
+
+// OfferReplica returns the sentence that says how a lost instance is started on its replica, or "" if it can't be.
+func OfferReplica(given *input.Given, inst *fleet.Instance) string {
+	replica, _ := findReplica(given, inst)
+	if replica == nil {
+		return ""
+	}
+	return guard.AdviseRestoreElsewhere(inst, fmt.Sprintf("%s starts it on its replica on %s, whose data is %s old.",
+		advise.Command("restore -replica %s", inst.Address()), given.HostName(replica.Host), ageOf(given, replica.At)))
+}
+
+func ageOf(given *input.Given, at time.Time) string {
+	return phrase.Age(max(time.Minute, given.Now.Sub(at)))
+}
+
+func describeLoss(given *input.Given, at time.Time) string {
+	return fmt.Sprintf("that data is %s old, and what was written since is lost", ageOf(given, at))
+}
+
+// RestoreUnasked sets the Restore of a lost instance to the newer of its replica and its newest backup, or returns why
+// the instance waits.
+func RestoreUnasked(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
+	replica, flaw := findReplica(given, inst)
+	noBackup := ""
+	if all := given.BackupsOf(inst.Have); replica == nil || len(all) > 0 && all[0].At.After(replica.At) {
+		if noBackup = restoreNewest(given, inst); noBackup == "" {
+			noBackup = all[0].ID // It counts only if an older one was chosen.
+		}
+	}
+	switch {
+	case replica != nil && (inst.Restore == nil || !inst.Restore.At.After(replica.At)):
+		inst.Restore = nil
+		r := &restorer{given: given, out: draft.New(given), inst: inst}
+		if !r.failOver() {
+			return state.Reason{Code: plan.WaitsReplica, Message: r.out.Errors[0].Summary}
+		}
+		if noBackup != "" {
+			inst.Restore.Details = append(inst.Restore.Details, "a newer backup is of no use: "+noBackup)
+		}
+	case inst.Restore == nil && flaw != "":
+		return state.Reason{Code: plan.WaitsBackup, Message: flaw + ", and " + noBackup}
+	case inst.Restore == nil:
+		return state.Reason{Code: plan.WaitsBackup, Message: noBackup}
+	case replica != nil || flaw != "":
+		inst.Restore.Details = append(inst.Restore.Details, cmp.Or(flaw, "its replica is older"))
+	}
+	if why := explainTooOld(given, inst); why != "" {
+		inst.Restore = nil
+		return state.Reason{Code: plan.WaitsTooOld, Message: why}
+	}
+	return waits
+}
+
+// explainTooOld says by how much the chosen data exceeds the max_age of the replica block, or returns "". The bound
+// holds for a backup too. The time that the guest has spent waiting doesn't count, because it wrote nothing then.
+func explainTooOld(given *input.Given, inst *fleet.Instance) string {
+	rules, lost := inst.Want.Replica, inst.Host.LastAlive(given).Sub(inst.Restore.At)
+	if rules == nil || rules.MaxAge == 0 || lost <= rules.MaxAge {
+		return ""
+	}
+	source := "its replica"
+	if inst.Restore.Replica == nil {
+		source = "its newest usable backup"
+	}
+	text := fmt.Sprintf("%s may lack %s of its writes, and max_age is %s",
+		source, phrase.Duration(lost.Round(time.Second)), phrase.Duration(rules.MaxAge))
+	if _, flaw := findReplica(given, inst); flaw != "" {
+		return flaw + "; " + text
+	}
+	return text
+}
+
+// failOver sets the Restore of a lost instance to its replica, or adds an error and returns false.
+func (r *restorer) failOver() bool {
+	inst := r.inst
+	replica, flaw := findReplica(r.given, inst)
+	if replica == nil {
+		return r.refuse(plan.CodeTransition, cmp.Or(flaw, "it has no replica"),
+			advise.Command("restore %s", inst.Address())+" takes a backup.")
+	}
+	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
+	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
+		return false
+	}
+	var names []string
+	for _, d := range inst.Have.ReplicatedDisks() {
+		if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+			return r.refuseProtected(v)
+		}
+		names = append(names, d.Name)
+	}
+	to, host := cmp.Or(inst.EvacuateTo, inst.Want.Host), r.given.HostName(replica.Host)
+	if !slices.Contains([]spec.Address{"", inst.Have.Host, replica.Host}, to) {
+		return r.refuse(plan.CodePinned, fmt.Sprintf("it is to go to %s, but its replica is on %s",
+			r.given.HostName(to), host))
+	}
+	inst.NewPools = nil
+	inst.Restore = &fleet.Restore{Replica: replica, At: replica.At, Disks: len(names), Details: []string{
+		fmt.Sprintf("%s as of %s, from its replica on %s", phrase.List(names, 8), phrase.Time(replica.At), host),
+		r.describeLeaving(), describeLoss(r.given, replica.At),
+	}}
+	return true
+}
+
+// refuseFailover refuses the request for the replica of an instance whose host isn't fenced.
+func (r *restorer) refuseFailover() {
+	r.refuse(plan.CodeTransition, fmt.Sprintf("-replica is for a guest whose host is fenced, and %s is not",
+		r.inst.Host.Name()),
+		"If that host or its disks are lost, run "+advise.Command("fence %s", r.inst.Host.Name())+" first.")
+}
+
+// warnOfNewerReplica warns if a requested restore from a backup passes over newer data.
+func (r *restorer) warnOfNewerReplica() {
+	if replica, _ := findReplica(r.given, r.inst); replica != nil &&
+		(r.inst.Restore == nil || replica.At.After(r.inst.Restore.At)) {
+		r.out.Warn(plan.Message{Code: plan.CodeTransition, Address: r.inst.Address(),
+			Summary: fmt.Sprintf("%s has a replica, which a restore from a backup gives up", r.inst.Address()),
+			Detail:  []string{OfferReplica(r.given, r.inst)}})
+	}
+}

@@ -1,0 +1,91 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
+)
+
+// A failover is a restore on another host whose disks are the bases of the guest's replica. They stay the replica's
+// until the move is committed, so the journal has no entries for them, and no undo deletes them.
+
+// takeBases makes the bases of the replica fit to be the guest's disks, and commits which disk becomes which.
+func (r *Runner) takeBases(ctx context.Context) error {
+	if c, _ := r.env.Record.State().UsableReplica(r.inst); c == nil || c.Host != r.op.To {
+		return fmt.Errorf("%w: %s has no usable replica on %s", ErrInvalid, r.inst.Address, r.hostName(r.op.To))
+	}
+	settled, err := r.settleReplica(ctx)
+	if err != nil {
+		return err
+	}
+	// If the failover is undone, the bases may differ from what the mark is about. The next round then copies all.
+	if settled.Mark != "" {
+		if err := r.changeReplica(ctx, func(n *state.ReplicaNote) { n.Copy.Mark = "" }); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.inst.ReplicatedDisks() {
+		base := settled.DiskOf(d.Path)
+		if err := r.growTo(ctx, disk.At(r.op.To, base.Pool, base.Base), d.Disk); err != nil {
+			return err
+		}
+		if err := r.commitOnce(ctx, journal.BaseStep(d.Index, base.Base)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// areBasesWritten reports whether somebody has run the guest on the bases before the failover has moved it.
+func (r *Runner) areBasesWritten(ctx context.Context) (bool, error) {
+	if !r.op.OntoReplica || !r.hasCompleteCopy() {
+		return false, nil
+	}
+	var bases []disk.Ref
+	for i, d := range r.journal().DestDisks() {
+		if r.journal().IsOnBase(i) {
+			bases = append(bases, r.refOf(r.op.To, d))
+		}
+	}
+	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), bases...)
+	return err == nil && !unwritten, err
+}
+
+// undefineRestored is removeEvacuated, except that a guest has also arrived if it has written to the bases and its old
+// host is still fenced. There is then nothing better to go back to.
+func undefineRestored(ctx context.Context, r *Runner) error {
+	written, err := r.areBasesWritten(ctx)
+	if err != nil {
+		return err
+	}
+	if written && r.checkSourceFenced(ctx) == nil {
+		if isDefined, err := isDefinedAtDest(ctx, r); err != nil {
+			return err
+		} else if isDefined {
+			return errArrived
+		}
+	}
+	return removeEvacuated(ctx, r)
+}
+
+// deleteRestoredFiles is deleteDestFiles, and moves bases to the trash that are no longer a copy of the guest's disks.
+func deleteRestoredFiles(ctx context.Context, r *Runner) error {
+	if err := deleteDestFiles(ctx, r); err != nil {
+		return err
+	}
+	if written, err := r.areBasesWritten(ctx); !written {
+		return err
+	}
+	if err := r.commitUndoCause(ctx, r.undoing); err != nil {
+		return err
+	}
+	return r.changeReplica(ctx, func(n *state.ReplicaNote) {
+		if n.Copy != nil {
+			n.Copy, n.Lost = nil, n.Copy.Files()
+			n.Event = "its replica goes to the trash, because the guest has run on it during a failover that was undone"
+		}
+	})
+}
