@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -56,6 +57,10 @@ func (w *testFleet) finishReplicated(op *state.Operation, before *state.Instance
 	case op.Action == state.Create:
 		finish.Build = fleet.WithOwnDisks(before)
 		finish.Build.Disks[len(finish.Build.Disks)-1].Path = "/p/np-" + before.UUID
+	case op.Action == state.Resize:
+		finish.Build = new(*before)
+		finish.Build.Disks = slices.Clone(before.Disks)
+		finish.Build.Disks[0].Bytes = op.Size.DiskMiB << 20
 	case op.OntoReplica:
 		finish.Replica = w.copyOn(before, op.From)
 	}
@@ -382,6 +387,7 @@ func TestRebalanceCopiesDisksOnlyToReachOtherHosts(t *testing.T) {
 
 // Whatever is edited, the record accepts the plan's operations, no pool is overcommitted, and nothing is left to do.
 func TestPlansWithReplicasConverge(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(r *rapid.T) {
 		s := replicaSpec(rapid.IntRange(2, 4).Draw(r, "hosts"), many("db", "three", rapid.IntRange(2, 7).Draw(r, "n"))...)
 		w, poolMiB := newTestFleet(r, s), 1024*rapid.Int64Range(4, 8).Draw(r, "pool")

@@ -239,7 +239,10 @@ func (p *placer) waitForRoom() {
 	for _, j := range p.draft.Jobs {
 		if in, ok := p.given.State.Instances.Get(string(j.Op.Instance)); ok && j.From >= 0 && !j.Op.OntoReplica {
 			departures[j.From] = append(departures[j.From], j)
-			freed[j.From] += in.Size.WithoutReplicated().TotalDiskMiB() + fleet.ReplicaRoom(in).MiB()
+			freed[j.From] += in.Size.TotalDiskMiB()
+			for _, d := range in.AttachedVolumes() {
+				freed[j.From] += d.MiB()
+			}
 		}
 	}
 	for _, x := range p.placed {
