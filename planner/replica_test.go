@@ -191,6 +191,17 @@ func TestAReplicaWaitsForTheRoomThatAGuestLeaves(t *testing.T) {
 	}
 }
 
+func TestAReplicaTakesTheRoomThatAnotherGivesUp(t *testing.T) {
+	s := replicaSpec(2, many("db", "small", 2)...)
+	s.Hosts[1].Capacity = &spec.Capacity{Disk: 1024}
+	w := replicatedFleet(t, s, 1, 1)
+	w.wantPairs("h1>h2 h1>")
+	p := w.converge(edit(s, func(s *spec.Spec) { s.Instances[0].Replica = nil }))
+	if w.wantPairs("h1> h1>h2"); len(p.Operations[1].After) != 1 || Judge(p, Policy{}).Auto {
+		t.Errorf("it waits for %v; verdict %+v", p.Operations[1].After, Judge(p, Policy{}))
+	}
+}
+
 func TestWhenAReplicaLeavesItsHost(t *testing.T) {
 	mode := func(m spec.Mode) func(*testFleet, *spec.Spec) {
 		return func(_ *testFleet, s *spec.Spec) { s.Hosts[1].Mode = m }

@@ -69,7 +69,7 @@ func (p *placer) foresee(want *spec.Instance, have *state.Instance) *guest {
 		if j.Vacates() {
 			return nil
 		}
-		p.follow(g, &j.Op)
+		p.follow(g, j)
 	}
 	if g.will == nil || g.home < 0 {
 		return nil
@@ -81,8 +81,9 @@ func (p *placer) foresee(want *spec.Instance, have *state.Instance) *guest {
 	return g
 }
 
-// follow applies an operation to a guest's host, its replica's host and its disks.
-func (p *placer) follow(g *guest, op *state.Operation) {
+// follow applies a job to a guest's host, its replica's host and its disks.
+func (p *placer) follow(g *guest, j *draft.Job) {
+	op := &j.Op
 	switch to := p.hosts.Ordinal(op.To); {
 	case op.Build != nil && (g.will == nil || op.Action == state.Create):
 		g.will, g.home = fleet.WithOwnDisks(op.Build), to

@@ -28,7 +28,8 @@ type placer struct {
 	jobs      map[spec.Address][]*draft.Job // by instance
 	comebacks map[route]state.Usage         // what the guests of a host would need on another, if theirs died
 	members   map[route]int                 // how many of a group would come back that way
-	placed    []placed
+	freed     []freedRoom                   // by host
+	releases  int                           // how many replicas have given room back
 }
 
 // route is the way from the host of guests to that of their replicas. group may be "", and from may be anyHost.
@@ -38,12 +39,6 @@ type route struct {
 }
 
 const anyHost = -1
-
-// placed is a job that takes room for a replica.
-type placed struct {
-	job   *draft.Job
-	guest *guest
-}
 
 // Place plans to place, move and give up replicas. It runs once guests and volumes have their hosts and their room.
 func Place(
@@ -58,6 +53,7 @@ func Place(
 	if len(guests) == 0 {
 		return
 	}
+	p.listDepartures()
 	p.comebacks, p.members = map[route]state.Usage{}, map[route]int{}
 	byHost := make([][]*guest, len(hosts.All))
 	for _, g := range guests {
@@ -68,12 +64,17 @@ func Place(
 			byHost[g.home] = append(byHost[g.home], g)
 		}
 	}
+	var left [][]*guest
 	for _, residents := range byHost {
-		for _, bundle := range p.bundles(residents) {
-			p.settle(bundle)
-		}
+		left = append(left, p.bundles(residents)...)
 	}
-	p.waitForRoom()
+	for before := -1; before != p.releases; { // A replica that moves may leave room for an earlier one.
+		before = p.releases
+		left = slices.DeleteFunc(left, p.settle)
+	}
+	for _, bundle := range left {
+		p.leaveUnplaced(bundle)
+	}
 }
 
 // checkDisks reports whether a guest's disks can have a replica, and adds an error if not.
@@ -120,13 +121,13 @@ func (p *placer) count(g *guest, sign int) {
 	}
 }
 
-// settle brings the replicas of a bundle to one host.
-func (p *placer) settle(bundle []*guest) {
+// settle brings the replicas of a bundle to one host. It returns false if there is none.
+func (p *placer) settle(bundle []*guest) bool {
 	if !slices.ContainsFunc(bundle, func(g *guest) bool { return g.isOpen }) {
-		return
+		return true
 	}
+	defer p.lift(bundle)()
 	for _, g := range bundle {
-		p.count(g, -1)
 		g.leaves = p.reasonToLeave(g)
 	}
 	to := p.findPresentHost(bundle)
@@ -135,9 +136,7 @@ func (p *placer) settle(bundle []*guest) {
 	}
 	for _, g := range bundle {
 		switch {
-		case !g.isOpen:
-		case to < 0:
-			p.leaveUnplaced(g, bundle)
+		case !g.isOpen || to < 0:
 		case to == g.at:
 			p.future.HoldAll(to, g.held, -1)
 			p.future.HoldAll(to, g.room, 1)
@@ -145,15 +144,24 @@ func (p *placer) settle(bundle []*guest) {
 			p.place(g, to)
 		}
 	}
-	for _, g := range bundle {
-		p.count(g, 1)
+	return to >= 0
+}
+
+// lift leaves a bundle out of the counts until lower is called, so that it doesn't compete with itself.
+func (p *placer) lift(bundle []*guest) (lower func()) {
+	count := func(sign int) {
+		for _, g := range bundle {
+			p.count(g, sign)
+		}
 	}
+	count(-1)
+	return func() { count(1) }
 }
 
 // waitsForHost reports whether a replica stays on a host that takes no others for now.
 func (p *placer) waitsForHost(g *guest) bool { return g.leaves.Code == "" && !p.isOpen(g.at) }
 
-// place plans to put a guest's replica on a host. The room on its former host isn't free before the first copy ends.
+// place plans to put a guest's replica on a host.
 func (p *placer) place(g *guest, to int) {
 	h := p.hosts.All[to]
 	reason := cmp.Or(g.leaves,
@@ -172,14 +180,15 @@ func (p *placer) place(g *guest, to int) {
 	if claim := p.draft.Claims[h]; claim != nil {
 		j.WaitFor(claim)
 	}
-	p.future.HoldAll(to, g.room, 1)
-	g.at, p.placed = to, append(p.placed, placed{j, g})
+	p.release(g.at, g.held, j)
+	p.take(to, g.room, j)
+	g.at = to
 }
 
 // giveUp plans to end a guest's replica.
 func (p *placer) giveUp(g *guest, reason state.Reason) {
 	if g.isOpen && g.at >= 0 {
-		p.addJob(g, "", reason, nil)
+		p.release(g.at, g.held, p.addJob(g, "", reason, nil))
 		g.at = -1
 	}
 }
@@ -201,9 +210,19 @@ func (p *placer) addJob(g *guest, to spec.Address, reason state.Reason, details 
 // maxReasons limits the hosts whose reasons a warning lists.
 const maxReasons = 8
 
-// leaveUnplaced reports a replica that has no host, or a wrong one. It gives up one whose host is gone for good, so
+// leaveUnplaced reports the replicas of a bundle for which no host was found.
+func (p *placer) leaveUnplaced(bundle []*guest) {
+	defer p.lift(bundle)()
+	for _, g := range bundle {
+		if g.isOpen {
+			p.reportUnplaced(g, bundle)
+		}
+	}
+}
+
+// reportUnplaced reports a replica that has no host, or a wrong one. It gives up one whose host is gone for good, so
 // that the host can be released.
-func (p *placer) leaveUnplaced(g *guest, bundle []*guest) {
+func (p *placer) reportUnplaced(g *guest, bundle []*guest) {
 	a := g.want.Address
 	if g.leaves.Code == "" {
 		if !slices.ContainsFunc(bundle, func(other *guest) bool { return other.leaves.Code == "" && other.at != g.at }) {
@@ -231,24 +250,4 @@ func (p *placer) leaveUnplaced(g *guest, bundle []*guest) {
 	}
 	m.Detail = append(m.Detail, "Add a host or make room on one, or remove the replica block.")
 	p.draft.WarnUnreached(m)
-}
-
-// waitForRoom makes a placement wait for the guests that leave its host, unless it fits even while they are there.
-func (p *placer) waitForRoom() {
-	departures, freed := map[int][]*draft.Job{}, map[int]int64{}
-	for _, j := range p.draft.Jobs {
-		if in, ok := p.given.State.Instances.Get(string(j.Op.Instance)); ok && j.From >= 0 && !j.Op.OntoReplica {
-			departures[j.From] = append(departures[j.From], j)
-			freed[j.From] += in.Size.TotalDiskMiB()
-			for _, d := range in.AttachedVolumes() {
-				freed[j.From] += d.MiB()
-			}
-		}
-	}
-	for _, x := range p.placed {
-		g := x.guest
-		if g.room.Lack(p.future.Hosts[g.at], freed[g.at]-g.room.MiB()) != "" {
-			x.job.After = append(x.job.After, departures[g.at]...)
-		}
-	}
 }
