@@ -148,7 +148,6 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if r.Stale != nil {
 		return a.handleStale(ctx, r.Stale)
 	}
-	a.warnOfUnattendedReplicas(plan)
 	a.opts.foundBusy = a.opts.drains && hasBusyGuests(plan, a.opts.Target)
 	if err := a.finish(ctx, r); err != nil || !a.opts.Purge {
 		return false, err
