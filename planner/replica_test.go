@@ -246,6 +246,15 @@ func TestWhenAReplicaLeavesItsHost(t *testing.T) {
 	}
 }
 
+func TestDisksDoNotOutgrowTheirReplica(t *testing.T) {
+	s := replicaSpec(2, inst("db", "small"))
+	s.Hosts[1].Capacity, s.Flavors[2].Disk = &spec.Capacity{Disk: 2048}, 4096
+	p := replicatedFleet(t, s, 1).plan(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), Options{})
+	if m := p.Blocked(); m == nil || m.Code != CodeNoReplicaHost {
+		t.Errorf("the resize isn't blocked: %s", messagesOf(p))
+	}
+}
+
 func TestAReplicaReturnsToItsCopy(t *testing.T) {
 	s := replicaSpec(3, inst("db", "small"))
 	w := replicatedFleet(t, s, 1)
@@ -307,6 +316,19 @@ func TestAGuestWithoutReplicaLeavesTheRoomToOneWith(t *testing.T) {
 	w := replicatedFleet(t, s, 1, 1, 3)
 	w.wantPairs("h1> h1>h2 h3>")
 	wantMoves(t, w.converge(drain(s, "h1", spec.ModeDrain)).Operations, 1, 1)
+}
+
+// One by one, the first guest would take the only room that the last one has.
+func TestTheSearchPrefersReplicas(t *testing.T) {
+	s := replicaSpec(4, inst("a", "three"), inst("b", "small"), inst("c", "big"))
+	s.Flavors[1].RAM, s.Instances[2].Replica = 6144, nil
+	for i, ram := range []spec.MiB{16384, 4096, 6144, 5120} {
+		s.Hosts[i].Capacity = &spec.Capacity{RAM: ram}
+	}
+	w := replicatedFleet(t, drain(s, "h4", spec.ModeCordon), 1, 1, 1)
+	w.wantPairs("h1>h3 h1>h2 h1>")
+	wantMoves(t, w.converge(drain(s, "h1", spec.ModeDrain)).Operations, 1, 2)
+	w.wantPairs("h4>h3 h2>h1 h3>")
 }
 
 func TestAnAffinityGroupGoesOntoItsReplicas(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 // placeReplicaSteps copy nothing. The rounds that follow make the copy, so that the guest is free meanwhile.
 func placeReplicaSteps() []Step {
-	return []Step{{Name: "note", Does: "Record where the replica belongs. Its rounds then fill it. " +
+	return []Step{{Name: "record", Does: "Record where the replica belongs. Its rounds then fill it. " +
 		"If it is given up, remove its bitmaps from the guest's disks.", Do: dropReplicaMarks}}
 }
 

@@ -38,8 +38,8 @@ func warnIfHoldsReplicas(out *draft.Draft, h *fleet.Host, held []string) bool {
 	m := plan.Message{Code: plan.CodeHostHoldsReplicas, Address: h.Address(),
 		Summary: fmt.Sprintf("%s left the spec with the replica of %s", h.Name(), phrase.List(held, 8)),
 		Detail: []string{
-			"It stays claimed until the copies on other hosts are complete, and its own have left the trash. " +
-				"`novaplan status` shows how far they are.",
+			"It stays claimed until each is complete on another host or given up, and its files have left the trash.",
+			"`novaplan status` shows how far the copies are.",
 		}}
 	if isSilent(h) {
 		m.Detail = append(m.Detail, adviseGone(h))

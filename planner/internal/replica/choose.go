@@ -37,6 +37,7 @@ func (p *placer) reasonToLeave(g *guest) state.Reason {
 	why := p.rejection(g, g.at, 0)
 	if growth := g.room.MiB() - g.held.MiB(); why == "" && growth > 0 {
 		why = g.room.Lack(p.future.Hosts[g.at], -g.held.MiB())
+		g.outgrows = why != ""
 	}
 	switch {
 	case why == "":

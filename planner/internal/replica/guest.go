@@ -21,6 +21,7 @@ type guest struct {
 	home, at, former int
 
 	held, room *placement.Data // what the replica takes on its host now, and what it will need
+	outgrows   bool            // its disks grow beyond the room on the replica's host
 	leaves     state.Reason    // why the replica needs a new host, if it does
 }
 

@@ -249,5 +249,10 @@ func (p *placer) reportUnplaced(g *guest, bundle []*guest) {
 		m.Detail = append(m.Detail, h.Name()+": "+cmp.Or(p.objection(bundle, i), "the others' replicas aren't there"))
 	}
 	m.Detail = append(m.Detail, "Add a host or make room on one, or remove the replica block.")
+	if g.outgrows && p.given.Desired.Base != nil { // The record would let the larger disks overcommit that host.
+		m.Blocks = true
+		p.draft.Fail(m)
+		return
+	}
 	p.draft.WarnUnreached(m)
 }
