@@ -10,8 +10,8 @@ import (
 )
 
 func TestFactsCoverTheRequest(t *testing.T) {
-	// These are part of classKey, or matter only for requests with hints, which aren't cached.
-	exempt := []string{"Instance", "Wanted", "Stack", "Group", "SameHost", "DifferentHost", "Moves"}
+	// These are part of classKey, or matter only for requests with hints, which aren't cached. No filter reads FailsOver.
+	exempt := []string{"Instance", "Wanted", "Stack", "Group", "SameHost", "DifferentHost", "Moves", "FailsOver"}
 	for f := range reflect.TypeFor[Request]().Fields() {
 		if slices.Contains(exempt, f.Name) {
 			continue

@@ -257,8 +257,8 @@ func (r *roller) showWave(hosts []int) {
 			From: r.future.Hosts[m.from].Address, To: r.future.Hosts[m.to].Address,
 			OntoReplica: m.request.Replica.IsOn(m.to)}
 		if m.missesReplica() {
-			relocate.WarnOfFullCopy(r.draft, m.guest.Instance, fmt.Sprintf("%s, which has its replica then, can't take it",
-				r.future.Hosts[m.request.Replica.To].Name))
+			partner := r.future.Hosts[m.request.Replica.To].Name
+			relocate.WarnOfFullCopy(r.draft, m.guest.Instance, partner+", which has its replica then, can't take it")
 		} else if _, why := r.picker.ReplicaFor(m.guest.Instance); why != "" {
 			relocate.WarnOfFullCopy(r.draft, m.guest.Instance, why)
 		}

@@ -56,8 +56,7 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Replicate:
 		return isReplicaObsolete(given, hosts, op, want)
 	case state.PlaceReplica:
-		return want == nil || op.To == "" && want.Replica != nil && op.Reason.Code == plan.ReasonNoReplica ||
-			op.To != "" && (want.Replica == nil || isBadDestination(given, hosts, op.To, &spec.Instance{Zone: want.Zone}))
+		return want == nil || isPlacementObsolete(given, hosts, op, want)
 	case state.Terminate, state.Forget:
 		return want != nil
 	case state.Resize:
@@ -165,6 +164,14 @@ func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Opera
 		return false
 	}
 	return isBadDestination(given, hosts, op.To, want)
+}
+
+// isPlacementObsolete reports whether a pending PlaceReplica lost its reason or its host.
+func isPlacementObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Operation, want *spec.Instance) bool {
+	if op.To == "" {
+		return want.Replica != nil && op.Reason.Code == plan.ReasonNoReplica
+	}
+	return want.Replica == nil || isBadDestination(given, hosts, op.To, &spec.Instance{Zone: want.Zone})
 }
 
 // hasCopyAtDestination reports whether the replica that a migration is to use is still on its destination.

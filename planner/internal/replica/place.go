@@ -195,7 +195,9 @@ func (p *placer) giveUp(g *guest, reason state.Reason) {
 
 func (p *placer) addJob(g *guest, to spec.Address, reason state.Reason, details []string) *draft.Job {
 	a := g.want.Address
-	ch := &plan.Change{Address: a, Name: a.Short(), Action: plan.ActPlaceReplica, To: to, Reason: reason, Details: details}
+	ch := &plan.Change{
+		Address: a, Name: a.Short(), Action: plan.ActPlaceReplica, To: to, Reason: reason, Details: details,
+	}
 	if g.at >= 0 {
 		ch.From = p.hosts.All[g.at].Address()
 	}

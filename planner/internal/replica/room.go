@@ -29,7 +29,8 @@ func (p *placer) listDepartures() {
 			mib += d.MiB()
 		}
 		p.freed[j.From].add(j, mib)
-		if r := p.given.State.ReplicaOf(in); r != nil && (j.Vacates() || j.Op.Action == state.Migrate && j.Op.To == r.Host) {
+		r := p.given.State.ReplicaOf(in)
+		if r != nil && (j.Vacates() || j.Op.Action == state.Migrate && j.Op.To == r.Host) {
 			p.release(p.hosts.Ordinal(r.Host), fleet.ReplicaRoom(in), j)
 		}
 	}

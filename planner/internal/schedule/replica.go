@@ -36,8 +36,8 @@ func (pk *Picker) ReplicaFor(inst *fleet.Instance) (_ *placement.Replica, why st
 	}
 	for _, h := range []*fleet.Host{inst.Host, pk.hosts.All[to]} {
 		if op.Kind == state.Live && h.Inventory().Capabilities["live_commit"] == "false" {
-			return nil, "AppArmor on " + h.Name() + " lets no disk be merged under a running guest before libvirt 12.1, " +
-				"so only a cold move can use its replica"
+			return nil, "AppArmor on " + h.Name() + " lets no disk be merged under a running guest " +
+				"before libvirt 12.1, so only a cold move can use its replica"
 		}
 	}
 	return fleet.NewReplica(inst.Have, inst.Host.Ordinal, to, pk.Carried(inst)), ""
