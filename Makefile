@@ -132,9 +132,9 @@ fuzz: ## each fuzz test for a minute
 	    echo "$$p $$f"; go test -vet=off -run '^$$' -fuzz "^$$f$$" -fuzztime 60s -fuzzminimizetime 20x $$p || failed+=" $$f"; done; done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }
 
-sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched
+sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched; REPLICAS=1 takes only seeds with replicas
 	go test ./internal/test/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
-	  $(if $(ORDINARY),-ordinary) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
+	  $(if $(ORDINARY),-ordinary) $(if $(REPLICAS),-replicas) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
 
 mutants: ## shows that the simulation finds each planted bug
 	internal/test/simulation/mutants

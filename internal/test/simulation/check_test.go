@@ -392,7 +392,7 @@ func (s *simulation) checkConverged() {
 	s.checkAssignments(st)
 	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
-		if d.Quiesced {
+		if d.Quiesced && !s.isThawedByRound(d) {
 			s.stuckf("I6: the file systems of %s on %s stay frozen", d.Name, d.Host)
 		}
 	}

@@ -88,7 +88,8 @@ func (d *guestDisk) had(data sim.Data, from, until time.Time) bool {
 	})
 }
 
-// volumeName finds the UUID in the name of a volume's file, also in that of an outsider's overlay.
+// volumeName finds the UUID in the name of a volume's file, also in that of an outsider's overlay. A layer has
+// it only below itself.
 var volumeName = regexp.MustCompile(`np-([0-9a-f-]{36})-volume`)
 
 // identify returns the IDs of a guest's writable disks. That of swap, which nobody promises to keep, is zero.
@@ -100,7 +101,7 @@ func identify(guest string, disks []sim.DiskView) []diskID {
 		case hypervisor.DiskSwap:
 			ids[i] = diskID{}
 		case hypervisor.DiskVolume:
-			ids[i].owner = volumeName.FindStringSubmatch(d.Path)[1]
+			ids[i].owner = volumeName.FindStringSubmatch(fmt.Sprint(d.Path, d.Below))[1]
 		case hypervisor.DiskData:
 			data++
 			ids[i].name += fmt.Sprint(data)
@@ -131,6 +132,12 @@ func (s *simulation) checkContent(sure bool) {
 		s.checkBackups(st)
 	}
 	s.checkCustody(truth, st, sure)
+	if s.replicas.Load() != nil {
+		s.noteReplicaFiles(st)
+		if s.rereadReplicaClones(); sure {
+			s.checkReplicas(truth, st)
+		}
+	}
 	s.checkClones()
 	s.content.checked = time.Now()
 	if !s.failed() {
@@ -143,6 +150,7 @@ func (s *simulation) letGuestsWrite(truth sim.Truth) {
 		if d.Power != hypervisor.PowerRunning || d.Quiesced || d.AwaitsCeph {
 			continue
 		}
+		s.noteHeardWrite(d)
 		for n, id := range identify(d.UUID, d.Sees) {
 			disk := s.content.disks[id]
 			if disk == nil {
@@ -254,11 +262,21 @@ func (s *simulation) recordedDisks(in *state.Instance) []state.Disk {
 	return disks
 }
 
+// neededTop returns the layer that the record counts as part of a disk, or else the disk's own path.
+func neededTop(in *state.Instance, disk string) string {
+	for _, l := range in.Layers {
+		if l.Base == disk && l.Needed {
+			return l.Top
+		}
+	}
+	return disk
+}
+
 // viewRecordedDisks reads the files that the record calls an instance's disks.
 func (s *simulation) viewRecordedDisks(in *state.Instance) (views []sim.DiskView) {
 	for _, d := range s.recordedDisks(in) {
 		if role := hypervisor.DiskRole(d.Role); role != hypervisor.DiskConfig && !d.CDROM {
-			data, err := s.world.ReadFile(in.Host.Short(), d.Path)
+			data, err := s.world.ReadFile(in.Host.Short(), neededTop(in, d.Path))
 			views = append(views, sim.DiskView{
 				Disk: hypervisor.Disk{Path: d.Path, Format: d.Format, Role: role}, Data: data, Broken: err != nil,
 			})

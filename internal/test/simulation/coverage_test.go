@@ -20,10 +20,12 @@ func sequenceName(action state.Action, kind state.Kind) string {
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
 	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration}
+	names = append(names, replicaCoverage()...)
 	sequences := operation.Steps()
 	for _, seq := range sequences {
 		// It takes a second fleet to restore a lost one. The matrix of package reconcile has that.
-		if op := (state.Operation{Action: seq.Action, Kind: seq.Kind}); !op.Revives() {
+		if op := (state.Operation{Action: seq.Action, Kind: seq.Kind}); !op.Revives() && !seq.OntoReplica &&
+			seq.Action != state.PlaceReplica {
 			names = append(names, sequenceName(seq.Action, seq.Kind))
 		}
 	}
@@ -49,6 +51,8 @@ func (s *simulation) noteCoverage(st state.State) {
 	for id, op := range st.Operations.All() {
 		if op.Phase == state.Done && op.Reverts {
 			count(id, revertedMigration)
+		} else if op.Phase == state.Done && op.OntoReplica {
+			count(id, ontoReplica(op.Kind))
 		} else if op.Phase == state.Done {
 			count(id, sequenceName(op.Action, op.Kind))
 		}
@@ -83,6 +87,10 @@ func simulateEveryOperation(t *testing.T, seed uint64, limit time.Duration) (s *
 		s.calm, s.editPercent, s.chorePercent = true, 10, 100
 		s.begin()
 		for len(s.coverage.missing()) > 0 && s.elapsed() < limit && !s.failed() {
+			// Failovers would take the place of the rare restores of backups, so replicas come last.
+			if slices.Equal(s.coverage.missing(), replicaCoverage()) && s.replicas.Load() == nil {
+				s.addReplicas()
+			}
 			s.step()
 		}
 		s.shutDown()

@@ -324,6 +324,9 @@ func (s *simulation) heal() {
 
 // cancelTasks cancels all scheduled tasks and tripwires.
 func (s *simulation) cancelTasks() {
+	if r := s.replicas.Load(); r != nil {
+		r.takeRoundTrap(true)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pending, s.tripwires, s.ambush, s.trap, s.releaseStall = nil, nil, nil, nil, nil

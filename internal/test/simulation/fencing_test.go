@@ -83,8 +83,8 @@ func (s *simulation) injectFencingFault() {
 	}
 }
 
-// singleOut ends the outages of all hosts, which together mostly look like a storm, and makes one fall silent.
-func (s *simulation) singleOut(host int, d time.Duration) {
+// endOutages ends the outages of all hosts, which together mostly look like a storm, so that one can be singled out for d.
+func (s *simulation) endOutages(d time.Duration) {
 	s.log("all outages end")
 	s.mu.Lock()
 	for name := range s.conditions {
@@ -92,6 +92,11 @@ func (s *simulation) singleOut(host int, d time.Duration) {
 	}
 	s.mu.Unlock()
 	s.singledOut = time.Now().Add(d)
+}
+
+// singleOut makes one host the only one that is silent.
+func (s *simulation) singleOut(host int, d time.Duration) {
+	s.endOutages(d)
 	switch name, n := hostName(host), s.random.IntN(16); {
 	case n < 1:
 		s.rebootInRoll(name, d)

@@ -19,7 +19,9 @@ type gate struct {
 	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 	// sending is called before a file is deleted or a domain defined, and its result once that has had an answer.
-	sending         func(host, subject string) (answered func())
+	sending func(host, subject string) (answered func())
+	// reach is called at each of roundPoints and layerPoints, with the UUID of the guest.
+	reach           func(ctx context.Context, guest, point string)
 	unrecorded      *sync.Map
 	lateAttachments *sync.Map
 

@@ -76,7 +76,16 @@ func (s *simulation) pickHostToLose() string {
 		in, _ := st.Instances.Get(string(a))
 		return s.canComeBack(a) && (!s.drillsBlocklist() || !in.HasLocalData())
 	}
-	for _, i := range s.random.Perm(hostCount) {
+	order := s.random.Perm(hostCount)
+	for _, r := range st.Replicas.All() { // A failover is preferred.
+		in, _ := st.Instances.Get(string(r.Instance))
+		if want := st.Desired.Index.Instances[r.Instance]; want != nil && s.canFailOver(st, in, want) {
+			order = slices.Insert(order, 0, slices.IndexFunc(s.workload.spec().Hosts, func(h spec.Host) bool {
+				return h.Address == in.Host
+			}))
+		}
+	}
+	for _, i := range order {
 		if (wiring[i] != nil || s.workload.fencing.Leases != "") &&
 			slices.ContainsFunc(st.Residents(hostAddress(hostName(i))), fits) {
 			return hostName(i)
@@ -90,6 +99,9 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 	st := s.newestRecord()
 	in, _ := st.Instances.Get(string(address))
 	want := st.Desired.Index.Instances[address]
+	if in != nil && want != nil && s.canFailOver(st, in, want) {
+		return true
+	}
 	if in == nil || want == nil || in.Stopped || hasRecordedStop(in) || want.Group == "group.pair" ||
 		st.HasUnsavedTPM(in) && !in.HasLocalData() ||
 		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) || in.Assignment != nil {
@@ -109,6 +121,14 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 		}
 	}
 	return false
+}
+
+// canFailOver reports whether a guest plainly must start on its replica, whose host has room for it.
+func (s *simulation) canFailOver(st state.State, in *state.Instance, want *spec.Instance) bool {
+	c, _ := st.UsableReplica(in)
+	return c != nil && want.OnHostLoss == spec.LossRestore && want.Replica != nil && want.Replica.MaxAge == 0 &&
+		want.Group == "" && !in.Stopped && !hasRecordedStop(in) && in.Assignment == nil && !st.HasUnsavedTPM(in) &&
+		s.hasRoom(c.Host.Short(), in.Size)
 }
 
 // findStranded returns those of the guests that could run, and don't.

@@ -19,7 +19,8 @@ const legacyGuests = 2
 // legacyMiB is the memory of those guests, which their blocks name.
 const legacyMiB = 512
 
-// defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block.
+// defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block. Where there are
+// replicas, most have two qcow2 disks instead.
 func (s *simulation) defineLegacyGuest() *legacyGuest {
 	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
 	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped, host: host}
@@ -34,9 +35,11 @@ func (s *simulation) defineLegacyGuest() *legacyGuest {
 	}
 	_, err := h.EnsurePool(ctx, pool)
 	var disks []string
-	for _, file := range []hypervisor.VolumeSpec{
-		{Name: g.name + ".qcow2", Format: "qcow2", Bytes: 1 << 30}, {Name: g.name + "-data.img", Format: "raw", Bytes: 8 << 10},
-	} {
+	data := hypervisor.VolumeSpec{Name: g.name + "-data.img", Format: "raw", Bytes: 8 << 10}
+	if s.replicas.Load() != nil && len(w.legacy)%3 != 1 {
+		data.Format, g.allQcow2 = "qcow2", true
+	}
+	for _, file := range []hypervisor.VolumeSpec{{Name: g.name + ".qcow2", Format: "qcow2", Bytes: 1 << 30}, data} {
 		if disks = append(disks, pool.Path+"/"+file.Name); err == nil {
 			_, err = h.CreateVolume(ctx, pool, file)
 		}

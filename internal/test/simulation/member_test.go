@@ -37,6 +37,7 @@ type member struct {
 	done chan struct{}
 
 	lastNode atomic.Pointer[cluster.Node] // node, for other goroutines; it stays when the member is killed
+	witness  atomic.Pointer[witness]      // of its last leadership
 
 	approving chan struct{} // one approval over the API at a time
 
@@ -94,6 +95,7 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 		}
 		reconcile.WhileLeading(ctx, lost, m.logger(), func(ctx context.Context) error {
 			w := newWitness(ctx, m, node)
+			m.witness.Store(w)
 			c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
 			defer c.Close()
 			m.setController(c, term)
@@ -177,6 +179,8 @@ func (s *simulation) addMembers(n int) {
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
 			gate: newGate(s, id), offers: driftcontrol.NewSpecQueue(), approving: make(chan struct{}, 1),
 		})
+		m := s.members[i]
+		m.gate.reach = func(ctx context.Context, guest, point string) { s.stallInRound(ctx, m, guest, point) }
 	}
 }
 

@@ -161,6 +161,7 @@ func (s *simulation) commitSnapshots() {
 // clone is a domain of an outsider that stands on a file of ours. It stays off, as QEMU's locks demand.
 type clone struct {
 	host, uuid, file string
+	plain            string // the path of the file as the record spells it
 	data             sim.Data
 }
 
@@ -190,6 +191,7 @@ func (s *simulation) cloneDisk() {
 		return
 	}
 	c, name := pick(s, files), fmt.Sprint("clone", s.counts.Steps)
+	c.plain = c.file
 	if isFile(c.file) {
 		c.file = s.respell(c.host, c.file, name)
 	}

@@ -92,6 +92,8 @@ func (s *simulation) promise(p *permit, id diskID) func(sim.Data) bool {
 		return s.promiseOfParts(p, id)
 	case op.SourceSnapshot() != nil:
 		return s.promiseOfSnapshot(op.Backup.Snapshot, id)
+	case op.IsFailover():
+		return s.promiseOfFailover(p, id)
 	case op.Kind == state.FromBackup, op.Kind == state.RestoreElsewhere:
 		return s.promiseOfRestore(p, id)
 	case op.Action == state.Rebuild && id.name == string(hypervisor.DiskRoot),
@@ -295,7 +297,7 @@ func (s *simulation) switchBranch(p *permit, id diskID, to *branch) {
 		p.entered[id] = append(p.entered[id], to)
 	}
 	if p.op.Kind.LeavesDisks() && disk.now == p.before[id] {
-		disk.now.written = false
+		disk.now.written = disk.now.written && p.op.IsFailover() // A failover puts the dead host's disks into the trash.
 		if rescue := s.content.disks[diskID{p.guest, state.DiskRescue}]; rescue != nil {
 			rescue.now.written = false // It stays on the dead host too.
 		}

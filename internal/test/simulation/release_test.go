@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +20,12 @@ import (
 func TestReleaseUnderFaults(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
 	checkScenario(t, "release", 0, 1)
+}
+
+// TestReleaseOfReplicasUnderFaults does the same with hosts that have replicas, which must catch up elsewhere.
+func TestReleaseOfReplicasUnderFaults(t *testing.T) {
+	tier.Of(t, tier.All)
+	checkScenario(t, "release", 0, cmp.Or(*firstSeed, 63))
 }
 
 func simulateRelease(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
@@ -44,6 +51,7 @@ func (s *simulation) retireAndReturn(i int, kind sim.FaultKind) {
 	s.workload.activateAll()
 	s.workload.modes[i] = spec.ModeDrain
 	s.applyAndWait()
+	s.checkReplicasCatchUp()
 	for range s.newestRecord().Trash.Len() * 2 {
 		s.purge()
 	}
@@ -74,6 +82,9 @@ func (s *simulation) retireAndReturn(i int, kind sim.FaultKind) {
 // releaseUnderFault removes the block of an empty host. One deletion there goes wrong, and the leader may die.
 func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 	s.workload.retired = host
+	for i := 0; i < 10 && len(s.newestRecord().ReplicasOn(hostAddress(host))) > 0; i++ {
+		s.injectReplicaFault()
+	}
 	s.inject(sim.Fault{Kind: kind, Host: host, Method: "DeleteVolume", After: maxLateDelay, Times: 1})
 	s.inject(sim.Fault{Kind: sim.Delay, Host: host, Method: "ResizeVolume", After: 5 * time.Second, Times: 1})
 	s.apply(time.Minute, planner.Options{AllowPartial: true})
@@ -90,6 +101,9 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 	}
 	if left := s.imagesOn(host); len(left) > 0 {
 		s.stuckf("I6: %s was released with %v", host, left)
+	}
+	if left := s.newestRecord().ReplicasOn(hostAddress(host)); len(left) > 0 {
+		s.stuckf("I6: %s was released with the replica of %s", host, left[0].Instance)
 	}
 	s.world.ClearFaults(host)
 }

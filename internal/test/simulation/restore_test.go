@@ -118,6 +118,11 @@ func (s *simulation) checkOldRestore() {
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
+	if s.replicas.Load() != nil {
+		s.writeUnchecked()
+		s.checkReplicasCatchUp()
+		s.checkBehind(nil)
+	}
 }
 
 // resumeClientStacks ends the hold of the stacks that the API owns. An apply ends that of the others.

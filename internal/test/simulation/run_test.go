@@ -13,9 +13,10 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "the first seed; 0: the test chooses")
-	hours     = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: the test chooses")
-	ordinary  = flag.Bool("ordinary", false, "run all seeds of TestSimulation on ordinary Go")
+	firstSeed  = flag.Uint64("seed", 0, "the first seed; 0: the test chooses")
+	hours      = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: the test chooses")
+	ordinary   = flag.Bool("ordinary", false, "run all seeds of TestSimulation on ordinary Go")
+	replicated = flag.Bool("replicas", false, "let TestSimulation skip the seeds without replicas")
 )
 
 func TestFixedHours(t *testing.T) {
@@ -44,6 +45,11 @@ func TestSimulation(t *testing.T) {
 	trials := hoursFrom(cmp.Or(*firstSeed, 1e6+rand.Uint64N(1e9)), cmp.Or(*hours, total))
 	if len(trials) == 0 {
 		t.Fatal("-hours must be positive")
+	}
+	for i, seed := 0, trials[0].Seed; i < len(trials) && *replicated; seed++ {
+		if hasReplicas(seed) {
+			trials[i].Seed, i = seed, i+1
+		}
 	}
 	allOrdinary := *ordinary || testing.Short() || !canReplay(t)
 	for i := range trials {

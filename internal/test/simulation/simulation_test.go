@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,7 @@ type simulation struct {
 	content  contents
 	remedies []remedy
 	clones   []*clone
+	replicas atomic.Pointer[replicas] // nil unless guests have any
 	coverage coverage
 	counted  map[string]bool // the IDs in coverage
 	counts   counts
@@ -171,6 +173,11 @@ func (s *simulation) begin() {
 	s.addFencing()
 	if s.chorePercent > 0 {
 		s.workload.addStorage([]int{3, 0, 0}[s.seed/4%3])
+	}
+	if hasReplicas(s.seed) {
+		s.addReplicas()
+	}
+	if s.chorePercent > 0 {
 		for range legacyGuests {
 			s.defineLegacyGuest()
 		}
@@ -227,7 +234,7 @@ func (s *simulation) step() {
 	if s.reseed(forChores); s.random.IntN(100) < s.chorePercent && s.newestRecord().Desired != nil {
 		s.doChore()
 	}
-	if s.reseed(forFaults); !s.calm {
+	if s.reseed(forFaults); !s.calm && !s.sparesReplicas() {
 		s.injectFaults()
 		s.reseed(forFencing)
 		s.injectFencingFault()
@@ -235,6 +242,11 @@ func (s *simulation) step() {
 		s.injectPoolFault()
 		s.injectHang()
 		s.injectBackupFault()
+	}
+	if s.reseed(forReplicas); s.replicas.Load() != nil && s.newestRecord().Desired != nil {
+		if s.doReplicaChore(); !s.calm {
+			s.injectReplicaFault()
+		}
 	}
 	s.reseed(forTime)
 	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
@@ -252,6 +264,7 @@ const (
 	forChores
 	forFencing
 	forPools
+	forReplicas
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
@@ -319,6 +332,8 @@ func (s *simulation) converge() {
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
 	s.checkLeaks()
+	s.checkReplicasCatchUp()
+	s.checkReplicaLeaks()
 	s.judgeRemedies()
 }
 

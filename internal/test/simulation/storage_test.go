@@ -45,6 +45,7 @@ type legacyGuest struct {
 	wanted     bool // it has a block
 	forgotten  bool // it has a removed block, for as long as it is recorded
 	recorded   bool
+	allQcow2   bool
 	host       string // where it was last recorded, or else made
 	crowded    string // the host on which it was made, if that was full
 	power      spec.Power
@@ -270,13 +271,18 @@ func (s *simulation) fenceHost() string {
 	}); in != nil && (s.calm || s.random.IntN(2) == 0) {
 		name = in.Host.Short()
 	}
+	return s.keepOff(name)
+}
+
+// keepOff switches a host off for some minutes, and calls it fenced in the spec. It returns "" if it can't.
+func (s *simulation) keepOff(name string) string {
 	if time.Since(s.unfenced[name]) < hypervisor.SwitchTimeout { // Its power may still come on.
 		return ""
 	}
 	s.mu.Lock()
 	s.outages[name]++
 	delete(s.conditions, name)
-	s.keptOff, w.fenced = name, name
+	s.keptOff, s.workload.fenced = name, name
 	s.world.SetCondition(name, sim.Down)
 	s.mu.Unlock()
 	s.vouchForManager(name)

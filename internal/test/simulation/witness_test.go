@@ -212,8 +212,15 @@ func (w *witness) ProposeAll(ctx context.Context, commands ...state.Command) ([]
 		if c.SetFencing != nil && c.SetFencing.Evidence != "" {
 			w.judgeStep(before, c.SetFencing)
 		}
+		if c.NoteReplicas != nil && len(c.NoteReplicas.Notes) > 0 {
+			w.sim.stallInRound(ctx, w.member, c.NoteReplicas.Notes[0].UUID, beforeNote)
+		}
+		if c.Start != nil {
+			w.sim.noteFailover(before, c.Start.Operation)
+		}
 	}
 	results, err := w.Node.ProposeAll(ctx, commands...)
+	w.sim.noteReplicaFiles(w.State())
 	for i, result := range results {
 		switch c := commands[i]; {
 		case result.Refused != nil:
@@ -221,7 +228,10 @@ func (w *witness) ProposeAll(ctx context.Context, commands ...state.Command) ([]
 			w.noteStep(ctx, c.SetFencing)
 		case c.Step != nil:
 			w.sim.stallIfReleased(w.leading, w.member, w.State(), c.Step)
+		case c.NoteReplicas != nil && len(c.NoteReplicas.Notes) > 0:
+			w.sim.stallInRound(ctx, w.member, c.NoteReplicas.Notes[0].UUID, afterNote)
 		case c.Start != nil:
+			w.sim.noteFailover(w.State(), c.Start.Operation)
 			if op, ok := before.Operations.Get(c.Start.Operation); ok && op.Kind.FromDead() && op.Started.IsZero() {
 				w.judgeEvacuation(before, op)
 			}
@@ -315,14 +325,28 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 	case op.Kind == state.RebuildElsewhere && want.OnHostLoss != spec.LossRebuild,
 		op.Kind == state.RestoreElsewhere && want.OnHostLoss != spec.LossRestore:
 		s.failf("I2: %s has on_host_loss = %q, and gets a %s", in.Address, want.OnHostLoss, op.Kind)
+	case op.IsFailover():
+		s.judgeFailover(st, op, in, want)
 	case op.Kind == state.RestoreElsewhere:
-		all := slices.DeleteFunc(slices.Clone(st.BackupsOf(in.UUID)), func(b *state.Backup) bool {
-			return lacksLocalVolume(b, in)
-		})
-		if len(all) > 0 && all[0].Damage == "" && all[0].Checked.Before(op.Approved) && all[0].ID != op.Backup.IDs[0] {
-			s.failf("I2: %s is restored from backup %s, but %s is newer", in.Address, op.Backup.IDs[0], all[0].ID)
+		if b, ok := st.Backups.Get(op.Backup.IDs[0]); ok {
+			s.judgeAge(in, want, b.At)
+		}
+		if b := newestWholeBackup(st, op, in); b != nil && b.ID != op.Backup.IDs[0] {
+			s.failf("I2: %s is restored from backup %s, but %s is newer", in.Address, op.Backup.IDs[0], b.ID)
 		}
 	}
+}
+
+// newestWholeBackup returns the newest backup with all local disks of a guest, if that is undamaged and an operation's
+// plan could know it. Otherwise it returns nil.
+func newestWholeBackup(st state.State, op *state.Operation, in *state.Instance) *state.Backup {
+	all := slices.DeleteFunc(slices.Clone(st.BackupsOf(in.UUID)), func(b *state.Backup) bool {
+		return lacksLocalVolume(b, in)
+	})
+	if len(all) > 0 && all[0].Damage == "" && all[0].Checked.Before(op.Approved) {
+		return all[0]
+	}
+	return nil
 }
 
 // lacksLocalVolume reports whether a backup was made while one of the guest's local volumes was not attached.

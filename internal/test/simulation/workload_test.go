@@ -37,6 +37,7 @@ type block struct {
 	replacements int // counts replacements
 	resize       *spec.Resize
 	backup       *spec.Backup
+	replica      *spec.Replica
 	onHostLoss   spec.HostLoss
 	priority     int
 	secondNIC    bool
@@ -61,6 +62,8 @@ type workload struct {
 	fencing   *spec.Fencing // nil if the hosts have no fence blocks either
 	storage   *storage      // may be nil
 	hardware  bool          // see addHardware
+
+	adoptedReplica *spec.Replica
 }
 
 func newWorkload() *workload {
@@ -156,6 +159,7 @@ func (w *workload) spec() *spec.Spec {
 	if w.storage != nil {
 		w.storage.addTo(s, w.layout, w.lost)
 	}
+	w.adaptReplicas(s)
 	for _, p := range s.Pools {
 		s.Quotas[0].Pools = append(s.Quotas[0].Pools, p.Address)
 	}
@@ -181,6 +185,7 @@ func (b *block) instance(i int) spec.Instance {
 		Address: b.address(b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
 		NICs: nics, Backup: b.backup.Clone(), OnHostLoss: b.onHostLoss, Priority: b.priority,
+		Replica: cloneReplica(b.replica),
 		// Unique metadata keeps the planner from suspecting a rename.
 		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.replacements, i)},
 		ShutdownTimeout: 30 * time.Second, TrashRetention: retention,
