@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// RunReplicas runs the rounds that keep the replicas of local disks up to date, until ctx ends or this process no longer
-// leads.
+// RunReplicas runs the rounds that keep the replicas of local disks up to date, until ctx ends or this process no
+// longer leads.
 func (c *Controller) RunReplicas(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err

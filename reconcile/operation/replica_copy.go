@@ -23,7 +23,7 @@ const (
 	smallLayer = 16 * mib
 	// A round relies on the room that a pool had up to roomMaxAge ago, if it needs less than one part in roomMargin of
 	// that. Measuring a pool opens all its files.
-	roomMaxAge = 5 * time.Minute
+	roomMaxAge = 15 * time.Minute
 	roomMargin = 64
 )
 
@@ -81,8 +81,12 @@ func (rd *round) copyDisks(ctx context.Context) error {
 		}
 		return rd.stream(ctx, here)
 	})
-	rd.hasCopied = err == nil
-	return err
+	if err != nil {
+		return err
+	}
+	rd.hasCopied = true
+	rd.deleteScratch(ctx)
+	return nil
 }
 
 // roomError is a lack of room that was found before anything was written.
@@ -271,7 +275,6 @@ func (rd *round) copyAndSend(ctx context.Context, rooms []scratchRoom) error {
 				return err
 			}
 		}
-		rd.deleteScratch(ctx)
 		return nil
 	})
 }
@@ -295,6 +298,7 @@ func (rd *round) send(ctx context.Context, n int, empty hypervisor.Volume) error
 	if err != nil || d.isUnchanged() && v.FileBytes > 0 && v.FileBytes == empty.FileBytes {
 		return err
 	}
+	rd.transferProgress("sending "+d.Name)(0, v.FileBytes)
 	v.Format = disk.CopyFormat
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
@@ -366,7 +370,6 @@ func (rd *round) stream(ctx context.Context, rooms []scratchRoom) error {
 	for n := range rd.disks {
 		rd.disks[n].arrived = rd.targetRef(token, n).Path()
 	}
-	rd.deleteScratch(ctx)
 	return nil
 }
 

@@ -35,7 +35,8 @@ func (r *Runner) changeReplica(ctx context.Context, change func(*state.ReplicaNo
 func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) error {
 	for ctx.Err() == nil {
 		old := rd.env.Record.State().ReplicaOf(rd.inst)
-		if old == nil || rd.replica == nil || old.Host != rd.replica.Host || !hasWork(old, rd.replica.Copy, rd.replica.Next) {
+		if old == nil || rd.replica == nil || old.Host != rd.replica.Host ||
+			!hasWork(old, rd.replica.Copy, rd.replica.Next) {
 			return errRoundGivesWay
 		}
 		n := state.ReplicaNote{

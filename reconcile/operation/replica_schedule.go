@@ -275,7 +275,7 @@ func (s *roundScheduler) start(
 				slot.notBefore, slot.status.Waits = time.Now().Add(roundRecheck), s.whyInterrupted(in)
 			case err != nil:
 				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
-				slot.notBefore = time.Now().Add(loop.Delay(slot.status.Failures, firstRoundPause, longestRoundPause))
+				slot.notBefore = time.Now().Add(pauseAfter(slot.status.Failures, time.Since(job.began)))
 			default:
 				slot.status, slot.notBefore = RoundStatus{}, time.Now().Add(time.Second)
 			}
@@ -286,6 +286,15 @@ func (s *roundScheduler) start(
 		default:
 		}
 	})
+}
+
+// pauseAfter returns the pause after that many failed rounds, of which the last took so long. A full copy that keeps
+// failing at its end must not load the hosts all the time.
+func pauseAfter(failures int, took time.Duration) time.Duration {
+	if failures == 1 {
+		return firstRoundPause
+	}
+	return max(took, loop.Delay(failures, firstRoundPause, longestRoundPause))
 }
 
 // whyInterrupted returns what a guest's round waits for that has ended early without a failure.

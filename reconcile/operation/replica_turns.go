@@ -14,7 +14,7 @@ const (
 	// roundTurns is how many background rounds at once may read on a host, merge on a host, or send from one host to
 	// another. A round takes only the turn of its present stage, so a host that hangs holds up no rounds but its own.
 	roundTurns = 4
-	// longCopy is the size from which full copies wait for each other, so that they leave turns and bandwidth to the rest.
+	// longCopy is the size from which full copies wait for each other, and so leave the turns to the rest.
 	longCopy = 4 << 30
 )
 

@@ -3,9 +3,9 @@ package sim
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -16,7 +16,7 @@ import (
 func (c *conn) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	sent, there := sha256.New(), sha256.New()
+	sent, there := crc32.NewIEEE(), crc32.NewIEEE()
 	isFile, from := pool.Type().Traits().Files, r
 	if isFile { // Hashing whole devices would take most of a simulation's time.
 		from = io.TeeReader(r, sent)

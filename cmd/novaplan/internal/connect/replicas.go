@@ -11,18 +11,23 @@ import (
 
 // UpdateReplicas runs the rounds of replicas that are due, as a server does by itself, and tells of their progress.
 func (c *Controller) UpdateReplicas(ctx context.Context, notef func(format string, args ...any)) error {
+	var updated []spec.Address
 	err := c.RunDueRounds(ctx, func(guest spec.Address, s operation.RoundStatus) {
 		switch {
 		case s.Began.IsZero() && s.Waits != "":
 			notef("The replica of %s is behind: %s.", guest, s.Waits)
 		case s.Began.IsZero():
-			notef("The replica of %s is up to date. Only a server or `novaplan watch` keeps it so.", guest)
+			updated = append(updated, guest)
 		case s.Total > 0:
 			notef("The replica of %s: %s, %s of %s", guest, s.Activity, phrase.RoughBytes(s.Done), phrase.RoughBytes(s.Total))
 		case s.Activity != "":
 			notef("The replica of %s: %s", guest, s.Activity)
 		}
 	})
+	if len(updated) > 0 {
+		notef("Updated the %s of %s.",
+			phrase.Plural(len(updated), "replica", "replicas"), phrase.Addresses(updated))
+	}
 	if ctx.Err() != nil && err != nil {
 		return errors.New("the rounds of replicas were interrupted; the next apply begins them again")
 	}
