@@ -160,7 +160,7 @@ func (f *finder) addLag(l *lag) {
 	case round.Error != "":
 		cause, remedy = "; the last round failed: "+spec.WithoutLogins(round.Error),
 			"mend what the error names; rounds are tried again by themselves"
-	case op != nil && op.MakesBackup():
+	case op != nil && op.ReadsForBackup():
 		cause, remedy = "; its backup is being read", "if backups take this long, raise max_age in its replica block"
 	case op != nil:
 		cause, remedy = "; an operation holds the guest", advise.Command("status %s", l.in.Address)+" shows it"
@@ -223,5 +223,11 @@ func differsOnlyInReplicas(a, b state.State) bool {
 		return false
 	}
 	a.Index, a.Time, a.Replicas = b.Index, b.Time, b.Replicas
-	return reflect.DeepEqual(a, b)
+	x, y := reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()
+	for i := range x.NumField() { // The unexported lookup tables follow from the others.
+		if x.Field(i).CanInterface() && !reflect.DeepEqual(x.Field(i).Interface(), y.Field(i).Interface()) {
+			return false
+		}
+	}
+	return true
 }
