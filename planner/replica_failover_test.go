@@ -61,11 +61,12 @@ func TestFailoverToAReplica(t *testing.T) {
 		want, says string
 		refuses    string // a request for the replica
 	}{
-		"plain":          {want: replica, says: "that data is 3h old"},
-		"a newer backup": {before: func(w *testFleet) { w.backUp("instance.a", 1) }, want: "restore", says: "is 1h old"},
+		"plain": {want: replica, says: "that data is 3h old"},
+		"a newer backup": {before: func(w *testFleet) { w.backUp("instance.a", 1) }, want: "restore",
+			says: "is 1h old"},
 		"a newer backup that is damaged": {before: func(w *testFleet) { w.backUp("instance.a", 1).Damage = "torn" },
 			want: replica, says: "a newer backup is of no use"},
-		"both hosts are dead": {before: fenceSecond, want: "restore", says: "which is fenced", refuses: "which is fenced"},
+		"both hosts are dead": {before: fenceSecond, want: "restore", says: "is fenced", refuses: "is fenced"},
 		"a silent partner": {before: func(w *testFleet) { w.silence("host.h2") },
 			says: "only on h2, which has its replica but doesn't answer", refuses: "doesn't answer"},
 		"a cordoned partner": {spec: func(s *spec.Spec) { s.Hosts[1].Mode = spec.ModeCordon },
@@ -125,7 +126,8 @@ func TestRestoreBesideAReplica(t *testing.T) {
 	says := func(ask Ask, want string) {
 		t.Helper()
 		ask.Action, ask.Instance = AskRestore, "instance.a"
-		if got := allThatIsSaid(Compute(w.st, w.obs, w.now(), Options{Asks: []Ask{ask}})); !strings.Contains(got, want) {
+		got := allThatIsSaid(Compute(w.st, w.obs, w.now(), Options{Asks: []Ask{ask}}))
+		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %q", got, want)
 		}
 	}

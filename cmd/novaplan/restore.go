@@ -194,7 +194,8 @@ func (r *restoreCommand) run() (err error) {
 			"with -backup among those that `novaplan backup list` shows", state.LevelIdentity, r.level)
 	}
 	if r.request.Replica && !r.isRecorded(r.at.Status) {
-		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup", r.at.Address)
+		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup",
+			r.at.Address)
 	}
 	if !r.isRecorded(r.at.Status) && (r.request.Snapshot == "" || r.at.Address.Kind() == "instance") {
 		return r.createAndRestore()

@@ -52,23 +52,26 @@ func TestReplicasThatAreBehind(t *testing.T) {
 		changes []change
 		want    string
 	}{
-		"a round is late":   {14 * time.Minute, nil, ""},
-		"behind":            {16 * time.Minute, nil, "has nothing after"},
-		"beyond max_age":    {7 * time.Minute, []change{bound, backup}, "fail over unasked; its backup is being read"},
-		"failing":           {time.Hour, []change{round(planner.RoundStatus{Error: "no space"}, true)}, "failed: no space"},
+		"a round is late": {14 * time.Minute, nil, ""},
+		"behind":          {16 * time.Minute, nil, "has nothing after"},
+		"beyond max_age":  {7 * time.Minute, []change{bound, backup}, "fail over unasked; its backup is being read"},
+		"failing": {time.Hour, []change{round(planner.RoundStatus{Error: "no space"}, true)},
+			"failed: no space"},
 		"catching up":       {time.Hour, []change{round(planner.RoundStatus{}, true)}, excused},
 		"copied again":      {time.Hour, []change{round(planner.RoundStatus{Full: true}, true)}, "copied whole"},
 		"during a backup":   {time.Hour, []change{backup}, excused},
 		"an endless backup": {day, []change{backup}, "its backup is being read"},
 		"during a roll":     {time.Hour, []change{roll}, excused},
 		"a forgotten roll":  {day, []change{roll}, "out of service"},
-		"a first copy":      {10 * time.Hour, []change{uncopied, round(planner.RoundStatus{Full: true}, true)}, excused},
-		"no first copy":     {time.Hour, []change{uncopied}, "isn't complete"},
+		"a first copy": {10 * time.Hour, []change{uncopied, round(planner.RoundStatus{Full: true}, true)},
+			excused},
+		"no first copy": {time.Hour, []change{uncopied}, "isn't complete"},
 		"a new leader": {time.Hour,
 			[]change{func(f *fleet, _ *state.Replica) { delete(f.Seen.Hosts, "host.b") }}, excused},
 		"no server": {time.Hour, []change{func(f *fleet, _ *state.Replica) { f.Members = nil }}, "neither a server"},
-		"no place": {0, []change{func(f *fleet, r *state.Replica) { f.State.Replicas = f.State.Replicas.Without(r.UUID) }},
-			"is on no host"},
+		"no place": {0, []change{func(f *fleet, r *state.Replica) {
+			f.State.Replicas = f.State.Replicas.Without(r.UUID)
+		}}, "is on no host"},
 	} {
 		f := newFleet()
 		f.spec.Hosts[0].URI, f.spec.Hosts[1].URI = "b", "a"

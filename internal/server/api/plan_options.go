@@ -96,7 +96,8 @@ func checkAskFields(ask wire.Ask) error {
 			Code: wire.CodeInvalid, Message: fmt.Sprintf("stop of %s: `hard` and `reason` need `record`", ask.Instance),
 		}
 	}
-	if ask.Replica && (ask.Name+ask.Disk+ask.From+ask.Snapshot != "" || spec.Address(ask.Instance).Kind() != "instance") {
+	isOfInstance := spec.Address(ask.Instance).Kind() == "instance"
+	if ask.Replica && (ask.Name+ask.Disk+ask.From+ask.Snapshot != "" || !isOfInstance) {
 		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
 			"restore of %s: `replica` is of a whole instance, and goes with no backup, snapshot or disk", ask.Instance)}
 	}

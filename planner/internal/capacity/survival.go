@@ -113,7 +113,8 @@ func replicaHost(given *input.Given, out *draft.Draft, want *spec.Instance) (hos
 	if want.Replica == nil {
 		return ""
 	}
-	if have, recorded := given.State.Instances.Get(string(want.Address)); recorded && given.State.ReplicaOf(have) != nil {
+	have, recorded := given.State.Instances.Get(string(want.Address))
+	if recorded && given.State.ReplicaOf(have) != nil {
 		host = given.State.ReplicaOf(have).Host
 	}
 	for _, j := range out.JobsOf(want.Address) {

@@ -14,7 +14,8 @@ func (v *fleetView) describeReplica(want *spec.Instance, have *state.Instance) *
 	}
 	out := &wire.Replica{}
 	if want != nil && want.Replica != nil {
-		out.IntervalSeconds, out.MaxAgeSeconds = int64(want.Replica.Interval.Seconds()), int64(want.Replica.MaxAge.Seconds())
+		out.IntervalSeconds = int64(want.Replica.Interval.Seconds())
+		out.MaxAgeSeconds = int64(want.Replica.MaxAge.Seconds())
 	}
 	if r == nil {
 		return out

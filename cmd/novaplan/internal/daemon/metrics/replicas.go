@@ -21,7 +21,8 @@ func collectReplicas(in attention.Input, set setter) {
 			continue
 		}
 		if c, _ := st.UsableReplica(guest); c != nil && st.Desired.Index.Hosts[c.Host] != nil {
-			set(descReplicaAge, max(0, in.Now.Sub(c.At).Seconds()), string(r.Instance), st.Desired.Index.Hosts[c.Host].Name)
+			age := max(0, in.Now.Sub(c.At).Seconds())
+			set(descReplicaAge, age, string(r.Instance), st.Desired.Index.Hosts[c.Host].Name)
 		}
 		host, round := st.Desired.Index.Hosts[r.Host], in.Rounds[uuid]
 		if host == nil {

@@ -22,11 +22,14 @@ func TestReplicaSeries(t *testing.T) {
 		"a": {Host: "host.h", At: time.Unix(910, 0), Disks: []state.ReplicaDisk{{Of: "/root"}}}, "b": nil,
 	} {
 		a := spec.NewAddress("instance", uuid)
-		in.State.Instances = in.State.Instances.With(string(a),
-			&state.Instance{Address: a, UUID: uuid, Disks: []state.Disk{{Role: "root", Path: "/root", Format: "qcow2"}}})
-		in.State.Replicas = in.State.Replicas.With(uuid, &state.Replica{UUID: uuid, Instance: a, Host: "host.h", Copy: c})
+		disks := []state.Disk{{Role: "root", Path: "/root", Format: "qcow2"}}
+		in.State.Instances = in.State.Instances.With(string(a), &state.Instance{Address: a, UUID: uuid, Disks: disks})
+		in.State.Replicas = in.State.Replicas.With(uuid,
+			&state.Replica{UUID: uuid, Instance: a, Host: "host.h", Copy: c})
 	}
-	names := map[*prometheus.Desc]string{descReplicaAge: "age", descReplicaFailing: "fails", descReplicaCopied: "copied"}
+	names := map[*prometheus.Desc]string{
+		descReplicaAge: "age", descReplicaFailing: "fails", descReplicaCopied: "copied",
+	}
 	var got []string
 	collectReplicas(in, func(d *prometheus.Desc, v float64, labels ...string) {
 		got = append(got, fmt.Sprint(names[d], labels, v))
