@@ -66,6 +66,14 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 			p.want = append(p.want, operation.VolumeLabel(st, v))
 		}
 	}
+	for _, r := range st.Replicas.All() {
+		for _, f := range r.Copy.Files() { // A takeover must not find a volume's label beside its former file.
+			name := path.Base(f.Path)
+			if disk.RoleOf(name) == hypervisor.DiskVolume && st.Busy(r.Instance) == nil {
+				at(f.Host, f.Pool).trashed[name] = true
+			}
+		}
+	}
 	for _, trash := range st.Trash.All() {
 		if trash.Doubted { // A takeover needs the label to find out whether the entry was undeleted.
 			continue

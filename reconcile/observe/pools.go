@@ -52,6 +52,7 @@ type observedPool struct {
 	info           hypervisor.PoolInfo
 	recordedFiles  map[string]bool // names of the files that the record has there
 	recordedCopies map[string]bool // likewise, of snapshots and shelved instances
+	replicaFiles   map[string]bool // likewise, of the replicas whose room is allocated there; they may be missing
 	absent         planner.Absence
 	files          poolFiles
 	volumes        []hypervisor.Volume // its listing
@@ -71,10 +72,10 @@ type poolFiles struct {
 	images  []string         // see cachedImages
 }
 
-func summarizeFiles(volumes []hypervisor.Volume, ours map[string]bool, sizes map[string]int64) poolFiles {
-	f := poolFiles{written: make(map[string]int64, len(ours)), images: cachedImages(volumes)}
+func (s *observedPool) summarizeFiles(volumes []hypervisor.Volume, sizes map[string]int64) poolFiles {
+	f := poolFiles{written: make(map[string]int64, len(s.recordedFiles)), images: cachedImages(volumes)}
 	for i := range volumes {
-		if v := &volumes[i]; ours[v.Name] {
+		if v := &volumes[i]; s.recordedFiles[v.Name] || s.replicaFiles[v.Name] {
 			bytes := max(v.Allocated, sizes[v.Path])
 			f.bytes += bytes
 			f.written[v.Path] = bytes >> 20
@@ -120,6 +121,7 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 	}
 	address := v.block.Address
 	seen := observedPool{pool: p, recordedFiles: ob.Disks(address, *p)}
+	seen.replicaFiles = allocatedReplicaFiles(ob.Adoptions.record, address, *p)
 	if ob.Copies != nil {
 		seen.recordedCopies = ob.Copies(address, *p)
 	}
@@ -216,13 +218,13 @@ func listFiles(ctx context.Context, conn hypervisor.Storage, seen *observedPool,
 	}
 	volumes, err := seen.peek(ctx, conn, func(name string) bool {
 		_, measured := sizes[seen.pool.Path+"/"+name]
-		return seen.recordedFiles[name] && !measured ||
+		return seen.recordedFiles[name] && !measured || seen.replicaFiles[name] ||
 			strings.HasPrefix(name, imagePrefix) && strings.HasSuffix(name, imageMarker)
 	})
 	if isUnresponsive(err) {
 		return err
 	}
-	seen.files, seen.listed = summarizeFiles(volumes, seen.recordedFiles, sizes), err == nil
+	seen.files, seen.listed = seen.summarizeFiles(volumes, sizes), err == nil
 	seen.volumes = volumes
 	seen.missing, seen.unlistable = errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrTooManyFiles)
 	if seen.listed || seen.missing && !seen.pool.Shared && seen.pool.Traits().Files {
@@ -289,7 +291,7 @@ func (s *observedPool) inventory(before *state.PoolInventory) state.PoolInventor
 		return *s.borrowed
 	}
 	mine := s.files.bytes
-	if !s.listed && len(s.recordedFiles) > 0 && before != nil {
+	if !s.listed && len(s.recordedFiles)+len(s.replicaFiles) > 0 && before != nil {
 		mine = before.WrittenMiB << 20
 	}
 	taken := max(0, s.info.Capacity-s.info.Available)

@@ -46,6 +46,32 @@ func RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool
 	}
 }
 
+// allocatedReplicaFiles returns the names of the files that take the room which replicas hold in a host's pool: their
+// copies, or else the files of the first round. A second copy needs further room, and counts among the other files.
+func allocatedReplicaFiles(st state.State, host spec.Address, pool spec.Pool) map[string]bool {
+	var names map[string]bool
+	for _, r := range st.Replicas.All() {
+		var files []state.ReplicaFile
+		switch {
+		case r.Host != host:
+		case r.Copy != nil && r.Copy.Host == host:
+			files = r.Copy.Files()
+		case r.Next != nil:
+			files = r.Next.Files
+		}
+		for _, f := range files {
+			if f.Host != host || f.Pool.Dir() != state.NewPool(pool).Dir() {
+				continue
+			}
+			if names == nil {
+				names = map[string]bool{}
+			}
+			names[path.Base(f.Path)] = true
+		}
+	}
+	return names
+}
+
 // fileNames are the names of the files in each pool, by state.PoolKey.
 type fileNames map[string]map[string]bool
 

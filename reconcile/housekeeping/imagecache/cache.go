@@ -227,6 +227,11 @@ func (c *Cache) scanImages(
 			note(trash.Host, trash.Pool, trash.Disks)
 		}
 	}
+	for _, r := range st.Replicas.All() {
+		for _, d := range rootBases(r) {
+			note(r.Copy.Host, d.Pool, []state.Disk{d})
+		}
+	}
 	for _, image := range st.Images.All() {
 		if key := state.PoolKey(image.Host, image.Pool); pools[key].Pool.Path == "" {
 			note(image.Host, image.Pool, nil)
@@ -300,7 +305,7 @@ func (s *imageScan) listPool(
 			}
 			s.backing[key+v.BackingPath] = true
 			_, ours := slices.BinarySearch(s.disks[key], v.Path)
-			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && ours &&
+			if dir, name := path.Split(v.BackingPath); isCachedImage(name) && ours &&
 				path.Clean(dir) == path.Clean(at.Pool.Dir()) {
 				image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: name}
 				s.ours[image.Key()] = image

@@ -43,7 +43,20 @@ func sampleDisks(st state.State) diskSample {
 	for _, trash := range st.Trash.All() {
 		add(state.PoolKey(trash.Host, trash.Pool), trash.Was, trash.Disks)
 	}
+	for _, r := range st.Replicas.All() {
+		add("", nil, rootBases(r))
+	}
 	return s
+}
+
+// rootBases returns the bases of a replica that may stand on a cached image, because they were root disks once.
+func rootBases(r *state.Replica) (all []state.Disk) {
+	for _, f := range r.Copy.Files() {
+		if disk.RoleOf(path.Base(f.Path)) == hypervisor.DiskRoot {
+			all = append(all, state.Disk{Role: string(hypervisor.DiskRoot), Path: f.Path, Pool: f.Pool})
+		}
+	}
+	return all
 }
 
 // withImages adds the recorded images themselves, for their sizes.

@@ -247,8 +247,11 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 	}
 	done := &state.Purge{Trash: []string{trash.ID}}
 	var spared error
-	for _, f := range p.files[trash.ID] {
+	for files, n := slices.Clone(p.files[trash.ID]), 0; n < len(files); n++ {
+		f := files[n]
 		switch err := p.deleteFile(ctx, trash, f); {
+		case errors.Is(err, disk.ErrInUse) && n < len(p.files[trash.ID])-1: // A layer on it may come later.
+			files = append(files, f)
 		case errors.Is(err, disk.ErrReplaced):
 			spared = errors.Join(spared, fmt.Errorf("%w, so it is left alone and no longer in the trash", err))
 			if p.st.Level >= state.LevelIdentity {
