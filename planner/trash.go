@@ -81,6 +81,8 @@ func describeTrash(t *state.Trash) string {
 		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeld():
 		return "copy of an unreadable disk"
+	case t.IsReplica():
+		return "files of a replica"
 	case t.Volume != nil:
 		return "deleted volume"
 	case t.Instance.Kind() == "snapshot":
@@ -139,6 +141,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 		return w.commandForReplaced(t)
 	case w.alive[t.RestoredOver] != "":
 		return "novaplan revert -disk " + t.Name() + " " + advise.Quote(w.alive[t.RestoredOver]), ""
+	case t.IsReplica():
+		return "", "only by hand, from " + describeFiles(t) + ", which may be half merged"
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
 		return "", "only by hand, from " + describeFiles(t)
 	case exists || volume || shelved || w.last[t.Instance] != t:

@@ -95,6 +95,30 @@ func (l Loss) needsConfirmation() bool {
 
 // remedy names the way out that loses the least data.
 func (l Loss) remedy() string {
+	replica := l.newestReplica()
+	if replica == nil {
+		return l.remedyInPlace()
+	}
+	return fmt.Sprintf("its replica on %s has that of %s: move the other guests off %s, run %s, and then %s; "+
+		"without the replica, %s", l.given.HostName(replica.Host), phrase.Time(replica.At), l.given.HostName(l.in.Host),
+		advise.Command("fence %s", l.given.HostName(l.in.Host)), advise.Command("restore -replica %s", l.in.Address),
+		l.remedyInPlace())
+}
+
+// newestReplica returns the copy of the guest's replica if it is usable, and no backup or snapshot is newer.
+func (l Loss) newestReplica() *state.ReplicaCopy {
+	replica, _ := l.given.State.UsableReplica(l.in)
+	if replica == nil {
+		return nil
+	}
+	if source, _ := l.findSource(); source != nil && source.At.After(replica.At) {
+		return nil
+	}
+	return replica
+}
+
+// remedyInPlace is remedy for a guest that stays on its host.
+func (l Loss) remedyInPlace() string {
 	kept, seen := l.in.Kept, l.given.Observed.Hosts[l.in.Host]
 	if kept == nil {
 		return l.replacement()
