@@ -269,6 +269,8 @@ type Restore struct {
 	Volumes   []Volume       `json:"volumes,omitempty"`
 	// Stops lifts the recorded stops of guests that were found running. It needs LevelDrift.
 	Stops []SetStop `json:"stops,omitempty"`
+	// Leftovers go to the trash. They need LevelDrift.
+	Leftovers []ReplicaLeftovers `json:"leftovers,omitempty"`
 }
 
 // RaiseLevel lets Apply use newer behaviour.

@@ -20,7 +20,8 @@ type tableVersions struct {
 
 func (st *State) versions() tableVersions {
 	return tableVersions{
-		st.Hosts.tree.root, st.Instances.tree.root, st.Operations.tree.root, st.Volumes.tree.root, st.Replicas.tree.root,
+		st.Hosts.tree.root, st.Instances.tree.root, st.Operations.tree.root, st.Volumes.tree.root,
+		st.Replicas.tree.root,
 	}
 }
 

@@ -141,6 +141,11 @@ func (r *Replica) Files() []ReplicaFile {
 	return all
 }
 
+// Has reports whether the replica names a file on a host. r may be nil.
+func (r *Replica) Has(host spec.Address, file string) bool {
+	return slices.ContainsFunc(r.Files(), func(f ReplicaFile) bool { return f.Host == host && f.Path == file })
+}
+
 // ReplicasOn returns the replicas that are placed on a host or name a file there, in the order of their UUIDs.
 func (st State) ReplicasOn(host spec.Address) (all []*Replica) {
 	for _, r := range st.Replicas.All() {

@@ -13,8 +13,8 @@ type NoteReplicas struct {
 }
 
 // ReplicaNote replaces Copy, Next and Spent of a replica. It is skipped unless the replica still has Version and the
-// note still fits the guest, so its proposer must read the record to learn whether it took effect. Spent files on a host
-// that is fenced or has left the spec go to the trash.
+// note still fits the guest, so its proposer must read the record to learn whether it took effect. Spent files on a
+// host that is fenced or has left the spec go to the trash.
 type ReplicaNote struct {
 	UUID    string `json:"uuid"`
 	Version uint64 `json:"version"`

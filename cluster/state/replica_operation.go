@@ -116,8 +116,8 @@ func (t *transition) beginReplicaUse(op *Operation) {
 	}
 }
 
-// followOperation brings the replica in line with the disks that a finished operation has left its guest with. before is
-// the guest as it was, or nil.
+// followOperation brings the replica in line with the disks that a finished operation has left its guest with. before
+// is the guest as it was, or nil.
 func (t *transition) followOperation(op *Operation, before *Instance) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || before == nil || t.ReplicaOf(in) == nil || op.OntoReplica && !op.IsFailover() {

@@ -31,7 +31,8 @@ func newReplicaMachine(t *testing.T) replicaMachine {
 	m.inventory(h1, 4, 4096, 2048)
 	m.inventory(h2, 4, 4096, 2048)
 	create := createOp("", web0, h0)
-	create.Size.EphemeralMiB, create.Build.Disks = 1024, []Disk{qcow2Disk("root", "np-root"), qcow2Disk("ephemeral", "np-eph")}
+	create.Size.EphemeralMiB = 1024
+	create.Build.Disks = []Disk{qcow2Disk("root", "np-root"), qcow2Disk("ephemeral", "np-eph")}
 	m.propose(s)
 	m.end(m.begin(create))
 	m.end(m.begin(Operation{Action: PlaceReplica, Instance: web0, To: h1}))
@@ -265,14 +266,16 @@ func TestFailover(t *testing.T) {
 	m.end(m.begin(failoverOp(h1)), "np-root-base", "np-eph-base")
 	m.wantRoom(0, 2048, 0)
 	m.wantTrash(time.Hour, "np-layer", "np-next")
-	if got := trashedFiles(m.st); m.replica() != nil || !slices.Contains(got, "np-root") || !slices.Contains(got, "np-eph") {
+	got := trashedFiles(m.st)
+	if m.replica() != nil || !slices.Contains(got, "np-root") || !slices.Contains(got, "np-eph") {
 		t.Errorf("the trash has %v, and the replica is %+v", got, m.replica())
 	}
 	var last string
 	for _, e := range m.st.History.All() {
 		last = e.Message
 	}
-	if !strings.HasPrefix(last, "failover host.h0 -> host.h1 done") || !strings.Contains(last, "the replica is 3m0s old") {
+	if !strings.HasPrefix(last, "failover host.h0 -> host.h1 done") ||
+		!strings.Contains(last, "the replica is 3m0s old") {
 		t.Errorf("the history says %q", last)
 	}
 }
@@ -316,22 +319,26 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 		},
 		"rebuild": {
 			do:       func(m replicaMachine) { rebuild(m, nil) },
-			unusable: "lacks its root disk", mark: "m", retention: replicaGrace, trash: []string{"np-layer", "np-root-base"},
+			unusable: "lacks its root disk", mark: "m",
+			retention: replicaGrace, trash: []string{"np-layer", "np-root-base"},
 		},
 		"rebuild of a lost disk": {
 			do:       func(m replicaMachine) { rebuild(m, &Recovery{}) },
-			unusable: "lacks its root disk", mark: "m", retention: time.Hour, trash: []string{"np-layer", "np-root-base"},
+			unusable: "lacks its root disk", mark: "m",
+			retention: time.Hour, trash: []string{"np-layer", "np-root-base"},
 		},
 		"lost disk made blank": {
 			do: func(m replicaMachine) {
-				m.begin(Operation{Action: RestoreDomain, Instance: web0, Recovery: &Recovery{Blank: []string{"np-eph"}}})
+				blank := &Recovery{Blank: []string{"np-eph"}}
+				m.begin(Operation{Action: RestoreDomain, Instance: web0, Recovery: blank})
 			},
 			unusable: "lacks its ephemeral disk", mark: "m", retention: time.Hour, trash: []string{"np-eph-base"},
 		},
 		"rebuild on another host": {
 			do: func(m replicaMachine) {
 				m.setMode(0, spec.ModeFenced)
-				m.end(m.begin(Operation{Action: Migrate, Kind: RebuildElsewhere, Instance: web0, To: h2}), "np-a", "np-b")
+				id := m.begin(Operation{Action: Migrate, Kind: RebuildElsewhere, Instance: web0, To: h2})
+				m.end(id, "np-a", "np-b")
 			},
 			unusable: "first copy", retention: time.Hour, trash: []string{"np-eph-base", "np-layer", "np-root-base"},
 		},
@@ -343,7 +350,8 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 			unusable: "has no replica", retention: replicaGrace, trash: wholeReplica,
 		},
 		"placed on the guest's own host": {
-			do: func(m replicaMachine) { m.end(m.begin(Operation{Action: PlaceReplica, Instance: web0, To: h0})) }, mark: "m",
+			do:   func(m replicaMachine) { m.end(m.begin(Operation{Action: PlaceReplica, Instance: web0, To: h0})) },
+			mark: "m",
 		},
 		"partner fenced": {do: func(m replicaMachine) { m.setMode(1, spec.ModeFenced) }, unusable: "fenced", mark: "m"},
 		"found on its bases": {
@@ -358,7 +366,8 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 			do: func(m replicaMachine) {
 				kept, other := *m.guest(), m.withFiles("np-root-base", "np-eph-base")
 				kept.Generation, other.Host = kept.Generation+2, h1
-				m.must(Command{Resolve: &Resolve{Generation: m.guest().Generation, Kept: kept, Discarded: []Instance{*other}}})
+				choice := &Resolve{Generation: m.guest().Generation, Kept: kept, Discarded: []Instance{*other}}
+				m.must(Command{Resolve: choice})
 				if got := trashedFiles(m.st); !slices.Equal(got, []string{"np-eph-base", "np-layer", "np-root-base"}) {
 					m.t.Errorf("the trash has %v", got)
 				}
@@ -385,7 +394,8 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 }
 
 func TestReplicaEndsWithItsGuest(t *testing.T) {
-	for mode, retention := range map[spec.Mode]time.Duration{spec.ModeActive: replicaGrace, spec.ModeFenced: time.Hour} {
+	retentions := map[spec.Mode]time.Duration{spec.ModeActive: replicaGrace, spec.ModeFenced: time.Hour}
+	for mode, retention := range retentions {
 		for _, action := range []Action{Terminate, Forget} {
 			m := newReplicaMachine(t)
 			m.setMode(0, mode)
@@ -441,14 +451,16 @@ func TestHostStaysWhileItHasAReplica(t *testing.T) {
 
 func TestWhyNoReplica(t *testing.T) {
 	for want, edit := range map[string]func(*Instance){
-		"":                    func(in *Instance) { in.Disks = append(in.Disks, Disk{CDROM: true, Borrowed: true}) },
-		"the shared pool":     func(in *Instance) { in.Pool.Shared = true },
-		"not a directory":     func(in *Instance) { in.Pool.Path = "/dev/vg" },
-		"has the format raw":  func(in *Instance) { in.Disks[0].Format = "raw" },
-		"shared with other":   func(in *Instance) { in.Disks = append(in.Disks, Disk{Role: DiskData, Borrowed: true}) },
-		"xml_patch adds":      func(in *Instance) { in.Setup = &Setup{Patch: []spec.XMLEdit{{XML: "<disk/>"}}} },
-		"can't be copied: no": func(in *Instance) { in.Found = &Found{Obstacles: []Obstacle{{Prevents: CanSnapshot, Why: "no"}}} },
-		"has no disk":         func(in *Instance) { in.Disks = nil },
+		"":                   func(in *Instance) { in.Disks = append(in.Disks, Disk{CDROM: true, Borrowed: true}) },
+		"the shared pool":    func(in *Instance) { in.Pool.Shared = true },
+		"not a directory":    func(in *Instance) { in.Pool.Path = "/dev/vg" },
+		"has the format raw": func(in *Instance) { in.Disks[0].Format = "raw" },
+		"shared with other":  func(in *Instance) { in.Disks = append(in.Disks, Disk{Role: DiskData, Borrowed: true}) },
+		"xml_patch adds":     func(in *Instance) { in.Setup = &Setup{Patch: []spec.XMLEdit{{XML: "<disk/>"}}} },
+		"can't be copied: no": func(in *Instance) {
+			in.Found = &Found{Obstacles: []Obstacle{{Prevents: CanSnapshot, Why: "no"}}}
+		},
+		"has no disk": func(in *Instance) { in.Disks = nil },
 	} {
 		in := &Instance{Disks: []Disk{qcow2Disk("root", "/p/root"), {Role: "swap", Format: "raw"}}}
 		edit(in)

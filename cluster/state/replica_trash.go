@@ -64,9 +64,30 @@ func (t *transition) giveUpReplica(in *Instance, retention time.Duration) {
 func (t *transition) giveUpReplicas() {
 	for _, r := range t.Replicas.All() {
 		if in, ok := t.Instances.Get(string(r.Instance)); ok {
-			t.giveUpReplica(in, max(t.retentionOf(in, in.Disks...), spec.DefaultTrashRetention))
+			t.giveUpReplica(in, t.lostReplicaRetention(in))
 		}
 	}
+}
+
+// ReplicaLeftovers are the files of a guest's replica that a takeover has found, and that the record has lost.
+type ReplicaLeftovers struct {
+	Instance spec.Address  `json:"instance"`
+	UUID     string        `json:"uuid"`
+	Files    []ReplicaFile `json:"files"`
+}
+
+// trashLeftovers moves files to the trash for as long as a disk, unless their guest has got a replica meanwhile.
+func (t *transition) trashLeftovers(all []ReplicaLeftovers) {
+	for _, left := range all {
+		if in, ok := t.Instances.Get(string(left.Instance)); ok && in.UUID == left.UUID && t.ReplicaOf(in) == nil {
+			t.trashReplicaFiles(in, &Replica{Spent: left.Files}, t.lostReplicaRetention(in))
+		}
+	}
+}
+
+// lostReplicaRetention returns how long the trash keeps a replica of which the record has lost track.
+func (t *transition) lostReplicaRetention(in *Instance) time.Duration {
+	return max(t.retentionOf(in, in.Disks...), spec.DefaultTrashRetention)
 }
 
 // followDisks takes from the replica of a recorded instance what is no copy of its present disks. If the guest was on
@@ -139,7 +160,8 @@ func (t *transition) trashReplicaFiles(in *Instance, r *Replica, retention time.
 		if i < 0 {
 			i = len(entries)
 			entries = append(entries, &Trash{
-				Instance: in.Address, UUID: in.UUID, Host: f.Host, Pool: f.Pool, At: t.Time, Expires: t.Time.Add(retention),
+				Instance: in.Address, UUID: in.UUID, Host: f.Host, Pool: f.Pool,
+				At: t.Time, Expires: t.Time.Add(retention),
 			})
 		}
 		entries[i].Disks = append(entries[i].Disks, d)

@@ -91,6 +91,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 			Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances)),
 		})
 	}
+	t.trashLeftovers(c.Leftovers)
 	if t.restoreFiles(c); !c.Known {
 		t.adoptFound(c)
 	}

@@ -33,6 +33,7 @@ type guestCopy struct {
 	finishes, stamped, newest bool // see state.Resolve and wire.Copy
 	filled                    bool // it is complete, or was when its host last answered
 	guessed                   bool // its files may be somebody else's, so they never go to the trash
+	bare                      bool // it lacks a layer that a move onto a replica has laid over one of its disks
 }
 
 func isConfigDrive(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
@@ -98,6 +99,7 @@ func (s *survey) collectCopies(ctx context.Context) {
 		s.add(s.copyWith(d, d.nextDisks()))
 	}
 	s.addCommitted(ctx)
+	s.addLayered(ctx)
 	if len(s.domains) == 0 && s.unread[s.in.Host] == nil {
 		s.addOverlays(ctx)
 	}
@@ -118,6 +120,7 @@ func (s *survey) collectCopies(ctx context.Context) {
 	}
 	for _, c := range s.copies {
 		c.integrity = s.integrityOf(c)
+		s.doubtReplica(c)
 	}
 	if !slices.ContainsFunc(s.copies, func(c *guestCopy) bool { return c.integrity == wire.CopyComplete }) {
 		s.copies = append(s.copies, &guestCopy{
@@ -211,7 +214,7 @@ func (s *survey) integrityOf(c *guestCopy) string {
 	switch source := s.domainOn(s.op.From); {
 	case len(c.in.Disks) == 0 && c.in.Found == nil, slices.ContainsFunc(data, isMissing):
 		return wire.CopyIncomplete
-	case c.guessed:
+	case c.guessed, c.bare && c.domain == nil:
 		return wire.CopyUnknown
 	case !isUnproven, c.domain != nil && !c.domain.isHalfWay(): // A host gets a definition only for complete disks.
 	case s.op.Kind == state.Live && (source == nil || source.isHalfWay() || !source.isActive() && isUnseen(data[0])):

@@ -232,6 +232,7 @@ func (s *survey) effectsOf(c *guestCopy) (all []string) {
 			add("%s leaves the domain's definition, and stays where it is.", file)
 		}
 	}
+	all = append(all, s.replicaEffects(c)...)
 	switch {
 	case c.id == wire.NoCopy && (s.op.Brings() || s.in.Abandoned):
 		add("The instance leaves the record, and the next apply begins anew.")

@@ -158,7 +158,7 @@ func (s *survey) unkeptFiles(c *guestCopy) (all []state.HostedDisk) {
 			return has.Disk.Volume.UUID == f.Disk.Volume.UUID
 		})
 		if !f.Disk.Borrowed && !isDetached && !s.files[f.Key()].missing && !hasFile(needed, f) && !isBacking(f) &&
-			!hasFile(all, f) && !s.mayBeAlias(f, needed) {
+			!hasFile(all, f) && !s.mayBeAlias(f, needed) && !s.staysReplica(f) {
 			all = append(all, f)
 		}
 	}

@@ -58,6 +58,11 @@ func (t *takeover) endAbandonedCopies(ctx context.Context) {
 			trashed[d.Path] = true
 		}
 	}
+	for _, r := range t.st.Replicas.All() { // Its rounds end their own copies.
+		for _, f := range r.Files() {
+			trashed[f.Path], labelled[path.Base(f.Path)] = true, true
+		}
+	}
 	for _, p := range t.pools {
 		for name, file := range p.files {
 			if owner := mirrorOwner(name); owner != "" && t.fileUsers[file.Path] == "" && !trashed[file.Path] {

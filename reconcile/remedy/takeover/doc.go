@@ -16,5 +16,7 @@
 // A migration that has frozen its instance can't determine the guest's location by itself. Once all hosts were read,
 // the takeover ends it and records the location that the hosts show.
 //
+// A replica is never rebuilt from its files, which go to the trash once its guest was found with its own disks.
+//
 // Scenarios that need a whole controller are tested in package reconcile, in takeover_*_test.go.
 package takeover

@@ -43,7 +43,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 	newest := map[spec.Address]*foundLabel{}
 	t.volumes = t.indexVolumes()
 	for _, l := range t.sortedLabels() {
-		if t.isTrashed(l) {
+		if t.isTrashed(l) || t.isReplicaLabel(l) {
 			continue
 		}
 		t.useRecordedAddress(l)
@@ -62,6 +62,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 	for i := range found.Shelved {
 		t.checkReplica(&found.Shelved[i])
 	}
+	t.collectReplicaLeftovers(&found)
 	t.noteUnlabelled(found)
 	t.noteLostVolumes(found)
 	return found

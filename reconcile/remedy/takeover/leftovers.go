@@ -28,7 +28,7 @@ func (t *takeover) isLeftover(host spec.Address, d *hypervisor.Domain) bool {
 		return false
 	}
 	isFrozen := recorded.Phase == state.Frozen && !recorded.Abandoned && t.st.Busy(recorded.Address) == nil
-	return isFrozen && d.Stamp.Generation <= recorded.Generation ||
+	return isFrozen && d.Stamp.Generation <= recorded.Generation || t.isOnReplica(host, d, recorded) ||
 		planner.LeftByAbandonedMigration(t.st, recorded, host, d.Stamp.Generation)
 }
 
@@ -63,6 +63,9 @@ func (t *takeover) collectLeftovers(ctx context.Context) {
 // mayHaveMoved reports whether a leftover has disks that the guest can have used last. Only a live migration can still
 // take it to files that were given up.
 func (t *takeover) mayHaveMoved(ctx context.Context, l leftover, recorded *state.Instance) (bool, error) {
+	if t.isOnReplica(l.spec.Address, l.domain, recorded) {
+		return false, nil
+	}
 	infos, err := l.host.StatFiles(ctx, l.domain.Disks)
 	if err != nil {
 		return false, err

@@ -80,6 +80,8 @@ type takeover struct {
 	incomplete map[spec.Address]bool      // hosts with a skipped domain of the fleet, which stay unread
 	survey     state.Survey               // the state of the hosts, to be committed at the end
 
+	replicated map[spec.Address]bool // see replicatedInstances
+
 	leftovers      []leftover
 	atRecordedHost map[string]bool // UUIDs of the recorded instances whose host has their domain
 
@@ -100,6 +102,7 @@ func newTakeover(env Env, desired *spec.Spec) *takeover {
 	t := &takeover{
 		Env: env, st: st, spec: desired, fleet: cmp.Or(desired.Fleet, st.Fleet), epoch: env.Record.Term(),
 		stuck:          stuckMigrations(st),
+		replicated:     replicatedInstances(desired),
 		found:          map[string]*foundInstance{},
 		recorded:       map[string]*state.Instance{},
 		addresses:      recordedAddresses(st),
@@ -153,6 +156,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	t.skipDuplicates()
 	t.renameAttachedVolumes()
 	t.renameNetworks()
+	t.freezeOnReplicas()
 	images := t.selectLabelled(seen)
 	for _, uuid := range t.sortedUUIDs() {
 		inst := t.found[uuid].inst
@@ -170,7 +174,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	}
 	commands = append(commands, t.thawCommands()...)
 	images.By = by
-	if images.Found() > 0 {
+	if images.Found()+len(images.Leftovers) > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
 	commands = append(commands, t.firmware...)

@@ -36,12 +36,16 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 		if len(names) == 0 {
 			continue
 		}
+		caveat := ""
+		if len(t.replicated) > 0 && !p.pool.Shared {
+			caveat = "; a file of a replica is older than its guest's disk, and may be half merged"
+		}
 		t.notes = append(t.notes,
 			fmt.Sprintf("in %s nothing has %s: disks of terminated instances, or snapshots, volumes and "+
 				"shelved instances from before novaplan wrote labels beside them; "+
 				"to use one again copy it away and name "+
 				"it in an image block; delete those that are neither needed "+
-				"nor backing files (qemu-img info)", t.describePool(p), phrase.List(names, maxNamedFiles)))
+				"nor backing files (qemu-img info)%s", t.describePool(p), phrase.List(names, maxNamedFiles), caveat))
 	}
 }
 
@@ -97,6 +101,11 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 	}
 	for _, trash := range t.st.Trash.All() {
 		note(state.PoolKey(trash.Host, trash.Pool), trash.Disks...)
+	}
+	for _, r := range t.st.Replicas.All() {
+		for _, f := range r.Files() {
+			note(state.PoolKey(f.Host, f.Pool), state.Disk{Path: f.Path})
+		}
 	}
 	for _, v := range t.st.Volumes.All() {
 		note(state.PoolKey(v.Host, v.Pool), state.Disk{Path: v.Path})

@@ -1,0 +1,92 @@
+package resolve
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
+)
+
+// addLayered adds the copies with the layers of a move onto a replica, which a domain may have lost. Without its layer,
+// a disk lacks the last writes, or is half merged.
+func (s *survey) addLayered(ctx context.Context) {
+	for _, bare := range slices.Clone(s.copies) {
+		c := &guestCopy{in: bare.in, finishes: bare.finishes, origin: "with the layers of a move onto its replica"}
+		for i, d := range bare.in.Disks {
+			for _, l := range s.in.LayersOn([]state.Disk{d}) {
+				d.Path = l.Top
+				if s.readFile(ctx, bare.in.Hosted(d)); s.files[bare.in.Hosted(d).Key()].exists {
+					c.merge(i, d)
+					c.layers = append(c.layers, l.Top)
+				}
+			}
+		}
+		if len(c.layers) > 0 && len(bare.merges) == 0 {
+			bare.bare, bare.origin = true, bare.origin+", but without the layers that may have its last writes"
+			s.add(c)
+		}
+	}
+}
+
+// isOnReplica reports whether a copy has a file of the guest's replica, or of one that was given up, although the open
+// operation hasn't made that its disk. A definition that arrives late brings that about.
+func (s *survey) isOnReplica(c *guestCopy) bool {
+	return !c.finishes && slices.ContainsFunc(c.data(), func(f state.HostedDisk) bool {
+		for _, trash := range s.st.Trash.Prefix(s.in.UUID) {
+			if trash.IsReplica() && trash.Host == f.Host &&
+				slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return d.Path == f.Disk.Path }) {
+				return true
+			}
+		}
+		return s.isReplicaFile(f)
+	})
+}
+
+func (s *survey) isReplicaFile(f state.HostedDisk) bool {
+	return s.st.ReplicaOf(s.in).Has(f.Host, f.Disk.Path)
+}
+
+// doubtReplica says that a copy stands on a replica, and takes back the claim that it is complete: a definition proves
+// nothing about files that rounds write to. Only a guest that is active there can still be kept, and counts as a copy
+// that may have writes of its own.
+func (s *survey) doubtReplica(c *guestCopy) {
+	if !s.isOnReplica(c) {
+		return
+	}
+	c.origin = "its replica, which is older than its disks and may be half merged"
+	switch {
+	case c.integrity == wire.CopyIncomplete:
+	case c.domain.hasMemory(), !slices.ContainsFunc(c.data(), s.isReplicaFile): // It may have run there.
+		c.integrity = wire.CopyUnknown
+	default:
+		c.integrity, c.filled = wire.CopyIncomplete, false
+	}
+}
+
+// staysReplica reports whether a file is the replica's, and part of no copy that the guest can have used.
+func (s *survey) staysReplica(f state.HostedDisk) bool {
+	return s.isReplicaFile(f) && !slices.ContainsFunc(s.copies, func(c *guestCopy) bool {
+		return c.filled && hasFile(c.data(), f)
+	})
+}
+
+// replicaEffects says what keeping a copy means for the guest's replica.
+func (s *survey) replicaEffects(c *guestCopy) []string {
+	replica, _ := s.st.UsableReplica(s.in)
+	switch {
+	case replica == nil || c.finishes && s.op.Action == state.Migrate && !s.op.Kind.FromDead():
+		return nil
+	case c.in.Host != s.in.Host, len(c.merges) > 0, !replica.Covers(c.in),
+		slices.ContainsFunc(s.unkeptFiles(c), s.isReplicaFile):
+		return []string{"Its replica is given up, and has to be made anew."}
+	case c.id == wire.NoCopy || s.unread[c.in.Host] != nil:
+		return []string{fmt.Sprintf("Its replica on %s keeps the data of %s. Once %s is fenced, %s starts it there.",
+			s.hostName(replica.Host), phrase.Time(replica.At), s.hostName(s.in.Host),
+			advise.Command("restore -replica %s", s.in.Address))}
+	}
+	return nil
+}
