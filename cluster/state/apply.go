@@ -93,6 +93,13 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.reseal(c.Reseal)
 	case c.Refresh != nil:
 		return t.refresh(c.Refresh)
+	}
+	return t.applyNoteCommand(c)
+}
+
+// applyNoteCommand dispatches the commands that note facts beside operations, such as the results of rounds.
+func (t *transition) applyNoteCommand(c Command) *Refusal {
+	switch {
 	case c.NoteFirmware != nil:
 		return t.noteFirmware(c.NoteFirmware)
 	case c.NoteReplicas != nil:

@@ -73,7 +73,8 @@ func (t *transition) noteLayer(c *NoteLayer) *Refusal {
 
 func (t *transition) setLayers(old *Instance, layers []Layer) {
 	in := *old
-	if in.Layers = layers; len(layers) == 0 {
+	in.Layers = layers
+	if len(layers) == 0 {
 		in.Layers = nil // as it is after a snapshot
 	}
 	t.setInstance(&in)

@@ -130,7 +130,8 @@ func (t *transition) trashCopies(in *Instance, retention time.Duration, chosen f
 		kept.Disks = slices.DeleteFunc(slices.Clone(kept.Disks), chosen)
 		given.Disks = slices.DeleteFunc(slices.Clone(given.Disks), func(d ReplicaDisk) bool { return !chosen(d) })
 		t.trashReplicaFiles(in, &Replica{Copy: &given}, retention)
-		if next.Copy = &kept; len(kept.Disks) == 0 {
+		next.Copy = &kept
+		if len(kept.Disks) == 0 {
 			next.Copy = nil
 		}
 	}

@@ -32,7 +32,8 @@ var replicaBlock = nestBlock(blockInfo{name: "replica", max: 1, doc: "keeps a co
 	replicaTable, func() spec.Replica { return spec.Replica{Interval: spec.DefaultReplicaInterval} },
 	func(i *spec.Instance) { i.Replica = nil },
 	func(a *arg, i *spec.Instance, _ string, r spec.Replica) {
-		if i.Replica = &r; r.MaxAge > 0 && r.MaxAge < r.Interval {
+		i.Replica = &r
+		if r.MaxAge > 0 && r.MaxAge < r.Interval {
 			a.invalid("max_age is below the interval, so the replica would often be too old. Raise max_age, or " +
 				"write a shorter interval.")
 		}
