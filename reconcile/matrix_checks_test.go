@@ -196,6 +196,7 @@ func (tr *trial) checkConvergence(p *planner.Plan) {
 		tr.findings[unconverged] = fmt.Sprintf("%d changes, errors %v", len(p.Changes), p.Errors)
 		return
 	}
+	tr.checkReplicasFollow()
 	l := *tr.lab
 	l.t = leakCollector{tr.t, tr}
 	l.checkInvariants()

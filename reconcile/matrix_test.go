@@ -66,7 +66,7 @@ func TestEachStepIsDisturbed(t *testing.T) {
 }
 
 func matrixScenarios() []scenario {
-	all := slices.Concat(scenarios, shelving, restoring)
+	all := slices.Concat(scenarios, shelving, restoring, movingOntoReplicas)
 	for _, s := range copying {
 		s.name += " a volume"
 		all = append(all, s)
@@ -143,7 +143,7 @@ func (tr *trial) describePoint(op state.Operation, step string) point {
 		p.dest = op.To.Short()
 	}
 	for _, seq := range operation.Steps() {
-		if seq.Action == op.Action && seq.Kind == op.Kind {
+		if seq.Action == op.Action && seq.Kind == op.Kind && seq.OntoReplica == op.MovesOntoReplica() {
 			p.tidies = slices.ContainsFunc(seq.Steps, func(s operation.Step) bool { return s.Tidies && s.Name == step })
 			p.pastFinal = slices.ContainsFunc(seq.Steps, func(s operation.Step) bool {
 				return s.Final && slices.Contains(op.Steps, s.Name)

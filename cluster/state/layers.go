@@ -91,7 +91,7 @@ func (t *transition) trashLayer(in *Instance, l Layer, f HostedDisk, name string
 	for id, old := range t.Trash.Prefix(in.UUID + "-") {
 		if old.containsAny(there.Host, f.Pool, []Disk{{Path: l.Base}}) {
 			trash := *old
-			trash.Disks = append(slices.Clip(old.Disks), f.Disk)
+			trash.Disks = append([]Disk{f.Disk}, old.Disks...) // An overlay has to be deleted first.
 			t.Trash = t.Trash.With(id, &trash)
 			return
 		}

@@ -39,7 +39,7 @@ func (r *Runner) takeBases(ctx context.Context) error {
 	return nil
 }
 
-// areBasesWritten reports whether somebody has run the guest on the bases before the failover has moved it.
+// areBasesWritten reports whether somebody has run the guest on the bases before the operation has moved it.
 func (r *Runner) areBasesWritten(ctx context.Context) (bool, error) {
 	if !r.op.OntoReplica || !r.hasCompleteCopy() {
 		return false, nil
@@ -76,6 +76,11 @@ func deleteRestoredFiles(ctx context.Context, r *Runner) error {
 	if err := deleteDestFiles(ctx, r); err != nil {
 		return err
 	}
+	return r.dropWrittenBases(ctx)
+}
+
+// dropWrittenBases moves the replica's copy to the trash if somebody has run the guest on its bases.
+func (r *Runner) dropWrittenBases(ctx context.Context) error {
 	if written, err := r.areBasesWritten(ctx); !written {
 		return err
 	}
@@ -85,7 +90,7 @@ func deleteRestoredFiles(ctx context.Context, r *Runner) error {
 	return r.changeReplica(ctx, func(n *state.ReplicaNote) {
 		if n.Copy != nil {
 			n.Copy, n.Lost = nil, n.Copy.Files()
-			n.Event = "its replica goes to the trash, because the guest has run on it during a failover that was undone"
+			n.Event = "its replica goes to the trash, because the guest has run on it before it had moved there"
 		}
 	})
 }

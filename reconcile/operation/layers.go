@@ -66,7 +66,8 @@ func (r *Runner) layersBy(layerOf func(i int) (state.Layer, bool)) (all []state.
 // suspended guest is started on its layers.
 func (r *Runner) mergeLeftLayers(ctx context.Context) error {
 	needsNoDisks := []state.Action{state.Stop, state.Pause, state.Resume, state.Suspend, state.PlaceReplica}
-	if r.op.Instance == "" || r.journal().HasSteps() || r.op.Kind.FromDead() || slices.Contains(needsNoDisks, r.op.Action) {
+	if r.op.Instance == "" || r.journal().HasSteps() || r.op.Kind.FromDead() ||
+		slices.Contains(needsNoDisks, r.op.Action) {
 		return nil
 	}
 	if err := r.mergeLayers(ctx); r.op.Action != state.StartUp || !errors.Is(err, errSuspendedOnLayer) {
@@ -196,8 +197,8 @@ func (r *Runner) judgeUnusedLayer(ctx context.Context, top disk.Ref, l state.Lay
 	case !hasDomain:
 		return true, r.mergeWithoutDomain(ctx, h, top.Host, l)
 	case l.Needed:
-		return false, fmt.Errorf("%w: the domain has lost this layer, which may have writes that %s lacks",
-			ErrFrozen, l.Base)
+		return false, fmt.Errorf("%w: the domain has lost this layer, which may have writes that %s lacks; if the guest "+
+			"hasn't run since, make the layer its disk again with `virsh edit`", ErrFrozen, l.Base)
 	}
 	return false, nil
 }

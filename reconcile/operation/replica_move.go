@@ -3,7 +3,6 @@ package operation
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
@@ -95,81 +93,6 @@ func (r *Runner) catchUpWhileActive(ctx context.Context, tops map[string]string)
 	if err != nil && context.Cause(during) == stopped {
 		return stopped
 	}
-	return err
-}
-
-// addLayers makes the guest write to new layers. No name is sent twice, so a late call finds an empty file or none, and
-// never one that has been merged.
-func addLayers(ctx context.Context, r *Runner) error {
-	if err := r.mergeLayers(ctx); err != nil { // those of an earlier try
-		return err
-	}
-	if _, err := r.requireDomain(ctx); err != nil {
-		return err
-	}
-	if err := r.commitStep(ctx, journal.StepLayers+newToken()); err != nil {
-		return err
-	}
-	var layers []hypervisor.Layer
-	for i, d := range r.inst.Disks {
-		if l, ok := r.journal().SourceLayer(i); ok {
-			if err := r.createLayer(ctx, r.refOf(r.op.From, d), l); err != nil {
-				return err
-			}
-			layers = append(layers, hypervisor.Layer{Base: l.Base, Top: l.Top})
-		}
-	}
-	h, err := r.claimedHost(ctx, r.op.From)
-	if err != nil {
-		return err
-	}
-	if err := h.AddLayers(ctx, r.inst.UUID, layers); errors.Is(err, hypervisor.ErrState) {
-		return fmt.Errorf("%w: %s can't move live now: %w", ErrInvalid, r.inst.Address, err)
-	} else if err != nil {
-		return err
-	}
-	for _, l := range r.layersBy(r.journal().SourceLayer) {
-		l.Needed = true
-		if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// createLayer records a layer, and creates its empty file over base.
-func (r *Runner) createLayer(ctx context.Context, base disk.Ref, l state.Layer) error {
-	v, err := r.readFile(ctx, base)
-	if err != nil {
-		return err
-	}
-	if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
-		return err
-	}
-	below := Image{Path: l.Base, Format: disk.CopyFormat, Bytes: v.Bytes}
-	return r.createDisk(ctx, base.Sibling(disk.NameOf(l.Top)), disk.CopyFormat, v.Bytes, below)
-}
-
-// undoLayers merges the source's layers. No later run may go forward, because it would count on them.
-func undoLayers(ctx context.Context, r *Runner, cause error) error {
-	if len(r.recordedLayers(r.inst.Disks)) == 0 || r.isFenced(r.op.From) {
-		return nil
-	}
-	if err := r.commitUndoCause(ctx, cause); err != nil {
-		return err
-	}
-	return r.leaveIfUnmergeable(ctx, r.mergeLayers(ctx))
-}
-
-func settleUnderLayers(ctx context.Context, r *Runner) error {
-	tops := map[string]string{}
-	for _, l := range r.layersBy(r.journal().SourceLayer) {
-		tops[l.Base] = l.Top
-	}
-	if err := r.catchUpWhileActive(ctx, tops); err != nil {
-		return err
-	}
-	_, err := r.settleReplica(ctx)
 	return err
 }
 
@@ -268,44 +191,10 @@ func (r *Runner) giveBasesBack(ctx context.Context) error {
 	if r.op.Kind != state.Cold || !r.op.HasOfferedBases() {
 		return nil
 	}
-	var bases []disk.Ref
-	for _, d := range r.inst.ReplicatedDisks() {
-		bases = append(bases, r.refOf(r.op.To, r.journal().DestDisks()[d.Index]))
-	}
-	if r.hasCompleteCopy() { // Otherwise no domain has had them.
-		unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), bases...)
-		if err == nil && !unwritten {
-			err = r.trashBases(ctx, bases)
-		}
-		if err != nil {
-			return err
-		}
+	if err := r.dropWrittenBases(ctx); err != nil {
+		return err
 	}
 	return r.commitStep(ctx, state.StepBasesBack+r.lastAttempt())
-}
-
-// trashBases moves bases to the trash. The record then gives up their copy.
-func (r *Runner) trashBases(ctx context.Context, bases []disk.Ref) error {
-	for _, at := range bases {
-		v, err := r.readFile(ctx, at)
-		if err == nil {
-			err = r.trashFile(ctx, at, v, "the guest may have written to it")
-		}
-		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-			return err
-		}
-	}
-	return nil
-}
-
-func mergeAtDest(ctx context.Context, r *Runner) error {
-	err := r.mergeLayersOn(ctx, r.op.To, r.journal().DestDisks())
-	for _, f := range r.journal().Files() {
-		if err != nil && f.Latest && f.Of >= 0 && r.isDoomed(f.Ref) {
-			return err // The guest must not stay on a layer that may vanish.
-		}
-	}
-	return r.leaveIfUnmergeable(ctx, err)
 }
 
 // handOverReplica finds out whether the source's disks, with their layers, are as the guest has left them.

@@ -3,6 +3,8 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -77,11 +79,24 @@ func (c *conn) CommitLayer(
 				return hypervisor.ErrAborted
 			}
 			t.mergeBlocks(f, diskBlocks)
-			f.base.takeHistory(f.top.volume)
+			f.passMarksDown()
 			t.logVolume(f.base.pool, f.base.name)
 			return t.switchDisks(h, d, back)
 		})
 	})
+}
+
+// passMarksDown gives a base the history of its committed layer. It keeps the marks that the layer has lost, and those
+// have seen every block of the layer.
+func (f layerFiles) passMarksDown() {
+	own := f.base.Dirty
+	f.base.takeHistory(f.top.volume)
+	for _, mark := range slices.Sorted(maps.Keys(own)) {
+		if _, has := f.base.Dirty[mark]; !has {
+			f.base.Marks, f.base.Dirty = f.base.Marks+" "+mark, orEmpty(f.base.Dirty)
+			f.base.Dirty[mark] = own[mark] | f.top.layer().Differs(Data{})
+		}
+	}
 }
 
 // awaitMerge sends the call that begins a merge, and waits for its end.

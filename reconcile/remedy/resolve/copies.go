@@ -191,6 +191,10 @@ func (s *survey) operationFiles() (all []state.HostedDisk) {
 	for _, f := range s.prospect.Files {
 		all = append(all, state.HostedDisk{Host: f.Ref.Host, Pool: f.Ref.RecordedPool(), Disk: f.Disk})
 	}
+	for _, l := range s.in.LayersOn(s.in.Disks) { // An earlier operation has left them.
+		all = append(all, state.HostedDisk{Host: s.in.Host, Pool: s.poolAt(disk.PoolPathOf(l.Top)),
+			Disk: state.Disk{Role: state.DiskData, Path: l.Top, Format: disk.CopyFormat}})
+	}
 	return all
 }
 
