@@ -36,6 +36,9 @@ type DiskCopy struct {
 	// MarkInMemory lets a writable raw disk have marks too. They last as long as one QEMU keeps the disk open, and see
 	// only what that writes.
 	MarkInMemory bool
+	// SkipHoles lets BackUpDisks leave out the holes of a qcow2 disk without a backing file, if it copies the whole disk.
+	// Otherwise To notes each as zeros, which takes minutes and 128 MiB for each TiB.
+	SkipHoles bool
 	// BytesPerSecond limits the data that BackUpDisks writes, unless it is 0. The disks of a call share their sum.
 	BytesPerSecond int64
 }

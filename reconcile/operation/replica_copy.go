@@ -225,7 +225,7 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 			}
 			empty = append(empty, v)
 			copies = append(copies, hypervisor.DiskCopy{
-				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since,
+				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since, SkipHoles: true,
 			})
 		}
 		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = false })

@@ -30,6 +30,8 @@ type backupCopy struct {
 	speed    int64  // with which a job of our own begins; see pushPace
 	inMemory bool   // its marks are; see bitmaps_memory.go
 	node     string // QEMU's name for the disk; see vetInMemory
+	// skipsHoles has a job of our own copy only the clusters of the disk's file; see vetSkipping.
+	skipsHoles bool
 }
 
 func newBackupCopy(open openDisk, want hypervisor.DiskCopy) backupCopy {

@@ -46,6 +46,23 @@ func (d bitmaps) list() (map[string][]bitmap, error) {
 	return nodes, err
 }
 
+// listDisks returns the domain's disks by device, and the result of list, which is empty if the monitor is denied.
+func (d bitmaps) listDisks() (map[string]domainxml.LiveDisk, map[string][]bitmap, error) {
+	text, err := d.rpc.DomainGetXMLDesc(d.dom, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	disks, err := domainxml.LiveDisks(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes, err := d.list()
+	if isMonitorDenied(err) {
+		err = nil
+	}
+	return disks, nodes, err
+}
+
 func hasMark(all []bitmap, mark string) bool {
 	return slices.ContainsFunc(all, func(b bitmap) bool { return b.Name == mark && b.Recording && !b.Inconsistent })
 }
@@ -58,16 +75,8 @@ func (d bitmaps) vetInMemory(copies []backupCopy) error {
 	if !slices.ContainsFunc(copies, func(c backupCopy) bool { return c.inMemory }) {
 		return nil
 	}
-	text, err := d.rpc.DomainGetXMLDesc(d.dom, 0)
+	disks, nodes, err := d.listDisks()
 	if err != nil {
-		return err
-	}
-	disks, err := domainxml.LiveDisks(text)
-	if err != nil {
-		return err
-	}
-	nodes, err := d.list()
-	if err != nil && !isMonitorDenied(err) {
 		return err
 	}
 	for i := range copies {

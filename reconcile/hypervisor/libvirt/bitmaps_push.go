@@ -8,6 +8,7 @@ import (
 	"html"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -15,9 +16,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// libvirt's job in push mode can't use a mark in memory, and a confined QEMU opens only the files that libvirt has
-// labelled for it. So libvirt gets a job in pull mode whose scratch files are the targets, and jobs of our own fill
-// them. Ours begin in one transaction, which is the instant of the backup.
+// libvirt's job in push mode can't use a mark in memory or skip holes, and a confined QEMU opens only the files that
+// libvirt has labelled for it. So libvirt gets a job in pull mode whose scratch files are the targets, and jobs of our
+// own fill them. Ours begin in one transaction, which is the instant of the backup.
 //
 // libvirt's job adds the old content of each block that the guest overwrites. If that happened before our instant, the
 // block is dirty and our job replaces it. Otherwise it is what the block held at our instant.
@@ -28,7 +29,44 @@ const pushPrefix = "np-to-"
 
 // needsOwnJobs reports whether libvirt can't push these vetted copies.
 func needsOwnJobs(copies []backupCopy) bool {
-	return slices.ContainsFunc(copies, backupCopy.usesMemory)
+	return slices.ContainsFunc(copies, func(c backupCopy) bool { return c.usesMemory() || c.skipsHoles })
+}
+
+// skipHolesFrom is the size from which a disk's holes take libvirt's job long enough to be worth our own.
+const skipHolesFrom = 8 << 30
+
+// vetSkipping follows vet. It sets skipsHoles in the whole copies that want it and can have it, and then node in all.
+func (d bitmaps) vetSkipping(copies []backupCopy, wanted []hypervisor.DiskCopy) error {
+	var large []*backupCopy
+	for i := range copies {
+		if c := &copies[i]; wanted[i].SkipHoles && c.since == "" && c.isMarkable() {
+			size, err := diskSize(d.rpc, d.dom, c.dev)
+			if err != nil {
+				return err
+			}
+			if size >= skipHolesFrom {
+				large = append(large, c)
+			}
+		}
+	}
+	if len(large) == 0 {
+		return nil
+	}
+	disks, nodes, err := d.listDisks()
+	if err != nil {
+		return err
+	}
+	for i := range copies {
+		c := &copies[i]
+		c.node = topNode(nodes, disks[c.dev].Node)
+		if c.node == "" {
+			return nil
+		}
+	}
+	for _, c := range large {
+		c.skipsHoles = disks[c.dev].StandsAlone
+	}
+	return nil
 }
 
 // beginOwnJobs is begin for copies that need our jobs. It may clear since.
@@ -61,6 +99,8 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
 		}
 		if c.since != "" { // The mark stays as it is, because this backup may never be recorded.
 			job["sync"], job["bitmap"], job["bitmap-mode"] = "bitmap", c.since, "never"
+		} else if c.skipsHoles {
+			job["sync"] = "top"
 		}
 		actions = append(actions, arguments{"type": "blockdev-backup", "data": job})
 	}
@@ -134,9 +174,15 @@ func (d bitmaps) pollOwnJobs(copies []backupCopy, progress func(hypervisor.JobPr
 
 // awaitOwnJobs waits until the targets are complete and closed.
 func (h *host) awaitOwnJobs(
-	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, progress func(hypervisor.JobProgress),
 ) error {
+	var run atomic.Int32 // The domain has another ID after each start.
 	err := h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		now, err := rpc.DomainLookupByUUID(dom.UUID)
+		if err != nil {
+			return false, err
+		}
+		run.Store(now.ID)
 		return bitmaps{rpc, dom}.pollOwnJobs(copies, progress)
 	})
 	if reply.HasCode(err, golibvirt.ErrNoDomainBackup, golibvirt.ErrOperationInvalid) {
@@ -160,9 +206,12 @@ func (h *host) awaitOwnJobs(
 		if job, err := readJobStats(rpc, dom); err != nil || job.operation == golibvirt.DomainJobOperationStrBackup {
 			return false, err
 		}
-		// libvirt closes the files before it passes on another command. The mark shows that QEMU has lived until then.
-		nodes, err := bitmaps{rpc, dom}.list()
-		if err == nil && !hasMark(nodes[copies[slices.IndexFunc(copies, backupCopy.usesMemory)].node], mark) {
+		// libvirt closes the files before it passes on another command. The ID shows that QEMU has lived until then.
+		if _, err := (bitmaps{rpc, dom}).list(); err != nil {
+			return false, err
+		}
+		now, err := rpc.DomainLookupByUUID(dom.UUID)
+		if err == nil && now.ID != run.Load() {
 			err = errCopyEnded
 		}
 		return true, err

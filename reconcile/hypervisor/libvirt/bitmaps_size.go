@@ -7,7 +7,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 // MeasureChanges implements hypervisor.Backups.
@@ -40,16 +39,8 @@ func (d bitmaps) measure(copies []backupCopy) (map[string]int64, error) {
 	if err := d.vet(copies); err != nil {
 		return nil, err
 	}
-	text, err := d.rpc.DomainGetXMLDesc(d.dom, 0)
+	disks, nodes, err := d.listDisks()
 	if err != nil {
-		return nil, err
-	}
-	disks, err := domainxml.LiveDisks(text)
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := d.list()
-	if err != nil && !isMonitorDenied(err) {
 		return nil, err
 	}
 	changes := map[string]int64{}

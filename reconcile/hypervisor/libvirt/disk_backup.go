@@ -31,6 +31,9 @@ func (h *host) BackUpDisks(
 		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(copies) }); err != nil {
 			return err
 		}
+		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vetSkipping(copies, disks) }); err != nil {
+			return err
+		}
 		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
 				return bitmaps{rpc: rpc, dom: dom}.begin(copies, mark)
@@ -47,7 +50,7 @@ func (h *host) BackUpDisks(
 		}
 		defer h.pacePush(ctx, dom, disks)()
 		if needsOwnJobs(copies) {
-			return h.awaitOwnJobs(ctx, dom, copies, mark, progress)
+			return h.awaitOwnJobs(ctx, dom, copies, progress)
 		}
 		for _, c := range copies {
 			h.keepSparse(ctx, dom, c.Path, c.to)
