@@ -257,6 +257,12 @@ func (k *trial) account(status *wire.Status) {
 			k.t.Errorf("%v is gone", f)
 		}
 	}
+	bases := map[string]int{} // The status doesn't name the files of a replica, which has one for each disk.
+	for _, in := range status.Instances {
+		if in.Replica != nil && len(guests) > 0 {
+			bases[in.Replica.HostName] = len(guests[0].writable())
+		}
+	}
 	for _, f := range files {
 		name := path.Base(f.path)
 		stem, _, _ := strings.Cut(f.path, ".")
@@ -272,6 +278,8 @@ func (k *trial) account(status *wire.Status) {
 		case slices.ContainsFunc(status.Backups, func(b wire.Backup) bool {
 			return strings.HasPrefix(name, "np-backup-"+b.ID+".")
 		}):
+		case bases[f.host] > 0 && path.Ext(name) == ".qcow2":
+			bases[f.host]--
 		default:
 			k.t.Errorf("nothing accounts for %v", f)
 		}

@@ -21,7 +21,7 @@ import (
 // killScenario brings a fleet to the point where one command runs one operation.
 type killScenario struct {
 	name     string
-	sequence string                // as operation-steps.md calls it; empty for a purge, which has no steps
+	sequence string                // as operation-steps.md calls it; empty for a purge or a round, which have no steps
 	sample   string                // the moment that CI tries, if any
 	from     string                // the first step to kill in, where another scenario does the same until then
 	also     []string              // moments within steps, by the beginning of their progress message
@@ -29,6 +29,9 @@ type killScenario struct {
 	prepare  func(*trial) []string // returns the command to kill
 	then     func(*trial)          // uses what the operation has made; may be nil
 	inCeph   string                // the pool that is in Ceph, if any
+
+	ontoReplica bool         // the sequence is the variant for a move onto a replica
+	afterKill   func(*trial) // comes before the user; may be nil
 }
 
 // habit is what the user does with a guest after the kill. It always writes.
@@ -67,7 +70,7 @@ func sequenceName(kind, action string) string { return strings.TrimSpace(kind + 
 // moments returns when the scenario's command is killed: in each step, and after the last.
 func (s killScenario) moments() (all []string) {
 	for _, seq := range operation.Steps() {
-		if sequenceName(string(seq.Kind), string(seq.Action)) == s.sequence {
+		if sequenceName(string(seq.Kind), string(seq.Action)) == s.sequence && seq.OntoReplica == s.ontoReplica {
 			first := slices.IndexFunc(seq.Steps, func(step operation.Step) bool { return step.Name == s.from })
 			for _, step := range seq.Steps[max(0, first):] {
 				all = append(all, step.Name)
@@ -84,18 +87,18 @@ func (s killScenario) moments() (all []string) {
 func TestKillMatrixIsComplete(t *testing.T) {
 	tier.Of(t, tier.CI)
 	t.Parallel()
-	unknown := map[string]bool{}
+	unknown, variant := map[string]bool{}, map[bool]string{true: " onto a replica"}
 	for name := range touchesNoDisk {
 		unknown[name] = true
 	}
 	for _, s := range killScenarios() {
-		unknown[s.sequence] = s.sequence != ""
+		unknown[s.sequence+variant[s.ontoReplica]] = s.sequence != ""
 		if s.sample != "" && !slices.Contains(s.moments(), s.sample) {
 			t.Errorf("%s has no moment %q", s.name, s.sample)
 		}
 	}
 	for _, seq := range operation.Steps() {
-		name := sequenceName(string(seq.Kind), string(seq.Action))
+		name := sequenceName(string(seq.Kind), string(seq.Action)) + variant[seq.OntoReplica]
 		if !unknown[name] {
 			t.Errorf("%q needs a scenario in killScenarios, or a reason in touchesNoDisk", name)
 		}
@@ -127,6 +130,7 @@ func TestKillMatrixOnCeph(t *testing.T) {
 		}
 		switch {
 		case strings.HasSuffix(s.name, "-elsewhere"): // No disk is lost with its host.
+		case strings.HasPrefix(s.name, "replica-"): // Only local disks have replicas.
 		case strings.HasSuffix(s.name, "-tpm"): // Their guest has no disk in pool.local.
 		case s.name == "replicate", s.name == "cold-revert": // Only local disks have such copies.
 		case s.name == "evacuate", strings.HasSuffix(s.sequence, "create-volume") && s.then != nil:
@@ -195,13 +199,19 @@ func (k *trial) play(s killScenario, moment string) bool {
 	defer k.powerOff()
 	command := s.prepare(k)
 	kill := k.killAt
-	if s.sequence == "" {
+	switch {
+	case strings.HasPrefix(s.name, "replica-") && slices.Contains(roundMoments, moment):
+		kill = k.killRound
+	case s.sequence == "":
 		kill = k.killPurge
-	} else if moment == everyStep {
+	case moment == everyStep:
 		kill = k.killInEveryStep
 	}
 	if !kill(s, moment, command) {
 		return false
+	}
+	if s.afterKill != nil {
+		s.afterKill(k)
 	}
 	k.user = s.user
 	k.work()

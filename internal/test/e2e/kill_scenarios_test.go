@@ -224,7 +224,7 @@ func unfences(k *trial) {
 
 func killScenarios() []killScenario {
 	return slices.Concat(lifeScenarios(), moveScenarios(), exchangeScenarios(), copyScenarios(), volumeScenarios(),
-		firmwareScenarios())
+		firmwareScenarios(), replicaScenarios())
 }
 
 // lifeScenarios make disks, and give them up.
