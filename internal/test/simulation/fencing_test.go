@@ -83,7 +83,8 @@ func (s *simulation) injectFencingFault() {
 	}
 }
 
-// endOutages ends the outages of all hosts, which together mostly look like a storm, so that one can be singled out for d.
+// endOutages ends the outages of all hosts, which together mostly look like a storm. One can then be singled
+// out for d.
 func (s *simulation) endOutages(d time.Duration) {
 	s.log("all outages end")
 	s.mu.Lock()

@@ -177,10 +177,16 @@ func (s *simulation) promiseOfRestore(p *permit, id diskID) func(sim.Data) bool 
 	if b == nil {
 		return nil
 	}
+	only, into, isMapped := strings.Cut(p.op.Backup.Disk, "=") // So an attached volume is restored.
+	if isMapped && !slices.ContainsFunc(p.disks, func(d state.Disk) bool {
+		return d.Volume.UUID == id.owner && string(d.Volume.Address.Local()) == into
+	}) {
+		return nil
+	}
 	var sources []diskID
 	has := slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Volume == id.owner })
 	for _, d := range b.Disks {
-		switch only := p.op.Backup.Disk; {
+		switch {
 		case only != "" && !slices.Contains(strings.Split(only, ","), d.Name):
 		case d.Volume == "" && d.Name == id.name:
 			sources = append(sources, diskID{b.UUID, id.name})

@@ -112,9 +112,9 @@ func (s *simulation) checkReplicas(truth sim.Truth, st state.State) {
 	}
 }
 
-// isJudgeable reports whether a copy must be a replica now. Its files may instead be becoming the guest's disks, or have
-// been left behind by the outsider who shared their folder. And the new disks that an operation gives a guest are known
-// only once it runs or is idle.
+// isJudgeable reports whether a copy must be a replica now. Its files may instead be becoming the guest's disks, or
+// have been left behind by the outsider who shared their folder. And the new disks that an operation gives a guest are
+// known only once it runs or is idle.
 func (s *simulation) isJudgeable(truth sim.Truth, st state.State, in *state.Instance, c *state.ReplicaCopy) bool {
 	op := st.Busy(in.Address)
 	if op != nil && op.OntoReplica && slices.ContainsFunc(truth.Domains, func(d sim.DomainTruth) bool {
@@ -180,10 +180,9 @@ func (s *simulation) noteHeardWrite(d sim.DomainTruth) {
 	}
 	w := m.witness.Load()
 	w.mu.Lock()
-	p := w.hosts[d.Host]
-	isHeard := time.Since(p.heard) <= time.Second && s.world.HostTruth(d.Host).SpeakerFor(m.id) == hypervisor.SpeakerLibvirt
+	isHeard := time.Since(w.hosts[d.Host].heard) <= time.Second
 	w.mu.Unlock()
-	if isHeard {
+	if isHeard && s.world.HostTruth(d.Host).SpeakerFor(m.id) == hypervisor.SpeakerLibvirt {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.heard[d.UUID] = time.Now()
@@ -255,8 +254,8 @@ func (s *simulation) rereadReplicaClones() {
 // catchUpDeadline is how long the replicas of a healthy fleet may take to have a write. Failed rounds back off.
 const catchUpDeadline = 20 * time.Minute
 
-// checkReplicasCatchUp checks, without the past of the disks, that each wanted replica comes to hold what its guest sees
-// now, and that no layer stays on a guest.
+// checkReplicasCatchUp checks, without the past of the disks, that each wanted replica comes to hold what its guest
+// sees now, and that no layer stays on a guest.
 func (s *simulation) checkReplicasCatchUp() {
 	if s.replicas.Load() == nil || s.failed() {
 		return

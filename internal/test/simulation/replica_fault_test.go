@@ -127,6 +127,7 @@ func (s *simulation) springRoundTrap() {
 	}
 	s.checkContent(false)
 	lasts := s.randomDuration(5*time.Second, 3*time.Minute)
+	move := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: r.Host}
 	deeds := map[string]func(){
 		"its leader is killed":      func() { s.killMember(t.member) },
 		"its leader is paused":      func() { s.pause(t.member) },
@@ -134,7 +135,7 @@ func (s *simulation) springRoundTrap() {
 		"its host dies":             func() { s.startOutage(in.Host.Short(), sim.Down, lasts) },
 		"its replica's host dies":   func() { s.startOutage(r.Host.Short(), sim.Down, lasts) },
 		"its replica's host hangs":  func() { s.startOutage(r.Host.Short(), sim.Hung, lasts) },
-		"it moves onto its replica": func() { s.ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: r.Host}) },
+		"it moves onto its replica": func() { s.ask(move) },
 		"it is rebuilt":             func() { s.ask(planner.Ask{Action: planner.AskRebuild, Instance: in.Address}) },
 	}
 	name := pick(s, append(slices.Sorted(maps.Keys(deeds)), "its leader is killed", "its leader is killed"))

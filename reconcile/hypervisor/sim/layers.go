@@ -15,10 +15,12 @@ type layerFiles struct{ base, top file }
 
 // findLayer returns the files of a layer, which must be two qcow2 files.
 func (w *World) findLayer(h *host, l hypervisor.Layer) (f layerFiles, err error) {
-	if f.base, err = w.findQcow2(h, l.Base); err != nil {
+	f.base, err = w.findQcow2(h, l.Base)
+	if err != nil {
 		return f, err
 	}
-	if f.top, err = w.findQcow2(h, l.Top); err == nil && f.top.volume == f.base.volume {
+	f.top, err = w.findQcow2(h, l.Top)
+	if err == nil && f.top.volume == f.base.volume {
 		err = fmt.Errorf("%w: %s can't lie over itself", hypervisor.ErrRefused, l.Top)
 	}
 	return f, err

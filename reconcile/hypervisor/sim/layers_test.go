@@ -22,7 +22,8 @@ func (g writer) overlay(h hypervisor.Host, name, base string) hypervisor.Layer {
 func (g writer) backUp(h hypervisor.Host, disk, since, mark string) (copied string, incremental bool) {
 	g.Helper()
 	copied = g.create(h, mark, "qcow2")
-	done, err := h.BackUpDisks(g.Context(), g.uuid, []hypervisor.DiskCopy{{Path: disk, To: copied, Since: since}}, mark, nil)
+	disks := []hypervisor.DiskCopy{{Path: disk, To: copied, Since: since}}
+	done, err := h.BackUpDisks(g.Context(), g.uuid, disks, mark, nil)
 	must(g.T, err)
 	return copied, done.Incremental[0]
 }
