@@ -24,7 +24,8 @@ func replicaScenarios() []killScenario {
 	return []killScenario{
 		{name: "replica-first", sequence: "place-replica", also: roundMoments[:2], then: failsOver,
 			prepare: after(has(made), changes(guestFile, "# more", replicaBlock))("apply")},
-		{name: "replica-round", also: roundMoments, sample: "merging", then: failsOver, prepare: after(hasReplica)("apply")},
+		{name: "replica-round", also: roundMoments, sample: "merging", then: failsOver,
+			prepare: after(hasReplica)("apply")},
 		{name: "replica-round-lost", also: roundMoments, afterKill: inTurn(fences, goesBackOrNot),
 			prepare: after(hasReplica, replicates, marks, works)("apply"), then: inTurn(hasOneInstant, unfences)},
 		{name: "replica-live", sequence: "live migrate", ontoReplica: true, sample: "settle", also: []string{"migrating"},

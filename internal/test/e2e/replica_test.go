@@ -117,7 +117,7 @@ func (f *fleet) adoptLarge(g labtest.Guest) {
 qemu-img convert -O qcow2 db-config.img db-config.qcow2; qemu-img create -f qcow2 db-data.qcow2 4T
 virsh detach-disk db vdb --config
 for disk in "db-config.qcow2 vdb" "db-data.qcow2 vdc"; do virsh attach-disk db $PWD/$disk --subdriver qcow2 --config; done
-virsh start db`)
+virsh start db; virsh blockpull db vda --wait`) // An overlay would make a drain visit every block of all disks.
 	f.write("scheduler.np.hcl", "scheduler { disk_allocation_ratio = 1000 }\n")
 	f.apply()
 	f.run("adopt", "db").ok()

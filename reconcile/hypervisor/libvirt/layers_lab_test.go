@@ -47,7 +47,8 @@ func TestLayersByContent(t *testing.T) {
 			if release != "bookworm" {
 				traits = append(traits, "release="+release)
 			}
-			g := newReplicatedGuest(t, labtest.Up(t, 2, labtest.Traits("kvm1", traits...), labtest.Traits("kvm2", traits...)))
+			lab := labtest.Up(t, 2, labtest.Traits("kvm1", traits...), labtest.Traits("kvm2", traits...))
+			g := newReplicatedGuest(t, lab)
 			g.write("write -P 2 1M 5M", "write -P 2 12G 1M")
 			g.round(false)
 			g.write("write -P 3 5M 100k", "write -z -u 1M 1M", "write -P 0 7M 64k", "discard 8M 1M", "write -z 12G 4k")
@@ -284,7 +285,8 @@ func TestFullCopySkipsHoles(t *testing.T) {
 		g.run("qemu-img", "resize", g.here.outside(to), "4T")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := g.here.BackUpDisks(ctx, g.def.UUID, []hypervisor.DiskCopy{{Path: g.disk, To: to, SkipHoles: true}}, mark, nil)
+		disks := []hypervisor.DiskCopy{{Path: g.disk, To: to, SkipHoles: true}}
+		_, err := g.here.BackUpDisks(ctx, g.def.UUID, disks, mark, nil)
 		must(t, err)
 		if info, err := os.Stat(g.here.outside(to)); err != nil || info.Size() > 50<<20 {
 			t.Errorf("the copy is too large: %+v, %v", info, err)

@@ -86,7 +86,8 @@ func (s staging) mergeByMirror(
 	}
 	return s.withFile(ctx, "raw", 512, func(empty domainxml.CopierSource, _ golibvirt.StorageVol) error {
 		disk := domainxml.CopierSource{Path: l.Top, Format: "qcow2", Base: &empty, Sparse: true}
-		return s.h.runMirror(ctx, s.id, mirrorJob{disks: []domainxml.CopierSource{disk}, to: l.Base, begin: begin}, progress)
+		job := mirrorJob{disks: []domainxml.CopierSource{disk}, to: l.Base, begin: begin}
+		return s.h.runMirror(ctx, s.id, job, progress)
 	})
 }
 
