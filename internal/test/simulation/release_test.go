@@ -93,6 +93,13 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 		s.killMember(m)
 		s.restartMember(m)
 	}
+	if s.replicas.Load() != nil { // Their files stay until the new copies are whole, and then pass through the trash.
+		s.checkReplicasCatchUp()
+		time.Sleep(time.Minute)
+		s.runHousekeeping()
+		s.runHousekeeping() // The first may have met the fault.
+		s.apply(time.Minute, planner.Options{AllowPartial: true})
+	}
 	if !s.awaitChecking(func(st state.State) bool {
 		h, known := st.Hosts.Get(string(hostAddress(host)))
 		return !known || !h.Claimed

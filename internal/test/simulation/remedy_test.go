@@ -75,12 +75,23 @@ func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) string {
 			data, err := s.world.ReadFile(spec.Address(c.Host).Short(), f.Path)
 			views = append(views, sim.DiskView{
 				Disk: hypervisor.Disk{Path: f.Path, Role: hypervisor.DiskRole(f.Role)}, Data: data, Broken: err != nil,
+				Below: s.backingFilesOf(f.Path),
 			})
 		}
 		isCurrent := c.Refusal == "" && len(views) > 0 && s.isCurrent(in.UUID, views)
 		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "", true}, true)
 	}
 	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) }).Name
+}
+
+// backingFilesOf returns the files that a path stands on directly, on any host.
+func (s *simulation) backingFilesOf(file string) (all []string) {
+	for _, d := range s.world.Truth().Disks {
+		if d.Path == file && d.BackingPath != "" {
+			all = append(all, d.BackingPath)
+		}
+	}
+	return all
 }
 
 // hasFailedAdoption reports whether an adoption has ended without success. A fenced host then keeps its stamp.
