@@ -262,10 +262,14 @@ func (s *simulation) recordedDisks(in *state.Instance) []state.Disk {
 	return disks
 }
 
-// neededTop returns the layer that the record counts as part of a disk, or else the disk's own path.
-func neededTop(in *state.Instance, disk string) string {
+// topOf returns the recorded layer that counts as a part of a disk, or else the disk's own path. One whose merge has
+// begun counts while the guest's definition has it.
+func (s *simulation) topOf(in *state.Instance, disk string) string {
 	for _, l := range in.Layers {
-		if l.Base == disk && l.Needed {
+		hasIt := func(d sim.DomainTruth) bool {
+			return d.UUID == in.UUID && d.Host == in.Host.Short() && slices.Contains(d.Disks, l.Top)
+		}
+		if l.Base == disk && (l.Needed || slices.ContainsFunc(s.world.Truth().Domains, hasIt)) {
 			return l.Top
 		}
 	}
@@ -276,7 +280,7 @@ func neededTop(in *state.Instance, disk string) string {
 func (s *simulation) viewRecordedDisks(in *state.Instance) (views []sim.DiskView) {
 	for _, d := range s.recordedDisks(in) {
 		if role := hypervisor.DiskRole(d.Role); role != hypervisor.DiskConfig && !d.CDROM {
-			data, err := s.world.ReadFile(in.Host.Short(), neededTop(in, d.Path))
+			data, err := s.world.ReadFile(in.Host.Short(), s.topOf(in, d.Path))
 			views = append(views, sim.DiskView{
 				Disk: hypervisor.Disk{Path: d.Path, Format: d.Format, Role: role}, Data: data, Broken: err != nil,
 			})
