@@ -17,7 +17,8 @@ type Backups interface {
 	// is more than Volume.Allocated if the file is compressed. It reads all tables of the file.
 	MeasureCopy(ctx context.Context, pool Pool, name string) (int64, error)
 	// MeasureChanges returns the bytes that were written since the mark Since, by the paths of the disks. It leaves out
-	// the disks that BackUpDisks would copy whole, and those of which the host can't tell. It ignores To.
+	// the disks that BackUpDisks would copy whole, and those of which the host can't tell. It ignores To. Discards count
+	// as writes, and a figure may be too high if a disk has got a layer since the mark.
 	MeasureChanges(ctx context.Context, uuid string, disks []DiskCopy) (map[string]int64, error)
 	// DropMarks removes marks from the disks of a domain, where they exist.
 	DropMarks(ctx context.Context, uuid string, marks []string) error

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -43,12 +44,29 @@ func (d bitmaps) measure(copies []backupCopy) (map[string]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	below := maps.Clone(nodes)
+	for _, d := range disks {
+		delete(below, topNode(nodes, d.Node))
+	}
 	changes := map[string]int64{}
 	for _, c := range copies {
 		all := nodes[topNode(nodes, disks[c.dev].Node)]
 		if at := slices.IndexFunc(all, func(b bitmap) bool { return b.Name == c.since }); at >= 0 && c.since != "" {
-			changes[c.Path] = all[at].DirtyBytes
+			changes[c.Path] = all[at].DirtyBytes + countDirty(below, c.since)
 		}
 	}
 	return changes, nil
+}
+
+// countDirty returns the dirty bytes of a mark in all of these nodes. A backing file keeps those from before it became
+// one. QEMU's list doesn't say whose backing file a node is, so they count for each disk.
+func countDirty(nodes map[string][]bitmap, mark string) (bytes int64) {
+	for _, all := range nodes {
+		for _, b := range all {
+			if b.Name == mark {
+				bytes += b.DirtyBytes
+			}
+		}
+	}
+	return bytes
 }

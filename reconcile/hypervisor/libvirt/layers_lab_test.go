@@ -170,6 +170,10 @@ func (g *replicatedGuest) commit(l hypervisor.Layer) {
 func (g *replicatedGuest) undoMove() {
 	g.write("write -P 4 20M 64k")
 	l := g.addLayer()
+	changes, err := g.here.MeasureChanges(g.Context(), g.def.UUID, []hypervisor.DiskCopy{{Path: l.Top, Since: g.mark}})
+	if changes[l.Top] != 64<<10 {
+		g.Errorf("the changes below the layer count as %v: %v", changes, err)
+	}
 	g.write("write -P 4 21M 3M", "write -z -u 2M 1M")
 	g.lab.Virsh(g.here.lab.Name, "blockcommit", g.def.Name, "vda", "--active", "--shallow", "--bytes", "--bandwidth", "1")
 	must(g.T, g.here.EndCopy(g.Context(), g.def.UUID))
