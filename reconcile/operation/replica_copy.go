@@ -3,13 +3,11 @@ package operation
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -18,28 +16,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-const (
-	// smallLayer is the largest file that goes through the controller, because that costs less than two copiers.
-	smallLayer = 16 * mib
-	// A round relies on the room that a pool had up to roomMaxAge ago, if it needs less than one part in roomMargin of
-	// that. Measuring a pool opens all its files.
-	roomMaxAge = 15 * time.Minute
-	roomMargin = 64
-)
-
-// These say what a pool's room is for, and what to do without it.
-const (
-	forReading = "the temporary files from which a replica is sent: make room there"
-	forReplica = "a replica: make room there, or remove the guest's replica block, apply, and add it again"
-)
+// smallLayer is the largest file that goes through the controller, because that costs less than two copiers.
+const smallLayer = 16 * mib
 
 // errMarkLost means that a disk had to be copied whole although its changes had just been measured.
 var errMarkLost = errors.New("a bitmap of the guest's changes was lost during the round")
-
-type measuredRoom struct {
-	scratchRoom
-	at time.Time
-}
 
 // copyDisks fills a layer or a new base for each disk that has changed.
 func (rd *round) copyDisks(ctx context.Context) error {
@@ -57,7 +38,12 @@ func (rd *round) copyDisks(ctx context.Context) error {
 				return err
 			}
 			defer release()
+			rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.workingSince = time.Now() })
 		}
+	}
+	partner, err := rd.claimedHost(ctx, rd.replica.Host)
+	if err != nil {
+		return err
 	}
 	there, err := rd.findRoom(ctx, rd.replica.Host, forReplica)
 	if err != nil {
@@ -71,15 +57,11 @@ func (rd *round) copyDisks(ctx context.Context) error {
 	if err := rd.reserveNames(ctx); err != nil {
 		return err
 	}
-	partner, err := rd.claimedHost(ctx, rd.replica.Host)
-	if err != nil {
-		return err
-	}
-	err = rd.whileRoomLasts(ctx, partner, there, false, func(ctx context.Context) error {
+	err = whilePoolsLast(ctx, partner, there, func(ctx context.Context) error {
 		if fitsBeside {
-			return rd.copyAndSend(ctx, here)
+			return rd.copyAndSend(ctx, partner, here)
 		}
-		return rd.stream(ctx, here)
+		return rd.stream(ctx, partner, here)
 	})
 	if err != nil {
 		return err
@@ -87,65 +69,6 @@ func (rd *round) copyDisks(ctx context.Context) error {
 	rd.hasCopied = true
 	rd.deleteScratch(ctx)
 	return nil
-}
-
-// roomError is a lack of room that was found before anything was written.
-type roomError struct{ error }
-
-func (e roomError) Unwrap() error { return e.error }
-
-// findRoom returns the room in a host's pools, with a roomError if the round's files don't fit.
-func (rd *round) findRoom(ctx context.Context, host spec.Address, purpose string) (rooms []scratchRoom, lack error) {
-	needs := map[hypervisor.Pool]int64{}
-	for _, d := range rd.disks {
-		needs[d.from.Pool] += d.toCopy + d.toCopy/4096 + mib // The rest is for the tables of the qcow2 file.
-		if purpose == forReplica && !d.isFull {
-			needs[d.from.Pool] += d.toCopy // The merge may add as much to the base.
-		}
-	}
-	for _, d := range rd.disks {
-		pool := d.from.Pool
-		if slices.ContainsFunc(rooms, func(known scratchRoom) bool { return known.pool == pool }) {
-			continue
-		}
-		room, err := rd.measureRoom(ctx, host, pool, needs[pool])
-		if err != nil {
-			return nil, err
-		}
-		room.host, room.purpose = rd.hostName(host), purpose
-		if rooms = append(rooms, room); needs[pool] > room.spare() {
-			lack = roomError{fmt.Errorf("%w: pool %s on %s can spare %s, and needs %s for %s", hypervisor.ErrNoSpace,
-				pool.Path, room.host, phrase.RoughBytes(room.spare()), phrase.RoughBytes(needs[pool]), purpose)}
-		}
-	}
-	return rooms, lack
-}
-
-// spare returns the bytes that can be used without endangering the pool's guests.
-func (s scratchRoom) spare() int64 { return max(0, s.free-max(s.reserve, s.forRoot)) }
-
-// measureRoom returns the room in a pool, exactly enough to decide about that many bytes.
-func (rd *round) measureRoom(
-	ctx context.Context, host spec.Address, pool hypervisor.Pool, needed int64,
-) (scratchRoom, error) {
-	key := poolKey{host, pool.Path}
-	if stored, ok := rd.env.rounds.rooms.Load(key); ok {
-		if known := stored.(measuredRoom); time.Since(known.at) < roomMaxAge && needed < known.spare()/roomMargin {
-			known.free -= needed
-			rd.env.rounds.rooms.Store(key, known)
-			return known.scratchRoom, nil
-		}
-	}
-	h, err := rd.claimedHost(ctx, host)
-	if err != nil {
-		return scratchRoom{}, err
-	}
-	room, err := rd.measureScratchRoom(ctx, h, pool, "")
-	if err != nil {
-		return room, fmt.Errorf("pool %s on %s: %w", pool.Path, rd.hostName(host), err)
-	}
-	rd.env.rounds.rooms.Store(key, measuredRoom{room, time.Now()})
-	return room, nil
 }
 
 func (rd *round) scratchRef(token string, n int) disk.Ref {
@@ -254,7 +177,7 @@ func (rd *round) endReading(ctx context.Context, result error) {
 }
 
 // copyAndSend has the host copy the disks into temporary files, lets the guest go, and sends those.
-func (rd *round) copyAndSend(ctx context.Context, rooms []scratchRoom) error {
+func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms []scratchRoom) error {
 	var done hypervisor.Copied
 	empty, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) (err error) {
@@ -269,13 +192,20 @@ func (rd *round) copyAndSend(ctx context.Context, rooms []scratchRoom) error {
 	if err != nil {
 		return err
 	}
-	return rd.inTurn(ctx, turnKey{from: rd.inst.Host, to: rd.replica.Host}, func(ctx context.Context) error {
+	h, err := rd.host(ctx, rd.inst.Host)
+	if err != nil {
+		return err
+	}
+	sendAll := func(ctx context.Context) error {
 		for n := range rd.disks {
-			if err := rd.send(ctx, n, empty[n]); err != nil {
+			if err := rd.send(ctx, partner, n, empty[n]); err != nil {
 				return err
 			}
 		}
 		return nil
+	}
+	return whilePoolsLast(ctx, h, rooms, func(ctx context.Context) error { // The guests there may need the room.
+		return rd.inTurn(ctx, turnKey{from: rd.inst.Host, to: rd.replica.Host}, sendAll)
 	})
 }
 
@@ -291,11 +221,15 @@ func (rd *round) noteIncremental(done hypervisor.Copied) error {
 }
 
 // send sends the temporary copy of the n-th disk, unless it is still empty.
-func (rd *round) send(ctx context.Context, n int, empty hypervisor.Volume) error {
+func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty hypervisor.Volume) error {
 	d, token := &rd.disks[n], rd.replica.Next.Token
 	from, to := rd.scratchRef(token, n), rd.targetRef(token, n)
 	v, err := rd.readFile(withoutScan(ctx), from)
 	if err != nil || d.isUnchanged() && v.FileBytes > 0 && v.FileBytes == empty.FileBytes {
+		return err
+	}
+	bytes := max(v.FileBytes, v.Allocated)
+	if err := rd.checkRoomForLayer(ctx, partner, n, to, bytes); err != nil {
 		return err
 	}
 	rd.transferProgress("sending "+d.Name)(0, v.FileBytes)
@@ -303,7 +237,7 @@ func (rd *round) send(ctx context.Context, n int, empty hypervisor.Volume) error
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
 	err = rd.roundTransfers(ctx).Run(ctx, transfer.Request{
-		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: max(v.FileBytes, v.Allocated) <= smallLayer,
+		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: bytes <= smallLayer,
 		Create: func(ctx context.Context, at disk.Ref, _ hypervisor.Volume) error {
 			_, err := rd.create(ctx, at, d.Bytes)
 			return err
@@ -343,19 +277,16 @@ func (rd *round) roundCopierUUID() string {
 
 // stream sends the disks through the controller while they are read, and so holds the guest until they have arrived.
 // The temporary files get only the blocks that the guest overwrites meanwhile.
-func (rd *round) stream(ctx context.Context, rooms []scratchRoom) error {
+func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []scratchRoom) error {
 	rd.warn(noRoomBeside.Warning("the replica of " + string(rd.inst.Address)))
 	token := rd.replica.Next.Token
-	rd.slot.unused = ""
-	partner, err := rd.claimedHost(ctx, rd.replica.Host)
-	for n := 0; n < len(rd.disks) && err == nil; n++ {
-		_, err = rd.create(ctx, rd.targetRef(token, n), rd.disks[n].Bytes)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = rd.read(ctx, rooms,
+	_, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) error {
+			for n, d := range rd.disks {
+				if _, err := rd.create(ctx, rd.targetRef(token, n), d.Bytes); err != nil {
+					return err
+				}
+			}
 			done, err := timed.UntilAborted(ctx, func(ctx context.Context) (hypervisor.Copied, error) {
 				return h.StreamDisks(ctx, rd.inst.UUID, rd.streamsTo(ctx, partner, copies), mark)
 			})
@@ -386,6 +317,9 @@ func (rd *round) streamsTo(
 			DiskCopy: copies[n], Bytes: d.Bytes,
 			Scanned: func(offset int64) { rd.transferProgress("scanning "+d.Name)(offset, d.Bytes) },
 			Save: func(length int64, write func(io.Writer) error) error {
+				if err := rd.checkRoomForLayer(ctx, partner, n, to, length); err != nil {
+					return err
+				}
 				return transfers.Receive(ctx, partner, to, d.Name, length, write)
 			},
 		})

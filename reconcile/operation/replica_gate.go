@@ -29,19 +29,22 @@ type roundTable struct {
 	isScheduled bool // RunRounds is running
 
 	turns sync.Map // by turnKey, a channel with an element for each turn that is taken
-	rooms sync.Map // by poolKey, a measuredRoom
+	rooms sync.Map // by poolOnHost, a measuredRoom
 }
 
 // roundSlot is the part of the roundTable for one replica.
 type roundSlot struct {
 	// The table's mutex guards these.
 	status       RoundStatus
-	job, reading *roundWork // the background round, and the part of it that holds the guest
-	notBefore    time.Time  // the end of the pause after a failure
-	isQuiet      bool       // no round has left a block job or a freeze in the guest
-	gaveWay      bool       // a scheduled backup has ended a reading, and none was completed since
+	job, reading *roundWork      // the background round, and the part of it that holds the guest
+	guest        *state.Instance // as it was when job began
+	workingSince time.Time       // when job began, or got its turn for a full copy
+	ended        time.Time       // when the last job did
+	notBefore    time.Time       // the end of the pause after a failure
+	isQuiet      bool            // no round has left a block job or a freeze in the guest
+	gaveWay      bool            // a scheduled backup has ended a reading, and none was completed since
 
-	// These belong to the round that runs.
+	// These belong to the round that runs: job, or that of an operation with OntoReplica.
 	unused    string              // the token of Replica.Next, if none of its names was used
 	gone      []state.ReplicaFile // the files that were deleted since the last note
 	idle      string              // see fingerprintGuest

@@ -41,11 +41,18 @@ type roundDisk struct {
 	was     *state.ReplicaDisk // its copy on the replica's host, or nil
 	since   string             // the mark whose changes can be added to that copy, or ""
 	isFull  bool               // the host doesn't know of such changes
-	toCopy  int64              // bytes
+	toCopy  int64              // about the most bytes that its copy can have; 0 if nothing has changed
 	arrived string             // the path of the layer or the base that the round has filled, or ""
+
+	allocated  int64 // by the file that the guest writes to
+	layerBytes int64 // the length of its layer, once that is known
 }
 
 func (d roundDisk) isUnchanged() bool { return !d.isFull && d.toCopy == 0 && d.Bytes == d.was.Bytes }
+
+func (rd *round) isUnchanged() bool {
+	return !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() })
+}
 
 func (r *Runner) newRound(tops map[string]string) *round {
 	rd := &round{Runner: r, replica: r.env.Record.State().ReplicaOf(r.inst), tops: tops}
@@ -132,7 +139,8 @@ func (rd *round) advance(ctx context.Context) error {
 	if err := rd.readGuest(ctx, rd.survey); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() }) {
+	// With tops, a mark is spread over two files. The guest is about to leave its disks, so only the copy is trusted.
+	if rd.tops == nil && rd.isUnchanged() {
 		rd.slot.explained = false
 		return rd.note(ctx, func(n *state.ReplicaNote) {
 			n.Copy.At = rd.at
@@ -180,7 +188,7 @@ func (rd *round) survey(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.Bytes = v.Bytes
+		d.Bytes, d.allocated = v.Bytes, v.Allocated
 		if d.was != nil && d.was.Bytes <= d.Bytes {
 			d.since = rd.replica.Copy.Mark
 		}
@@ -245,8 +253,9 @@ func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
 	for i := range rd.disks {
 		d := &rd.disks[i]
 		bytes, isKnown := changes[d.from.Path()]
-		d.toCopy, d.isFull = bytes, !isKnown
-		if isKnown {
+		d.isFull = !isKnown
+		if isKnown { // A guest that trims its file systems marks all their free space, which takes only tables to copy.
+			d.toCopy = min(bytes, d.allocated+withTables(bytes)-bytes)
 			continue
 		}
 		file := d.Disk
@@ -286,7 +295,7 @@ func (rd *round) isStillIdle(ctx context.Context) (bool, error) {
 // rememberIfIdle prepares isStillIdle.
 func (rd *round) rememberIfIdle(ctx context.Context) error {
 	rd.slot.idle = ""
-	if !rd.isOff || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() }) {
+	if !rd.isOff || !rd.isUnchanged() {
 		return nil
 	}
 	idle, err := rd.fingerprintGuest(ctx)

@@ -167,14 +167,19 @@ func (s *roundScheduler) consider(
 	replica := st.ReplicaOf(in)
 	if slot.job != nil {
 		partner := s.started[in.UUID]
-		if whyGuestRests(st, in) != "" || partner != "" && (partner != replica.Host || whyHostRests(st, partner) != "") {
+		if whyGuestRests(st, in) != "" || hasLeftDisks(in, slot.guest) ||
+			partner != "" && (partner != replica.Host || whyHostRests(st, partner) != "") {
 			slot.job.stop(errRoundGivesWay)
 		}
 		return time.Time{}
 	}
-	isAbandoned := replica.Next != nil && replica.Next.Token != slot.unused
+	op := st.Busy(in.Address)
+	hasOwnRounds := op != nil && op.OntoReplica // They write to the slot without the mutex.
+	isAbandoned := !hasOwnRounds && replica.Next != nil && replica.Next.Token != slot.unused
 	due := slot.notBefore
-	if at := nextRoundAt(st, in, now); !isAbandoned && at.After(due) {
+	if soon := slot.ended.Add(firstRoundPause); isAbandoned && soon.Before(due) {
+		due = soon // Its remains can't wait for a long pause.
+	} else if at := nextRoundAt(st, in, now); !isAbandoned && at.After(due) {
 		due = at
 	}
 	if due.After(now) {
@@ -185,12 +190,12 @@ func (s *roundScheduler) consider(
 		return now.Add(roundRecheck)
 	}
 	slot.status.Waits = s.whyUnusable(st, replica.Host)
-	if op := st.Busy(in.Address); op != nil {
+	if op != nil {
 		slot.status.Waits = fmt.Sprintf("operation %s (%s) has the guest", op.ID, op.Intent())
-		isAbandoned = isAbandoned && slot.isQuiet && !op.OntoReplica
+		isAbandoned = isAbandoned && slot.isQuiet
 	}
 	switch {
-	case slot.status.Waits == "":
+	case slot.status.Waits == "" && !slot.notBefore.After(now):
 		s.start(ctx, st, in, slot, replica.Host)
 	case isAbandoned: // The guest's file systems may be frozen, and the round's files take room.
 		s.start(ctx, st, in, slot, "")
@@ -198,6 +203,17 @@ func (s *roundScheduler) consider(
 		return now.Add(roundRecheck)
 	}
 	return time.Time{}
+}
+
+// hasLeftDisks reports whether a guest has stopped using a disk that it had before. The record would skip the note of a
+// round that is still sending that, perhaps hours later.
+func hasLeftDisks(in, before *state.Instance) bool {
+	if in == before {
+		return false
+	}
+	return in.Host != before.Host || slices.ContainsFunc(before.ReplicatedDisks(), func(was state.NamedDisk) bool {
+		return !slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Path == was.Path })
+	})
 }
 
 // nextRoundAt returns when a guest's next round is due. Its UUID decides at which point of each interval that is.
@@ -263,21 +279,24 @@ func (s *roundScheduler) start(
 	table := &s.env.rounds
 	ctx, job := beginRoundWork(ctx)
 	slot.job, slot.status.Began, s.started[in.UUID] = job, job.began, partner
+	slot.guest, slot.workingSince = in, job.began
 	table.running++
 	s.jobs.Go(func() {
 		defer job.stop(nil)
 		err := causeOf(ctx, s.runRound(ctx, st, in, partner))
 		table.update(in.UUID, func(slot *roundSlot) {
 			table.running--
+			slot.ended = time.Now()
 			slot.job, slot.status = nil, RoundStatus{Error: slot.status.Error, Failures: slot.status.Failures}
 			switch {
 			case isAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
-				slot.notBefore, slot.status.Waits = time.Now().Add(roundRecheck), s.whyInterrupted(in)
+				slot.status.Waits = s.whyInterrupted(in)
+				slot.notBefore = slot.ended.Add(max(roundRecheck, slot.notBefore.Sub(slot.ended)))
 			case err != nil:
 				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
-				slot.notBefore = time.Now().Add(pauseAfter(slot.status.Failures, time.Since(job.began)))
+				slot.notBefore = slot.ended.Add(pauseAfter(slot.status.Failures, slot.ended.Sub(slot.workingSince)))
 			default:
-				slot.status, slot.notBefore = RoundStatus{}, time.Now().Add(time.Second)
+				slot.status, slot.notBefore = RoundStatus{}, slot.ended.Add(time.Second)
 			}
 		})
 		close(job.ended)
