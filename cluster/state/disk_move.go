@@ -241,7 +241,7 @@ func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
 		kept = now.Kept.Source.Disks
 	}
 	t.trashByPool(op, in, retention, func(d Disk) bool {
-		return t.TrashesAtSource(op, in, d) && !hasFile(kept, d.Path) && !t.isReplicaFile(in, d.Path)
+		return t.TrashesAtSource(op, in, d) && !hasFile(kept, d.Path) && !t.isInCopy(in, in.Host, d.Path)
 	})
 }
 

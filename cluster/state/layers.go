@@ -111,7 +111,7 @@ func (t *transition) followLayers(op *Operation, before *Instance) {
 		t.setLayers(now, kept)
 	}
 	for n, l := range before.LayersOn(before.Disks) {
-		if !slices.Contains(kept, l) && !t.isReplicaFile(before, l.Top) {
+		if !slices.Contains(kept, l) && !t.isInCopy(before, before.Host, l.Top) {
 			t.trashLayer(before, l, before.layerFile(l), fmt.Sprintf("%s-layer%d", op.ID, n))
 		}
 	}

@@ -146,6 +146,12 @@ func (r *Replica) Has(host spec.Address, file string) bool {
 	return slices.ContainsFunc(r.Files(), func(f ReplicaFile) bool { return f.Host == host && f.Path == file })
 }
 
+// isInCopy reports whether a file on a host is a base or a layer of an instance's replica.
+func (st State) isInCopy(in *Instance, host spec.Address, file string) bool {
+	r := st.ReplicaOf(in)
+	return r != nil && (&Replica{Copy: r.Copy}).Has(host, file)
+}
+
 // ReplicasOn returns the replicas that are placed on a host or name a file there, in the order of their UUIDs.
 func (st State) ReplicasOn(host spec.Address) (all []*Replica) {
 	for _, r := range st.Replicas.All() {

@@ -48,13 +48,6 @@ func (o *Operation) HasOfferedBases() bool {
 	}))
 }
 
-// isReplicaFile reports whether the Copy of an instance's replica has a file on the instance's host.
-func (st State) isReplicaFile(in *Instance, file string) bool {
-	r := st.ReplicaOf(in)
-	return r != nil && r.Copy != nil && r.Copy.Host == in.Host &&
-		slices.ContainsFunc(r.Copy.Disks, func(d ReplicaDisk) bool { return d.Base == file || d.Layer == file })
-}
-
 // turnReplica puts the replica of a guest that has moved onto it on the host that the guest has left. left is the
 // guest's former disks as a copy of its new ones, or nil if they are none. before is the instance as it was.
 func (t *transition) turnReplica(op *Operation, before *Instance, left *ReplicaCopy) {
@@ -78,6 +71,6 @@ func (t *transition) turnReplica(op *Operation, before *Instance, left *ReplicaC
 // written to its bases.
 func (t *transition) dropOfferedBases(op *Operation) {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && op.HasOfferedBases() && t.ReplicaOf(in) != nil {
-		t.trashCopies(in, t.retentionOf(in, in.Disks...), func(ReplicaDisk) bool { return true })
+		t.trashCopies(in, t.retentionOf(in, in.Disks...), everyDisk)
 	}
 }

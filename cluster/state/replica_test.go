@@ -407,20 +407,40 @@ func TestReplicaEndsWithItsGuest(t *testing.T) {
 }
 
 func TestGivenUpReplicaOutlastsADeadHost(t *testing.T) {
-	m := newReplicaMachine(t)
-	m.setMode(0, spec.ModeFenced)
-	m.end(m.begin(actionOp("", PlaceReplica, web0)))
-	awaits := func() (n int) {
-		for _, trash := range m.st.Trash.All() {
-			if m.st.AwaitsHost(trash) {
-				n++
+	giveUp := func(m replicaMachine) { m.end(m.begin(actionOp("", PlaceReplica, web0))) }
+	for name, do := range map[string]func(replicaMachine){
+		"given up afterwards": func(m replicaMachine) {
+			m.setMode(0, spec.ModeFenced)
+			giveUp(m)
+		},
+		"given up just before": func(m replicaMachine) {
+			giveUp(m)
+			m.setMode(0, spec.ModeFenced)
+		},
+		"a failover is undone, and the trash keeps nothing": func(m replicaMachine) {
+			m.spec.Instances[0].TrashRetention = 0
+			m.setMode(0, spec.ModeFenced)
+			id := m.begin(failoverOp(h1))
+			m.must(Command{Step: &Step{Operation: id, Epoch: 1, Step: StepMoved}})
+			m.must(Command{Revoke: &Revoke{Operation: id, Epoch: 1}})
+			m.must(Command{Revoke: &Revoke{Operation: id, Epoch: 1, Done: true}})
+			m.wantTrash(0, wholeReplica...)
+		},
+	} {
+		m := newReplicaMachine(t)
+		do(m)
+		awaits := func() (n int) {
+			for _, trash := range m.st.Trash.All() {
+				if m.st.AwaitsHost(trash) {
+					n++
+				}
 			}
+			return n
 		}
-		return n
-	}
-	before := awaits()
-	if m.setMode(0, spec.ModeActive); before != 2 || awaits() != 0 {
-		t.Errorf("%d entries wait for the fenced host, and %d once it is back", before, awaits())
+		before := awaits()
+		if m.setMode(0, spec.ModeActive); before != 2 || awaits() != 0 {
+			t.Errorf("%s: %d entries wait for the fenced host, and %d once it is back", name, before, awaits())
+		}
 	}
 }
 

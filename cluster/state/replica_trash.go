@@ -33,11 +33,8 @@ func (st State) isInDoubt(host spec.Address) bool {
 
 // mayBeOnlyCopy reports whether the entry is the replica of a guest whose own disks may be lost.
 func (st State) mayBeOnlyCopy(trash *Trash) bool {
-	if !trash.IsReplica() || trash.Expires.Sub(trash.At) <= replicaGrace {
-		return false
-	}
 	in, exists := st.Instances.Get(string(trash.Instance))
-	return exists && in.UUID == trash.UUID && st.isInDoubt(in.Host)
+	return trash.IsReplica() && exists && in.UUID == trash.UUID && st.isInDoubt(in.Host)
 }
 
 // replicaRetention returns how long the trash keeps the replica of a guest: briefly, unless it may be all that is left.
@@ -99,7 +96,7 @@ func (t *transition) followDisks(before, in *Instance, retention time.Duration) 
 	case r.Host == in.Host || slices.ContainsFunc(r.Files(), in.uses):
 		t.giveUpReplica(in, retention)
 	case before.Host != in.Host:
-		t.trashCopies(in, retention, func(ReplicaDisk) bool { return true })
+		t.trashCopies(in, retention, everyDisk)
 	case r.Copy != nil:
 		isStale := func(d ReplicaDisk) bool { return !hasFile(in.Disks, d.Of) }
 		if slices.ContainsFunc(r.Copy.Disks, isStale) {
@@ -138,11 +135,12 @@ func (t *transition) trashCopies(in *Instance, retention time.Duration, chosen f
 	t.setReplica(next)
 }
 
+func everyDisk(ReplicaDisk) bool { return true }
+
 // spoilReplica gives up an instance's copy if a file is part of it. The guest may have written to that file.
 func (t *transition) spoilReplica(in *Instance, host spec.Address, file string) {
-	isFile := func(f ReplicaFile) bool { return f.Host == host && f.Path == file }
-	if r := t.ReplicaOf(in); r != nil && slices.ContainsFunc(r.Copy.Files(), isFile) {
-		t.trashCopies(in, t.retentionOf(in, in.Disks...), func(ReplicaDisk) bool { return true })
+	if t.isInCopy(in, host, file) {
+		t.trashCopies(in, t.retentionOf(in, in.Disks...), everyDisk)
 	}
 }
 
