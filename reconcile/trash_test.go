@@ -9,8 +9,10 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // purge deletes everything in the trash now.
@@ -110,6 +112,39 @@ func TestWhatIsNotPurged(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPurgeOfADiskAndItsLayer: the entry lists the disk first, which can't be deleted while the layer stands on it.
+func TestPurgeOfADiskAndItsLayer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+		left, below := state.ReplicaLeftovers{Instance: in.Address, UUID: in.UUID}, hypervisor.Volume{}
+		for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, disk.RoleTop + "0"} {
+			var err error
+			below, err = l.world.OpenDirect("kvm1").CreateVolume(t.Context(), disk.HostPool(in.Pool),
+				hypervisor.VolumeSpec{
+					Name: disk.MovedName(in.UUID, role, 7, "abcdefghij", "qcow2"), Format: "qcow2", Bytes: 20 << 30,
+					BackingPath: below.Path, BackingFormat: below.Format,
+				})
+			if err != nil {
+				t.Fatal(err)
+			}
+			left.Files = append(left.Files, state.ReplicaFile{Host: in.Host, Pool: in.Pool, Path: below.Path})
+		}
+		restore := &state.Restore{Known: true, Leftovers: []state.ReplicaLeftovers{left}}
+		if err := commit.One(t.Context(), l.rec, state.Command{Restore: restore}); err != nil {
+			t.Fatal(err)
+		}
+		done, err := l.purge("default")
+		if err != nil || len(done.Deleted) != 1 || l.hasFile(left.Files[0].Path) {
+			t.Errorf("%v %+v", err, done)
+		}
+	})
 }
 
 // TestPurgeWaitsForMembers: a member too old to know the command would halt.

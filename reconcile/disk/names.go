@@ -12,6 +12,9 @@ import (
 var ownName = regexp.MustCompile(`^np-(?:image-[0-9a-f_]+(?:-\d+)?|` +
 	`[0-9a-f-]{36}-([a-z]+)\d*(?:-\d+|(?:-g\d+)?-[a-z2-7]{10})?)\.(?:qcow2|img|raw)$`)
 
+// RoleTop is the role in the name of a layer that a move onto a replica lays over a disk.
+const RoleTop hypervisor.DiskRole = "top"
+
 // RoleOf returns the role in the name of a disk that novaplan has made, or "" for any other name.
 func RoleOf(name string) hypervisor.DiskRole {
 	if match := ownName.FindStringSubmatch(name); match != nil {

@@ -181,7 +181,11 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 		if f.Through.Err != nil {
 			return first
 		}
-		p.files[trash.ID] = append(p.files[trash.ID], f)
+		at := len(p.files[trash.ID])
+		if disk.RoleOf(f.Name) == disk.RoleTop { // A layer must go before the disk below it.
+			at = 0
+		}
+		p.files[trash.ID] = slices.Insert(p.files[trash.ID], at, f)
 	}
 	return nil
 }
@@ -247,11 +251,8 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 	}
 	done := &state.Purge{Trash: []string{trash.ID}}
 	var spared error
-	for files, n := slices.Clone(p.files[trash.ID]), 0; n < len(files); n++ {
-		f := files[n]
+	for _, f := range p.files[trash.ID] {
 		switch err := p.deleteFile(ctx, trash, f); {
-		case errors.Is(err, disk.ErrInUse) && n < len(p.files[trash.ID])-1: // A layer on it may come later.
-			files = append(files, f)
 		case errors.Is(err, disk.ErrReplaced):
 			spared = errors.Join(spared, fmt.Errorf("%w, so it is left alone and no longer in the trash", err))
 			if p.st.Level >= state.LevelIdentity {

@@ -13,9 +13,6 @@ import (
 // The layers at its destination have the token of an attempt.
 const StepLayers = "layers "
 
-// roleTop is the role in the name of a layer.
-const roleTop hypervisor.DiskRole = "top"
-
 // hasLayers reports whether the operation sends a layer in place of disk i.
 func (j Journal) hasLayers(i int) bool {
 	return j.Op.MovesOntoReplica() && j.Op.Kind == state.Live && j.Instance.IsReplicated(j.Instance.Disks[i])
@@ -23,7 +20,7 @@ func (j Journal) hasLayers(i int) bool {
 
 // topRef returns the layer with a token that a host has for disk i.
 func (j Journal) topRef(host spec.Address, i int, token string) disk.Ref {
-	role := roleTop + hypervisor.DiskRole(strconv.Itoa(i))
+	role := disk.RoleTop + hypervisor.DiskRole(strconv.Itoa(i))
 	name := disk.MovedName(j.Instance.UUID, role, j.Instance.Generation+1, token, disk.CopyFormat)
 	return j.RefOf(host, j.Instance.Disks[i]).Sibling(name)
 }
