@@ -138,8 +138,17 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 	if !is.Ignores("security_groups") {
 		w.compareFilters(was, is)
 	}
-	w.note(was.Replica != nil && is.Replica == nil, "replica", "its disks no longer have a replica")
+	w.compareReplicas(was.Replica, is.Replica)
 	w.compareBackups(was.Backup, is.Backup)
+}
+
+func (w weakenings) compareReplicas(old, now *spec.Replica) {
+	if w.note(old != nil && now == nil, "replica", "its disks no longer have a replica"); old == nil || now == nil {
+		return
+	}
+	w.note(now.Interval > old.Interval, "replica", "its replica is updated less often")
+	w.note(old.MaxAge > 0 && (now.MaxAge == 0 || now.MaxAge > old.MaxAge), "replica",
+		"it may be started unasked on older data")
 }
 
 func (w weakenings) compareBackups(old, now *spec.Backup) {

@@ -100,15 +100,19 @@ func (p *placer) objection(bundle []*guest, i int) string {
 }
 
 // findPresentHost returns a host that has a copy or a replica of a guest of the bundle, and suits all of them, or -1.
-// A former host comes first, because its copy needs only the difference.
+// It prefers the host with the most copied data, which needs only the difference, and then that with the most replicas.
+// So the host that it has chosen once stays ahead.
 func (p *placer) findPresentHost(bundle []*guest) int {
 	var hosts []int
+	copiedMiB, replicas := map[int]int64{}, map[int]int{}
 	for _, g := range bundle {
-		hosts = append(hosts, g.former)
+		hosts = append(hosts, g.copyAt, g.at)
+		copiedMiB[g.copyAt] += g.room.MiB()
+		replicas[g.at]++
 	}
-	for _, g := range bundle {
-		hosts = append(hosts, g.at)
-	}
+	slices.SortFunc(hosts, func(a, b int) int {
+		return cmp.Or(cmp.Compare(copiedMiB[b], copiedMiB[a]), replicas[b]-replicas[a], a-b)
+	})
 	for _, i := range slices.Compact(hosts) {
 		if i >= 0 && p.objection(bundle, i) == "" {
 			return i

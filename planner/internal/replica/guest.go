@@ -17,8 +17,8 @@ type guest struct {
 	request *placement.Request // for a start on another host
 	isOpen  bool               // the plan may decide about its replica
 
-	// These are ordinals of hosts. at is that of the replica, and former that of a copy which it has left, or -1.
-	home, at, former int
+	// These are the ordinals of the hosts of the guest, of its replica, and of the replica's last complete copy, or -1.
+	home, at, copyAt int
 
 	held, room *placement.Data // what the replica takes on its host now, and what it will need
 	outgrows   bool            // its disks grow beyond the room on the replica's host
@@ -56,13 +56,13 @@ func (p *placer) jobsOf(a spec.Address) []*draft.Job {
 
 // foresee returns a guest as its jobs leave it, or nil if it will have no host. have is nil for a new one.
 func (p *placer) foresee(want *spec.Instance, have *state.Instance) *guest {
-	g := &guest{want: want, will: have, home: -1, at: -1, former: -1}
+	g := &guest{want: want, will: have, home: -1, at: -1, copyAt: -1}
 	if have != nil {
 		g.home = p.hosts.Ordinal(have.Host)
 		if r := p.given.State.ReplicaOf(have); r != nil && r.Host != have.Host {
 			g.at, g.held = p.hosts.Ordinal(r.Host), fleet.ReplicaRoom(have)
-			if r.Copy != nil && r.Copy.Host != r.Host {
-				g.former = p.hosts.Ordinal(r.Copy.Host)
+			if r.Copy != nil {
+				g.copyAt = p.hosts.Ordinal(r.Copy.Host)
 			}
 		}
 	}
@@ -92,14 +92,14 @@ func (p *placer) follow(g *guest, j *draft.Job) {
 	case op.Action == state.PlaceReplica:
 		g.at = to
 	case op.Action == state.Migrate && op.OntoReplica && !op.Kind.FromDead():
-		g.home, g.at = to, g.home
+		g.home, g.at, g.copyAt = to, g.home, g.home
 	case op.Action == state.Migrate:
 		g.home = to
 		if to == g.at || op.OntoReplica {
 			g.at, g.held = -1, nil
 		}
-		if g.at < 0 || to == g.former || op.Kind.FromDead() { // The record gives that copy up.
-			g.former = -1
+		if g.at < 0 || to == g.copyAt || op.Kind.FromDead() { // The record gives that copy up.
+			g.copyAt = -1
 		}
 	default:
 		g.will = withDisksAfter(g.will, op)

@@ -167,7 +167,7 @@ func (p *placer) place(g *guest, to int) {
 	reason := cmp.Or(g.leaves,
 		state.Reason{Code: plan.ReasonGroupPolicy, Message: "it must come back together with other guests"})
 	details := []string{"filled in the background"}
-	if to == g.former {
+	if to == g.copyAt {
 		details = []string{"its last copy is still there"}
 		reason = state.Reason{Code: plan.ReasonReplica, Message: h.Name() + " can hold its replica again"}
 	}

@@ -56,12 +56,12 @@ func (pk *Picker) DescribeFailover(q *placement.Request) string {
 	alone, at := *q, pk.future.Find(q.Host)
 	alone.Tried = nil
 	text := "can come back only on " + pk.given.HostName(q.Host) + ", which has its replica"
-	switch why := pk.given.Scheduler.Rejection(pk.future, &alone, at); {
-	case pk.future.Hosts[at].Refusal != "":
-		return text + " but " + pk.future.Hosts[at].Refusal
-	case why == "" || q.Instance.Tenant() != "": // Tenants see no host's load.
+	refusal, why := pk.future.Hosts[at].Refusal, pk.given.Scheduler.Rejection(pk.future, &alone, at)
+	switch {
+	case q.Instance.Tenant() != "" || refusal == "" && why == "": // A tenant sees neither a host's load nor its troubles.
 		return text + " but can't take it"
-	default:
-		return text + " (" + why + ")"
+	case refusal != "":
+		return text + " but " + refusal
 	}
+	return text + " (" + why + ")"
 }
