@@ -143,6 +143,7 @@ func TestReplicaAtRealSize(t *testing.T) {
 	s := &replicaSite{guarded: newGuarded(t, 2, fencePatience, nil)}
 	s.patience = 10 * time.Minute
 	s.adoptLarge(labtest.Guest{Command: numbersBlocks})
+	s.markers["db"] = s.marker(replicatedDB)
 	s.stored()
 	for _, h := range s.lab.Hosts {
 		s.lab.Exec(h.Name, strings.Fields("tc qdisc add dev eth0 root tbf rate 1gbit burst 1mb latency 50ms")...)
@@ -234,7 +235,6 @@ func (s *replicaSite) failOver() {
 	s.awaitRound(replicatedDB)
 	dead, old := s.instance(replicatedDB).HostName, s.disksOf(replicatedDB)["vdc"]
 	last := s.stored()
-	s.markers["db"] = s.marker(replicatedDB)
 	s.measure("a failover", func() {
 		s.lab.KillHost(dead)
 		s.comesBack("db", dead)
