@@ -95,7 +95,10 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 	}
 	if s.replicas.Load() != nil { // Their files stay until the new copies are whole, and then pass through the trash.
 		s.checkReplicasCatchUp()
-		time.Sleep(retention)
+		for range retention / time.Minute {
+			time.Sleep(time.Minute)
+			s.check()
+		}
 		s.runHousekeeping()
 		s.runHousekeeping() // The first may have met the fault.
 		s.apply(time.Minute, planner.Options{AllowPartial: true})
