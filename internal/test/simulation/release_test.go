@@ -82,9 +82,6 @@ func (s *simulation) retireAndReturn(i int, kind sim.FaultKind) {
 // releaseUnderFault removes the block of an empty host. One deletion there goes wrong, and the leader may die.
 func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 	s.workload.retired = host
-	for i := 0; i < 10 && len(s.newestRecord().ReplicasOn(hostAddress(host))) > 0; i++ {
-		s.injectReplicaFault()
-	}
 	s.inject(sim.Fault{Kind: kind, Host: host, Method: "DeleteVolume", After: maxLateDelay, Times: 1})
 	s.inject(sim.Fault{Kind: sim.Delay, Host: host, Method: "ResizeVolume", After: 5 * time.Second, Times: 1})
 	s.apply(time.Minute, planner.Options{AllowPartial: true})
@@ -93,15 +90,8 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 		s.killMember(m)
 		s.restartMember(m)
 	}
-	if s.replicas.Load() != nil { // Their files stay until the new copies are whole, and then pass through the trash.
-		s.checkReplicasCatchUp()
-		for range retention / time.Minute {
-			time.Sleep(time.Minute)
-			s.check()
-		}
-		s.runHousekeeping()
-		s.runHousekeeping() // The first may have met the fault.
-		s.apply(time.Minute, planner.Options{AllowPartial: true})
+	if s.replicas.Load() != nil {
+		s.moveReplicasUnderFaults()
 	}
 	if !s.awaitChecking(func(st state.State) bool {
 		h, known := st.Hosts.Get(string(hostAddress(host)))
@@ -116,6 +106,27 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 		s.stuckf("I6: %s was released with the replica of %s", host, left[0].Instance)
 	}
 	s.world.ClearFaults(host)
+}
+
+// moveReplicasUnderFaults waits until a retired host has no file of a replica. Those stay until the new copies are
+// whole, and then pass through the trash.
+func (s *simulation) moveReplicasUnderFaults() {
+	wait := func(d time.Duration, each func()) {
+		for began := time.Now(); time.Since(began) < d && !s.failed(); {
+			each()
+			time.Sleep(15 * time.Second)
+			s.runDueTasks()
+			s.check()
+		}
+	}
+	wait(2*time.Minute, s.injectReplicaFault)
+	s.replicas.Load().takeRoundTrap(true)
+	wait(4*time.Minute, func() {})
+	s.applyAndWait()
+	s.checkReplicasCatchUp()
+	wait(retention, func() {})
+	s.runHousekeeping()
+	s.applyAndWait()
 }
 
 // imagesOn returns the cached images in a host's local pools, without their markers.

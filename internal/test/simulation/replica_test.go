@@ -26,7 +26,7 @@ func TestFixedHourWithReplicas(t *testing.T) {
 	tier.Of(t, tier.CI)
 	needReplay(t)
 	t.Parallel()
-	r := trial{Scenario: "faults", Seed: 62, Duration: 20 * time.Minute}.check(t)
+	r := trial{Scenario: "faults", Seed: 65, Duration: 20 * time.Minute}.check(t)
 	if r.Coverage[checkedRound] == 0 || r.Fencings[caughtUp] == 0 {
 		t.Errorf("no replica was checked: %s", r.Coverage)
 	}
