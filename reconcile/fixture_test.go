@@ -266,6 +266,12 @@ func (l *lab) checkInvariants() {
 		for _, f := range r.Copy.Files() {
 			used[l.poolPrefix(false, f.Host)+f.Path] = true
 		}
+		for _, f := range r.Spent { // A former base has to wait for a layer on it that is in the trash.
+			used[l.poolPrefix(false, f.Host)+f.Path] = used[l.poolPrefix(false, f.Host)+f.Path] ||
+				slices.ContainsFunc(l.trashedFiles(), func(file string) bool {
+					return disk.RoleOf(path.Base(file)) == disk.RoleTop && st.HasInTrash(f.Host, f.Pool, file)
+				})
+		}
 	}
 	for _, s := range st.Shelved.All() {
 		for _, set := range s.Sets() {

@@ -17,7 +17,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-var migrateCold = ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+func migrateCold(l *lab) {
+	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: l.only().Address, Cold: true}}
+}
 
 // movingOntoReplicas are the scenarios in which a guest leaves kvm1 for its replica on kvm2, or comes back.
 var movingOntoReplicas = []scenario{
@@ -25,6 +27,9 @@ var movingOntoReplicas = []scenario{
 	{"live back onto a replica", false, func(l *lab) { withReplicaToMoveOnto(l); drainFirst(l) }, goHome, 1},
 	{"live onto a replica, adopted", false, adoptedWithReplica, drainFirst, 1},
 	{"cold onto a replica", false, func(l *lab) { l.tpm(); withReplicaToMoveOnto(l) }, migrateCold, 1},
+	{"cold onto a replica, adopted", false, adoptedWithReplica, migrateCold, 1},
+	{"cold back onto a replica, adopted", false, func(l *lab) { adoptedWithReplica(l); migrateCold(l); l.apply() },
+		migrateCold, 1},
 	{"cold onto a replica, stopped", false, func(l *lab) { withReplicaToMoveOnto(l); l.setPower(spec.Stopped) },
 		drainFirst, 0},
 }
@@ -71,6 +76,9 @@ func (l *lab) checkReplicasFollow() {
 	st := l.rec.State()
 	for _, r := range st.Replicas.All() {
 		in, _ := st.Instances.Get(string(r.Instance))
+		if st.HostMode(in.Host) == spec.ModeFenced {
+			continue
+		}
 		if !r.Copy.Covers(in) || len(in.Layers) > 0 {
 			l.t.Errorf("after a round %s has the copy %+v and the layers %v", in.Address, r.Copy, in.Layers)
 			continue
@@ -277,12 +285,8 @@ func TestFailedMoveCostsTheReplicaNoFullCopy(t *testing.T) {
 func TestGuestThatHasLostItsLayersIsFrozen(t *testing.T) {
 	var layers []state.Layer
 	whileMoving(t, "settle", func(g *movingGuest) {
-		g.byHand(hypervisor.Host.DestroyDomain)
 		layers = g.only().Layers
-		for _, l := range layers {
-			g.must(g.world.OpenDirect("kvm1").RepointDisks(g.t.Context(), g.only().UUID,
-				[]hypervisor.DiskRename{{From: l.Top, To: l.Base}}))
-		}
+		g.takeOffLayers(layers)
 	}, func(g *movingGuest) {
 		drainFirst(g.lab)
 		g.apply()
@@ -318,7 +322,7 @@ func TestGuestThatCrashesInTheFirstRoundOfItsMoveIsNotHeld(t *testing.T) {
 }
 
 // The guest starts with what it had when it got its layers if its source dies, and as it has left if its destination
-// does.
+// does. A revert brings back the rest.
 func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 	for _, c := range []struct {
 		name, holdsAt, diesAt string
@@ -329,7 +333,7 @@ func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 		{"destination", "migrate", "merge", 2, "kvm1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var held []sim.Data
+			var held, last []sim.Data
 			whileMoving(t, "", nil, func(g *movingGuest) {
 				writes := g.opts.Trace
 				g.kill()
@@ -340,6 +344,7 @@ func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 					if at == c.holdsAt {
 						held = g.want
 					} else if at == c.diesAt {
+						last = g.want
 						g.world.SetCondition(g.spec.Hosts[c.dies-1].Name, sim.Down)
 					}
 				}
@@ -357,14 +362,12 @@ func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 				const swap = 1
 				held[swap], g.want = sim.Data{}, held
 				g.checkHasAll(c.survivor)
-				for _, trash := range g.rec.State().Trash.All() {
-					if trash.Revertible() {
-						t.Errorf("%s can be brought back without its layer", trash.Disks[0].Path)
-					}
-				}
 				g.world.SetCondition(g.spec.Hosts[c.dies-1].Name, sim.Up)
 				g.setMode(c.dies, spec.ModeActive)
 				g.apply()
+				g.do(revertLatest)
+				last[swap], g.want = sim.Data{}, last
+				g.checkHasAll(c.survivor)
 				g.passDays(2)
 				if g.rec.State().Trash.Len() > 0 {
 					t.Errorf("the trash stays\n%s", g.dump())

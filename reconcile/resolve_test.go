@@ -422,6 +422,7 @@ func resolveAt(t *testing.T, s scenario, c cell, n int) (copies int) {
 	tr.kill()
 	defer tr.kill()
 	tr.opts.Trace = nil
+	keptOlder := false
 	tr.withoutLoop(func() {
 		if tr.rec.State().Busy(c.op.Instance) == nil {
 			return
@@ -431,6 +432,7 @@ func resolveAt(t *testing.T, s scenario, c cell, n int) (copies int) {
 		t.Logf("%+v", all)
 		if copies = len(all.Copies); all.Copies[n].Refusal == "" {
 			tr.resolve(c.op.Instance, all.Copies[n].Name)
+			keptOlder = !all.Copies[n].Newest
 		}
 		tr.rememberKept()
 		for _, v := range all.Copies[n].Files { // It may be older than another copy.
@@ -438,6 +440,9 @@ func resolveAt(t *testing.T, s scenario, c cell, n int) (copies int) {
 		}
 	})
 	p := tr.settle()
+	if c.op.MovesOntoReplica() && keptOlder { // It first runs after a merge or a move has given it other files.
+		tr.kept[tr.only().Disks[0].Path] = true
+	}
 	tr.must(tr.c.Housekeeping(t.Context()))
 	tr.checkSafety(p)
 	if tr.checkConvergence(p); len(tr.findings) > 0 {

@@ -13,7 +13,7 @@ import (
 type Layer struct {
 	Base string `json:"base"` // the path of the disk
 	Top  string `json:"top"`  // a path in the pool of the disk
-	// Needed is set once the guest is known to write to Top if it runs on Base, and cleared before Top is merged.
+	// Needed is set while Base is known to be incomplete without Top. It is cleared while a merge may be under way.
 	Needed bool `json:"needed,omitempty"`
 }
 
@@ -29,8 +29,13 @@ type NoteLayer struct {
 }
 
 // LayersOn returns the instance's layers over any of some disks.
-func (in *Instance) LayersOn(disks []Disk) []Layer {
-	return slices.DeleteFunc(slices.Clone(in.Layers), func(l Layer) bool { return !hasFile(disks, l.Base) })
+func (in *Instance) LayersOn(disks []Disk) (all []Layer) {
+	for _, l := range in.Layers {
+		if hasFile(disks, l.Base) {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // BelowLayers returns files with each Top replaced by its Base.
@@ -44,10 +49,15 @@ func BelowLayers(files []string, layers []Layer) []string {
 	return files
 }
 
-// layerFile returns the Top of a layer over a disk of the instance.
-func (in *Instance) layerFile(l Layer) HostedDisk {
+// Over describes the file of the layer, given the disk below it.
+func (l Layer) Over(base Disk) Disk {
+	return Disk{Role: DiskData, Path: l.Top, Format: base.Format, Bytes: base.Bytes, Pool: base.Pool}
+}
+
+// LayerFile returns where a layer over a disk of the instance is.
+func (in *Instance) LayerFile(l Layer) HostedDisk {
 	d := in.Disks[slices.IndexFunc(in.Disks, func(d Disk) bool { return d.Path == l.Base })]
-	return HostedDisk{in.Host, in.PoolOf(d), Disk{Role: DiskData, Path: l.Top, Format: d.Format, Bytes: d.Bytes}}
+	return HostedDisk{in.Host, in.PoolOf(d), l.Over(d)}
 }
 
 func (t *transition) noteLayer(c *NoteLayer) *Refusal {
@@ -80,24 +90,36 @@ func (t *transition) setLayers(old *Instance, layers []Layer) {
 	t.setInstance(&in)
 }
 
-// trashLayer moves the file of a layer to the trash, for as long as its disk would stay there. If that is there
-// already, they share its entry: no revert may bring the disk back alone, because it may be half merged.
+// trashLayer moves the file of a layer to the trash, for as long as its disk would stay there.
 func (t *transition) trashLayer(in *Instance, l Layer, f HostedDisk, name string) {
 	there := *in
 	there.Host, there.Pool, there.TrashRetention = t.currentAddress(f.Host), f.Pool, t.retentionOf(in, Disk{Path: l.Base})
-	if t.HasInTrash(there.Host, f.Pool, l.Top) {
-		return
+	if !t.joinTrashedDisk(in, l) && !t.HasInTrash(there.Host, f.Pool, l.Top) {
+		t.trashDisks(&Operation{ID: name}, &there, []Disk{f.Disk})
 	}
-	for id, old := range t.Trash.Prefix(in.UUID + "-") {
-		if old.containsAny(there.Host, f.Pool, []Disk{{Path: l.Base}}) {
-			trash := *old
-			trash.Disks = append([]Disk{f.Disk}, old.Disks...) // An overlay has to be deleted first.
-			t.Trash = t.Trash.With(id, &trash)
-			return
-		}
-	}
-	t.trashDisks(&Operation{ID: name}, &there, []Disk{f.Disk})
 }
+
+// joinTrashedDisk moves a layer to the trash entry of its disk, so that no revert brings the disk back alone. It
+// reports whether there is such an entry.
+func (t *transition) joinTrashedDisk(in *Instance, l Layer) bool {
+	for id, old := range t.Trash.Prefix(in.UUID + "-") {
+		at := slices.IndexFunc(old.Disks, func(d Disk) bool { return d.Path == l.Base })
+		if at < 0 || old.IsReplica() {
+			continue
+		}
+		if !hasFile(old.Disks, l.Top) {
+			trash, file := *old, l.Over(old.Disks[at])
+			t.takeOutOfTrash(HostedDisk{old.Host, old.PoolOf(file), file})
+			trash.Disks, trash.Layers = append(slices.Clip(old.Disks), file), append(slices.Clip(old.Layers), l)
+			t.Trash = t.Trash.With(id, &trash)
+		}
+		return true
+	}
+	return false
+}
+
+// hasOneDisk reports whether the entry has one disk, and no other files than its layers.
+func (trash *Trash) hasOneDisk() bool { return len(trash.Disks) == 1+len(trash.Layers) }
 
 // followLayers keeps the layers of an instance with its disks at the end of an operation. Those over the disks that it
 // has left go to the trash, unless its replica has them. before is the instance as it was, and may be nil.
@@ -112,7 +134,7 @@ func (t *transition) followLayers(op *Operation, before *Instance) {
 	}
 	for n, l := range before.LayersOn(before.Disks) {
 		if !slices.Contains(kept, l) && !t.isInCopy(before, before.Host, l.Top) {
-			t.trashLayer(before, l, before.layerFile(l), fmt.Sprintf("%s-layer%d", op.ID, n))
+			t.trashLayer(before, l, before.LayerFile(l), fmt.Sprintf("%s-layer%d", op.ID, n))
 		}
 	}
 }
@@ -121,11 +143,12 @@ func (t *transition) followLayers(op *Operation, before *Instance) {
 // overlays. It can't do that on a fenced host.
 func (t *transition) resolveLayers(before *Instance) {
 	now, ok := t.Instances.Get(string(before.Address))
-	switch {
-	case !ok || len(before.Layers) == 0:
-	case t.HostMode(now.Host) == spec.ModeFenced:
-		t.setLayers(now, before.LayersOn(now.Disks))
-	default:
-		t.setLayers(now, nil)
+	if !ok || len(before.Layers) == 0 {
+		return
 	}
+	var kept []Layer
+	if t.HostMode(now.Host) == spec.ModeFenced {
+		kept = before.LayersOn(now.Disks)
+	}
+	t.setLayers(now, kept)
 }

@@ -36,7 +36,7 @@ func (in *Instance) From(b BuiltFrom) *Instance {
 // Replaced reports whether the entry is a root disk that an instance can revert to, left by a rebuild or by the revert
 // of one. It belongs to the instance with the entry's UUID, which may have been renamed since.
 func (trash *Trash) Replaced() bool {
-	return trash.Was != nil && trash.ID != trash.UUID && len(trash.Disks) == 1 && trash.Disks[0].Role == "root"
+	return trash.Was != nil && trash.ID != trash.UUID && trash.hasOneDisk() && trash.Disks[0].Role == "root"
 }
 
 // makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -84,5 +85,37 @@ func TestRecordedLayerCountsAsItsDisk(t *testing.T) {
 	}
 	if m.st.Holders()(&Trash{Host: h0, Disks: []Disk{{Path: "np-top"}}}) != web0 {
 		t.Error("the trash may delete the layer")
+	}
+}
+
+func TestTakeoverKeepsTheLayers(t *testing.T) {
+	m := newReplicaMachine(t)
+	stamped := *m.guest()
+	stamped.Generation++
+	m.addLayer("np-root", "np-top")
+	m.must(Command{Restore: &Restore{Instances: []Instance{stamped}}})
+	if layers := m.guest().Layers; len(layers) != 1 {
+		t.Errorf("its layers are %v", layers)
+	}
+}
+
+func TestDiscardedDiskIsRevertedOnlyWithItsLayer(t *testing.T) {
+	m := newReplicaMachine(t)
+	id := m.beginMove(Live)
+	m.addLayer("np-root", "np-top")
+	old, kept := m.guest(), m.withFiles("np-root-base", "np-eph-base")
+	kept.Host, kept.Generation = h1, old.Generation+2
+	m.must(Command{Resolve: &Resolve{
+		Generation: old.Generation, Operation: id, Kept: *kept, Finishes: true, Discarded: []Instance{*old},
+		Litter: []HostedDisk{old.LayerFile(old.Layers[0])},
+	}})
+	var got []string
+	for _, trash := range m.st.Trash.All() {
+		if hasFile(trash.Disks, "np-root") || hasFile(trash.Disks, "np-top") {
+			got = append(got, fmt.Sprint(len(trash.Disks), trash.Layers, trash.Revertible()))
+		}
+	}
+	if want := fmt.Sprint(2, old.Layers, true); !slices.Equal(got, []string{want}) {
+		t.Errorf("the entries are %q, want %q", got, want)
 	}
 }

@@ -74,6 +74,9 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 	t.resolveLayers(old)
 	t.renewLitter(c)
 	t.trashDiscarded(c, old)
+	for _, l := range old.Layers {
+		t.joinTrashedDisk(old, l)
+	}
 	// The choice may be wrong, so even an instance without retention keeps the other copy for a while.
 	for _, trash := range Changed(before, t.Trash) {
 		t.extendRetention(new(*trash), spec.DefaultTrashRetention)

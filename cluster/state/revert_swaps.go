@@ -12,7 +12,8 @@ import (
 type Swap struct {
 	Trash string `json:"trash"` // the ID of its entry
 	Disk  int    `json:"disk"`  // the position in Instance.Disks of the one that it replaces
-	// Copy is set if the instance has moved to another pool or host since. It then gets a copy of the file.
+	// Copy is set if the instance has moved to another pool or host since, or the disk has a layer. The instance then
+	// gets a copy.
 	Copy bool `json:"copy,omitempty"`
 }
 
@@ -35,7 +36,7 @@ func (trash *Trash) DiskName() string {
 // -1 for a root disk, and for all other entries. See trashRestoredOver.
 func (trash *Trash) restoredPosition() int {
 	suffix, ok := strings.CutPrefix(trash.ID, trash.UUID+"-"+trash.Operation+"-")
-	if n, err := strconv.Atoi(suffix); ok && err == nil && len(trash.Disks) == 1 {
+	if n, err := strconv.Atoi(suffix); ok && err == nil && trash.hasOneDisk() {
 		return n
 	}
 	return -1
@@ -67,7 +68,7 @@ func (in *Instance) Swaps(entries []*Trash) (swaps []Swap, err error) {
 		inReach := PoolKey(trash.Host, trash.Pool) == PoolKey(in.Host, in.PoolOf(now.Disk)) ||
 			in.Found != nil && !now.IsVolume() && (trash.Host == in.Host || trash.Pool.Shared)
 		tooSmall := !trash.Pool.Traits().Grows && old.MiB() < now.MiB()
-		swaps = append(swaps, Swap{Trash: trash.ID, Disk: now.Index, Copy: !inReach || tooSmall})
+		swaps = append(swaps, Swap{Trash: trash.ID, Disk: now.Index, Copy: !inReach || tooSmall || trash.Layers != nil})
 	}
 	return swaps, nil
 }

@@ -422,6 +422,9 @@ type Trash struct {
 	RestoredOver string `json:"restored_over,omitempty"`
 	// Destroyed is set if the entry comes from a destroy, and not from the removal of a block. It needs LevelRealSize.
 	Destroyed bool `json:"destroyed,omitempty"`
+	// Layers are those that a move onto a replica had laid over its disks, the latest last. Disks ends with their files.
+	// They need LevelDrift.
+	Layers []Layer `json:"layers,omitempty"`
 }
 
 // Event is one line of the history.

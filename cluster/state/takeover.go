@@ -76,6 +76,9 @@ func (t *transition) restore(c *Restore) *Refusal {
 			t.Placements = t.Placements.Without(old.UUID)
 		}
 		in.RecordedStop = cmp.Or(in.RecordedStop, t.Restoration.carriedStop(in.UUID)) // A recorded guest keeps its own.
+		if old, ok := t.Instances.Get(string(in.Address)); ok && old.UUID == in.UUID {
+			in.Layers = old.LayersOn(in.Disks) // No stamp has them.
+		}
 		t.replaceFound(&in)
 		if t.Level >= LevelIdentity { // The record may have missed a detach.
 			t.releaseVolumes(in.Address)

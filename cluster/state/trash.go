@@ -23,7 +23,7 @@ func (st State) Holders() func(*Trash) spec.Address {
 	for _, in := range st.Instances.All() {
 		note(in.Address, in.Host, in.Pool, in.Files())
 		for _, l := range in.LayersOn(in.Disks) {
-			by[in.layerFile(l).Key()] = in.Address
+			by[in.LayerFile(l).Key()] = in.Address
 		}
 		if source := in.KeptSource(); source != nil {
 			note(in.Address, source.Host, in.Pool, source.Disks)

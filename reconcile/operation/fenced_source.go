@@ -106,7 +106,8 @@ func (r *Runner) endIfSourceFenced(ctx context.Context, seq Sequence) (Outcome, 
 // finishWithoutSource completes a migration whose source was fenced before the final step was committed.
 func (r *Runner) finishWithoutSource(ctx context.Context, seq Sequence, sourceErr error) Outcome {
 	err := r.stopRevoking(ctx)
-	if r.op.Kind == state.Live && !r.op.OntoReplica && (err == nil || errors.Is(err, ErrFrozen)) { // An older record ends it as revoked.
+	// An older record ends it as revoked. A move onto a replica still has layers to merge.
+	if r.op.Kind == state.Live && !r.op.OntoReplica && (err == nil || errors.Is(err, ErrFrozen)) {
 		moved := r.migratedInstance()
 		return Outcome{End: Complete, Build: r.result(), Moved: &moved}
 	}

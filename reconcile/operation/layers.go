@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ import (
 // A layer has writes that are nowhere else, and can outlast the migration that made it. So the record names it with
 // its instance, and only mergeLayer gets rid of one that the guest may need.
 
-// errSuspendedOnLayer means that a layer can't be merged, because the guest's saved memory names it.
-var errSuspendedOnLayer = fmt.Errorf("%w: the guest is suspended on it, and must be resumed first", ErrInvalid)
+// errStaysOnLayer means that a layer couldn't be merged, and that the guest's domain is known to have it still.
+var errStaysOnLayer = errors.New("the guest stays on that layer")
 
 // recordedLayers returns the layers that the record has now over any of some disks.
 func (r *Runner) recordedLayers(disks []state.Disk) []state.Layer {
@@ -63,14 +64,14 @@ func (r *Runner) layersBy(layerOf func(i int) (state.Layer, bool)) (all []state.
 }
 
 // mergeLeftLayers begins an operation by merging the layers that an earlier one has left, unless it needs no disks. A
-// suspended guest is started on its layers.
+// guest is started on those that can't be merged.
 func (r *Runner) mergeLeftLayers(ctx context.Context) error {
 	needsNoDisks := []state.Action{state.Stop, state.Pause, state.Resume, state.Suspend, state.PlaceReplica}
 	if r.op.Instance == "" || r.journal().HasSteps() || r.op.Kind.FromDead() ||
 		slices.Contains(needsNoDisks, r.op.Action) {
 		return nil
 	}
-	if err := r.mergeLayers(ctx); r.op.Action != state.StartUp || !errors.Is(err, errSuspendedOnLayer) {
+	if err := r.mergeLayers(ctx); r.op.Action != state.StartUp || !errors.Is(err, errStaysOnLayer) {
 		return err
 	}
 	return nil
@@ -85,15 +86,19 @@ func (r *Runner) mergeLayers(ctx context.Context) error {
 	return r.mergeLayersOn(ctx, in.Host, in.Disks)
 }
 
-func (r *Runner) mergeLayersOn(ctx context.Context, host spec.Address, disks []state.Disk) error {
+// mergeLayersOn merges the layers over some disks. It returns errStaysOnLayer only if nothing else is wrong with any.
+func (r *Runner) mergeLayersOn(ctx context.Context, host spec.Address, disks []state.Disk) (failure error) {
 	for _, d := range disks {
 		for _, l := range r.recordedLayers([]state.Disk{d}) {
 			if err := r.mergeLayer(ctx, host, d, l); err != nil {
-				return fmt.Errorf("merging %s on %s into its disk: %w", l.Top, r.hostName(host), err)
+				failure = fmt.Errorf("merging %s on %s into its disk: %w", l.Top, r.hostName(host), err)
+				if !errors.Is(err, errStaysOnLayer) {
+					return failure
+				}
 			}
 		}
 	}
-	return nil
+	return failure
 }
 
 // leaveIfUnmergeable turns a definite failure of a merge into a warning. The guest loses nothing on its layer, and an
@@ -102,7 +107,7 @@ func (r *Runner) leaveIfUnmergeable(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil || isUnanswered(err) || isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign) {
 		return err
 	}
-	r.warn(fmt.Sprintf("%v; the next round or operation merges it", err))
+	r.warn(fmt.Sprintf("%v; the next round or operation tries again", err))
 	return nil
 }
 
@@ -113,10 +118,8 @@ func (r *Runner) mergeLayer(ctx context.Context, host spec.Address, d state.Disk
 	if err == nil && !merged {
 		var isSpare bool
 		if isSpare, err = r.judgeUnusedLayer(ctx, top, l); err == nil && !isSpare {
-			file := state.Disk{Role: state.DiskData, Path: l.Top, Format: d.Format, Bytes: d.Bytes}
-			return r.noteLayer(ctx, state.NoteLayer{
-				Layer: l, Gone: true, Trash: &state.HostedDisk{Host: host, Pool: r.inst.PoolOf(d), Disk: file},
-			})
+			file := &state.HostedDisk{Host: host, Pool: r.inst.PoolOf(d), Disk: l.Over(d)}
+			return r.noteLayer(ctx, state.NoteLayer{Layer: l, Gone: true, Trash: file})
 		}
 	}
 	if err != nil {
@@ -147,19 +150,41 @@ func (r *Runner) commitLayer(ctx context.Context, host spec.Address, l state.Lay
 	case !slices.Contains(d.Disks, l.Top) && (d.Next == nil || !slices.Contains(d.Next.Disks, l.Top)):
 		return false, nil
 	case d.Power == hypervisor.PowerSaved:
-		return false, errSuspendedOnLayer
+		return false, fmt.Errorf("%w: %w while it is suspended; resume it first", ErrInvalid, errStaysOnLayer)
 	}
 	if err := r.checkStamp(d, r.inst.Generation+1, host); err != nil {
-		return false, err
-	}
-	if err := r.releaseLayer(ctx, l); err != nil {
 		return false, err
 	}
 	if err := h.EndCopy(ctx, r.inst.UUID); err != nil {
 		return false, err
 	}
-	report := func(job hypervisor.JobProgress) { r.reportBytes("merging", job) }
-	return true, h.CommitLayer(ctx, r.inst.UUID, hypervisor.Layer{Base: l.Base, Top: l.Top}, report)
+	if !slices.Contains(d.Disks, l.Top) { // Only the definition has it, so the call merges nothing.
+		return false, h.CommitLayer(ctx, r.inst.UUID, hostLayer(l), r.reportMerging)
+	}
+	if err := r.releaseLayer(ctx, l); err != nil {
+		return false, err
+	}
+	err = h.CommitLayer(ctx, r.inst.UUID, hostLayer(l), r.reportMerging)
+	if err == nil || isUnanswered(err) {
+		return err == nil, err
+	}
+	return false, r.keepLayer(ctx, h, l, err)
+}
+
+func hostLayer(l state.Layer) hypervisor.Layer { return hypervisor.Layer{Base: l.Base, Top: l.Top} }
+
+func (r *Runner) reportMerging(job hypervisor.JobProgress) { r.reportBytes("merging", job) }
+
+// keepLayer notes that the guest needs a layer whose merge has failed, because its disk may be half merged now.
+func (r *Runner) keepLayer(ctx context.Context, h hypervisor.Host, l state.Layer, cause error) error {
+	if d, err := h.GetDomain(ctx, r.inst.UUID); err != nil || !slices.Contains(d.Disks, l.Top) {
+		return cmp.Or(err, cause)
+	}
+	l.Needed = true
+	if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w; %w", cause, errStaysOnLayer)
 }
 
 // releaseLayer notes that a domain without the layer may from now on have merged it.
@@ -203,18 +228,45 @@ func (r *Runner) judgeUnusedLayer(ctx context.Context, top disk.Ref, l state.Lay
 	return false, nil
 }
 
-// mergeWithoutDomain merges the layer of a guest whose domain is gone. If the disk was written to last, the layer may
-// be half merged or out of date, and only an operator can tell which.
+// mergeWithoutDomain merges the layer of a guest whose domain is gone.
 func (r *Runner) mergeWithoutDomain(ctx context.Context, h hypervisor.Host, host spec.Address, l state.Layer) error {
-	infos, err := r.statFiles(ctx, host, l.Base, l.Top)
-	if err != nil {
+	if isOvertaken, err := r.isOvertaken(ctx, host, l); err != nil {
 		return err
-	}
-	if infos[l.Base].Modified > infos[l.Top].Modified {
+	} else if isOvertaken {
 		return fmt.Errorf("%w: the domain is gone, and %s was written after this layer", ErrFrozen, l.Base)
 	}
-	report := func(job hypervisor.JobProgress) { r.reportBytes("merging", job) }
-	return h.MergeLayer(ctx, r.inst.UUID, hypervisor.Layer{Base: l.Base, Top: l.Top}, report)
+	return h.MergeLayer(ctx, r.inst.UUID, hostLayer(l), r.reportMerging)
+}
+
+// isOvertaken reports whether a disk was written after its layer. It is then half merged, or the layer is out of date,
+// and the files don't tell which.
+func (r *Runner) isOvertaken(ctx context.Context, host spec.Address, l state.Layer) (bool, error) {
+	infos, err := r.statFiles(ctx, host, l.Base, l.Top)
+	return infos[l.Base].Modified > infos[l.Top].Modified, err
+}
+
+// findTopInTrash returns the file through which the disk of a trash entry shows the guest's last writes.
+func (r *Runner) findTopInTrash(ctx context.Context, trash *state.Trash, base disk.Ref) (disk.Ref, error) {
+	if trash.Layers == nil {
+		return base, nil
+	}
+	l := trash.Layers[len(trash.Layers)-1]
+	top := base.Sibling(disk.NameOf(l.Top))
+	if l.Needed {
+		return top, nil
+	}
+	v, err := r.readFile(ctx, top)
+	if errors.Is(err, hypervisor.ErrNotFound) || err == nil && disk.IsBlank(v) { // It was merged, or never used.
+		return base, nil
+	} else if err != nil {
+		return top, err
+	}
+	if isOvertaken, err := r.isOvertaken(ctx, base.Host, l); !isOvertaken {
+		return top, err
+	}
+	return top, fmt.Errorf("%w: %s was lost while it merged %s into %s; if that hadn't ended, `qemu-img convert` "+
+		"of the former gives the disk, and otherwise the latter is it: copy both, check them, and name the right "+
+		"one in an image block", ErrInvalid, r.hostName(base.Host), l.Top, l.Base)
 }
 
 // deleteLayer deletes a layer that nothing uses, and verifies that it is gone.

@@ -114,8 +114,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		return nil
 	}
 	if layers := in.LayersOn(in.Disks); len(layers) > 0 && !r.op.Kind.FromDead() {
-		return fmt.Errorf("%w: %s is not merged into %s yet; `novaplan apply` sees to that once the guest is resumed",
-			errOtherDisks, layers[0].Top, layers[0].Base)
+		return fmt.Errorf("%w: %s is not merged into %s yet; plan again", errOtherDisks, layers[0].Top, layers[0].Base)
 	}
 	d, err := r.findDomain(ctx, in.Host, max(in.Generation, inst.Generation))
 	switch {

@@ -134,15 +134,19 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d st
 	if trash.Pool.Shared {
 		from.Host = r.inst.Host
 	}
-	v, err := r.readOldDisk(ctx, from, old)
+	top, err := r.findTopInTrash(ctx, trash, from)
 	if err != nil {
 		return err
 	}
-	req := transfer.Request{From: sourceOf(from, v, old), To: to, Format: d.Format, Create: r.createLike, Exact: true}
+	v, err := r.readOldDisk(ctx, top, old)
+	if err != nil {
+		return err
+	}
+	req := transfer.Request{From: sourceOf(top, v, old), To: to, Format: d.Format, Create: r.createLike, Exact: true}
 	switch {
 	case !disk.AreFiles(from.Pool, to.Pool):
 		req.Bytes = d.Bytes
-	case v.BackingPath != "" && r.inst.Found == nil: // The backing files of an adopted guest's disk are merged.
+	case v.BackingPath != "" && r.inst.Found == nil && top == from: // Other backing files than an image are merged.
 		if err := r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath))); err != nil {
 			return err
 		}

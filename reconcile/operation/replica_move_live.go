@@ -39,7 +39,7 @@ func addLayers(ctx context.Context, r *Runner) error {
 			if err := r.createLayer(ctx, r.refOf(r.op.From, d), l); err != nil {
 				return err
 			}
-			layers = append(layers, hypervisor.Layer{Base: l.Base, Top: l.Top})
+			layers = append(layers, hostLayer(l))
 		}
 	}
 	h, err := r.claimedHost(ctx, r.op.From)

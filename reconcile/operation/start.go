@@ -20,10 +20,11 @@ func startSteps() []Step {
 }
 
 // mustKeepDefinition reports whether the domain is active, or has saved memory that belongs to its current definition.
-// It is also kept for the edits that a new one would lose.
+// It is also kept for the edits that a new one would lose, and for a layer that couldn't be merged.
 func mustKeepDefinition(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.requireDomain(ctx)
-	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved || r.wouldLoseEdits(d)), err
+	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved || r.wouldLoseEdits(d) ||
+		len(r.recordedLayers(r.inst.Disks)) > 0), err
 }
 
 func verifyRunning(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) }

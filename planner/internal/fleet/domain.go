@@ -13,9 +13,13 @@ import (
 )
 
 // DefinitionDrift lists the differences between a domain and its recorded instance. Facts that the observation lacks
-// are not compared.
+// are not compared, and a recorded layer counts as its disk.
 func DefinitionDrift(d *observed.Domain, have *state.Instance) []string {
 	var diffs []string
+	if len(have.Layers) > 0 {
+		d = new(*d)
+		d.Disks = state.BelowLayers(d.Disks, have.Layers)
+	}
 	size := have.Nominal()
 	if !d.Persistent {
 		diffs = append(diffs, "its definition is gone, so it is lost when it stops")

@@ -135,6 +135,7 @@ func (h *host) info() hypervisor.HostInfo {
 		LibvirtVersion:    parseVersion(capability("libvirt_version", ""), 9_000_000),
 		Machine:           h.defaultMachine(),
 		Capabilities:      maps.Clone(caps),
+		System:            hypervisor.System{Security: hypervisor.SecurityModel(caps["security_model"])},
 		Topology:          &hardware.Topology{Cells: h.topology().Cells},
 	}
 }

@@ -33,7 +33,7 @@ type guestCopy struct {
 	finishes, stamped, newest bool // see state.Resolve and wire.Copy
 	filled                    bool // it is complete, or was when its host last answered
 	guessed                   bool // its files may be somebody else's, so they never go to the trash
-	bare                      bool // it lacks a layer that a move onto a replica has laid over one of its disks
+	doubted                   bool // a disk may lack a layer of a move onto a replica, or have an outdated one
 }
 
 func isConfigDrive(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
@@ -192,8 +192,7 @@ func (s *survey) operationFiles() (all []state.HostedDisk) {
 		all = append(all, state.HostedDisk{Host: f.Ref.Host, Pool: f.Ref.RecordedPool(), Disk: f.Disk})
 	}
 	for _, l := range s.in.LayersOn(s.in.Disks) { // An earlier operation has left them.
-		all = append(all, state.HostedDisk{Host: s.in.Host, Pool: s.poolAt(disk.PoolPathOf(l.Top)),
-			Disk: state.Disk{Role: state.DiskData, Path: l.Top, Format: disk.CopyFormat}})
+		all = append(all, s.in.LayerFile(l))
 	}
 	return all
 }
@@ -218,7 +217,7 @@ func (s *survey) integrityOf(c *guestCopy) string {
 	switch source := s.domainOn(s.op.From); {
 	case len(c.in.Disks) == 0 && c.in.Found == nil, slices.ContainsFunc(data, isMissing):
 		return wire.CopyIncomplete
-	case c.guessed, c.bare && c.domain == nil:
+	case c.guessed:
 		return wire.CopyUnknown
 	case !isUnproven, c.domain != nil && !c.domain.isHalfWay(): // A host gets a definition only for complete disks.
 	case s.op.Kind == state.Live && (source == nil || source.isHalfWay() || !source.isActive() && isUnseen(data[0])):
@@ -227,6 +226,9 @@ func (s *survey) integrityOf(c *guestCopy) string {
 		return wire.CopyUnknown
 	default:
 		return wire.CopyIncomplete
+	}
+	if c.doubted {
+		return wire.CopyUnknown
 	}
 	c.filled = true
 	if slices.ContainsFunc(data, isUnseen) {
@@ -344,8 +346,9 @@ func (s *survey) replaceDisk(c *guestCopy, d *domain, i int, file string) {
 		c.layers = slices.Concat(c.layers, []string{file}, found.Backing[:depth])
 		c.origin = "with the overlays of an external snapshot"
 	}
-	// The record follows the definition of an adopted guest, except for its volumes.
-	isFollowed := c.in.Found != nil && !own.IsVolume() &&
+	// The record follows the definition of an adopted guest, except for its volumes and our own layers.
+	isLayer := slices.ContainsFunc(s.in.Layers, func(l state.Layer) bool { return l.Top == file })
+	isFollowed := c.in.Found != nil && !own.IsVolume() && !isLayer &&
 		(found.Path != "" || s.st.FormerDisk(s.in, []state.Disk{used}) != "")
 	switch isOwn := c.in.IsOwnFile(file) && depth < 0; {
 	case isOwn || isFollowed:

@@ -12,30 +12,50 @@ import (
 )
 
 // addLayered adds the copies with the layers of a move onto a replica, which a domain may have lost. Without its layer,
-// a disk lacks the last writes, or is half merged.
+// a disk lacks the last writes, or is half merged. If it was written after its layer, the two may not fit any more.
 func (s *survey) addLayered(ctx context.Context) {
 	for _, bare := range slices.Clone(s.copies) {
 		c := &guestCopy{in: bare.in, finishes: bare.finishes, origin: "with the layers of a move onto its replica"}
 		for i, d := range bare.in.Disks {
 			for _, l := range s.in.LayersOn([]state.Disk{d}) {
-				d.Path = l.Top
-				if s.readFile(ctx, bare.in.Hosted(d)); s.files[bare.in.Hosted(d).Key()].exists {
-					c.merge(i, d)
+				base, top := bare.in.Hosted(d), bare.in.LayerFile(l)
+				s.readFile(ctx, base)
+				s.readFile(ctx, top)
+				if _, isUsed := bare.merges[i]; !isUsed && s.files[top.Key()].exists {
+					used := d
+					used.Path = l.Top
+					c.merge(i, used)
 					c.layers = append(c.layers, l.Top)
+					c.doubted = c.doubted || s.files[base.Key()].Modified > s.files[top.Key()].Modified
+					bare.doubted = bare.doubted || l.Needed || bare.domain == nil
 				}
 			}
 		}
-		if len(c.layers) > 0 && len(bare.merges) == 0 {
-			bare.bare, bare.origin = true, bare.origin+", but without the layers that may have its last writes"
-			s.add(c)
+		if len(c.layers) == 0 {
+			continue
 		}
+		for i, used := range bare.merges {
+			c.merge(i, used)
+		}
+		c.layers = append(c.layers, bare.layers...)
+		if c.doubted {
+			c.origin += ", which are out of date if the guest has run without them"
+		}
+		if bare.doubted {
+			bare.origin += ", but without a layer: it may lack the last writes, or be half merged"
+		}
+		s.add(c)
 	}
 }
 
 // isOnReplica reports whether a copy has a file of the guest's replica, or of one that was given up, although the open
-// operation hasn't made that its disk. A definition that arrives late brings that about.
+// operation hasn't made that its disk. A definition that arrives late brings that about, and so does a move that has to
+// make another round.
 func (s *survey) isOnReplica(c *guestCopy) bool {
-	return !c.finishes && slices.ContainsFunc(c.data(), func(f state.HostedDisk) bool {
+	r := s.st.ReplicaOf(s.in)
+	isMerging := r != nil && r.Copy != nil &&
+		slices.ContainsFunc(r.Copy.Disks, func(d state.ReplicaDisk) bool { return d.Layer != "" })
+	return (!c.finishes || isMerging) && slices.ContainsFunc(c.data(), func(f state.HostedDisk) bool {
 		for _, trash := range s.st.Trash.Prefix(s.in.UUID) {
 			if trash.IsReplica() && trash.Host == f.Host &&
 				slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return d.Path == f.Disk.Path }) {

@@ -53,7 +53,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	out.VCPUs.Load, out.Memory.Load = describeLoad(v.observed.Hosts[h.Address])
 	out.DedicatedCPUs, out.HugePages = v.describeOffer(h.Address, &inventory)
 	out.Pools = v.describePools(h, &inventory, limits.Ratios.Disk)
-	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
+	out.Disk = wire.Use{Used: used.DiskMiB + v.replicaMiB(h.Address), Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
 	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
 	out.Disk.Reserved = int64(h.ReservedDisk)
 	distinct, size := out.DistinctPools(), int64(0)

@@ -1,0 +1,168 @@
+package reconcile_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// onLeftLayers runs a test on a guest that has moved to kvm2, where the merge of its layers has broken off.
+func onLeftLayers(t *testing.T, test func(*movingGuest)) {
+	whileMoving(t, "merge", func(g *movingGuest) {
+		g.world.Inject(sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 2})
+	}, func(g *movingGuest) {
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
+		g.apply()
+		if in := g.only(); in.Host != "host.kvm2" || len(in.Layers) != 2 {
+			g.t.Fatalf("it is on %s with the layers %v\n%s", in.Host, in.Layers, g.dump())
+		}
+		g.write()
+		if p := g.plan(); len(p.Operations) > 0 {
+			g.t.Errorf("its layers count as drift: %+v", p.Operations)
+		}
+		test(g)
+	})
+}
+
+// takeOffLayers stops the guest, and gives its domain the bases of some layers, as a late definition does.
+func (g *movingGuest) takeOffLayers(layers []state.Layer) {
+	g.byHand(hypervisor.Host.DestroyDomain)
+	for _, l := range layers {
+		g.must(g.world.OpenDirect(g.domain().Host).RepointDisks(g.t.Context(), g.only().UUID,
+			[]hypervisor.DiskRename{{From: l.Top, To: l.Base}}))
+	}
+}
+
+// rootLayer returns the layer over the guest's root disk.
+func (g *movingGuest) rootLayer() []state.Layer { return g.only().LayersOn(g.only().Disks[:1]) }
+
+// completeCopy returns the name of a copy that resolve calls complete, or "". Each must have the guest's last writes.
+func (g *movingGuest) completeCopy() (name string) {
+	g.t.Helper()
+	for _, c := range g.copiesOf(g.only().Address).Copies {
+		if c.Integrity == wire.CopyComplete && g.contentOf(c) != g.want[0] {
+			g.t.Errorf("%+v counts as complete, and lacks the last writes", c)
+		} else if c.Integrity == wire.CopyComplete {
+			name = c.Name
+		}
+	}
+	return name
+}
+
+func TestHalfMergedDiskIsNeitherStartedNorComplete(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		g.takeOffLayers(g.rootLayer())
+		g.approve()
+		time.Sleep(time.Hour)
+		if in := g.only(); in.Phase != state.Frozen || g.runningTotal() > 0 {
+			g.t.Fatalf("it is %s, and %d guests run\n%s", in.Phase, g.runningTotal(), g.dump())
+		}
+		g.resolve(g.only().Address, g.completeCopy())
+		g.apply()
+		g.checkHasAll("kvm2")
+		g.checkReplicasFollow()
+	})
+}
+
+func TestLayerThatIsOlderThanItsDiskIsNotComplete(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		l := g.rootLayer()[0]
+		g.must(g.world.OpenDirect("kvm2").CommitLayer(g.t.Context(), g.only().UUID,
+			hypervisor.Layer{Base: l.Base, Top: l.Top}, nil))
+		for value := range uint32(64) { // Some of these go to blocks that the layer has too.
+			data, err := g.world.WriteDisk("kvm2", g.only().UUID, 0, value+1)
+			g.must(err)
+			g.want[0] = data
+		}
+		g.completeCopy()
+	})
+}
+
+func TestGuestStartsOnLayersThatCannotBeMerged(t *testing.T) {
+	for name, end := range map[string]func(*movingGuest){
+		"crashed": func(g *movingGuest) { g.byHand(hypervisor.Host.DestroyDomain) },
+		"suspended": func(g *movingGuest) {
+			g.setPower(spec.Suspended)
+			g.apply()
+			g.setPower(spec.Running)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onLeftLayers(t, func(g *movingGuest) {
+				end(g)
+				g.world.Inject(sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 1})
+				g.apply()
+				if g.checkHasAll("kvm2"); len(g.rootLayer()) == 0 {
+					g.t.Error("it has no layer")
+				}
+			})
+		})
+	}
+}
+
+// failOverAndReturn has the guest fail over from a host, which then comes back.
+func (g *movingGuest) failOverAndReturn(host int) {
+	g.spec.Instances[0].OnHostLoss = spec.LossRestore
+	g.killHost(host)
+	g.apply()
+	g.world.SetCondition(g.spec.Hosts[host-1].Name, sim.Up)
+	g.setMode(host, spec.ModeActive)
+	g.apply()
+}
+
+func TestRevertBringsBackAHalfMergedDiskWithItsLayer(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		newest := slices.Clone(g.want)
+		g.failOverAndReturn(2)
+		g.do(revertLatest)
+		const swap = 1
+		newest[swap], g.want = sim.Data{}, newest
+		g.checkHasAll("kvm1")
+	})
+}
+
+func TestRevertRefusesALayerThatMayHaveBeenMerged(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		l := g.rootLayer()[0]
+		l.Needed = false // as it is during a merge
+		g.mustCommit(state.Command{NoteLayer: &state.NoteLayer{
+			Epoch: g.rec.Term(), Instance: g.only().Address, UUID: g.only().UUID, Layer: l,
+		}})
+		g.must(g.world.OpenDirect("kvm2").CommitLayer(g.t.Context(), g.only().UUID,
+			hypervisor.Layer{Base: l.Base, Top: l.Top}, nil))
+		g.write()
+		g.failOverAndReturn(2)
+		disks := g.dataPaths()
+		g.do(revertLatest)
+		g.checkFailedWith(state.Revert, "`qemu-img convert`")
+		if !slices.Equal(g.dataPaths(), disks) {
+			g.t.Errorf("it has %v, and had %v", g.dataPaths(), disks)
+		}
+	})
+}
+
+func TestLiveMoveLaysNoLayerThatAHostCannotMerge(t *testing.T) {
+	for host := range 2 {
+		whileMoving(t, "", nil, func(g *movingGuest) {
+			g.spec.Hosts[host].Capabilities = map[string]string{"security_model": string(hypervisor.SecurityAppArmor)}
+			g.apply()
+			drainFirst(g.lab)
+			g.apply()
+			g.checkFailedWith(state.Migrate, "AppArmor on "+g.spec.Hosts[host].Name)
+			g.checkHasAll("kvm1")
+			if layers := g.only().Layers; len(layers) > 0 {
+				g.t.Errorf("it has the layers %v", layers)
+			}
+			migrateCold(g.lab)
+			g.apply()
+			g.checkHasAll("kvm2")
+		})
+	}
+}
