@@ -350,7 +350,8 @@ func (s *simulation) checkReplicaLeaks() {
 func (s *simulation) writeUnchecked() {
 	for _, d := range s.liveTruth().Domains {
 		for n := range d.Sees {
-			if s.content.last++; d.Stamp != nil {
+			if d.Stamp != nil {
+				s.content.last++
 				_, _ = s.world.WriteDisk(d.Host, d.UUID, n, s.content.last) // It may be off.
 			}
 		}
