@@ -89,7 +89,7 @@ func (t *planText) writeSurvival(s *wire.Survival) {
 			Count(s.Bound, "guest"), s.Loss)
 	}
 	if s.OnReplica > 0 {
-		t.line("  %s with a replica would have room on its host; `novaplan capacity -host HOST` says where.",
+		t.line("  %s with a replica would have room on its host; the flag -host of `novaplan capacity` says where.",
 			Count(s.OnReplica, "guest"))
 	}
 	if s.Local > 0 {
