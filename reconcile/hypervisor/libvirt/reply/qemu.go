@@ -18,6 +18,8 @@ func refusalByQEMU(message string) error {
 		return hypervisor.ErrLocked
 	case strings.Contains(message, "No space left on device"), strings.Contains(message, "Disk quota exceeded"):
 		return hypervisor.ErrNoSpace
+	case strings.Contains(message, "Bitmap already exists"):
+		return errBitmapTaken
 	case strings.Contains(message, "itmap '"+hypervisor.MarkPrefix):
 		return errBitmap
 	case strings.Contains(message, "Unknown driver 'rbd'"):
@@ -37,11 +39,11 @@ var errBitmap = fmt.Errorf("%w", hypervisor.ErrRefused)
 // left it inconsistent, or the file can't hold it.
 func IsAboutBitmap(err error) bool { return isRefusal(err, errBitmap) }
 
+// errBitmapTaken is a refusal like any other, except to IsBitmapTaken.
+var errBitmapTaken = fmt.Errorf("%w", hypervisor.ErrRefused)
+
 // IsBitmapTaken reports whether QEMU has refused to add a bitmap because the disk has one of that name.
-func IsBitmapTaken(err error) bool {
-	e, ok := From(err)
-	return ok && strings.Contains(e.Message, "Bitmap already exists")
-}
+func IsBitmapTaken(err error) bool { return isRefusal(err, errBitmapTaken) }
 
 // IsFreezeLapsed reports whether the agent of a Windows guest has answered a thaw by saying that Windows has ended the
 // freeze by itself, which it does after ten seconds. The guest is thawed then.
