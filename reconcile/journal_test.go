@@ -38,14 +38,19 @@ func atLevel(s scenario, level uint32) scenario {
 var unreleased = []string{
 	"backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
 	"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key", "restore from a bucket",
-	"put files back",
+	"put files back", "fail over", "fail an adopted guest over",
+}
+
+func isUnreleased(s scenario) bool {
+	return slices.Contains(unreleased, s.name) ||
+		slices.ContainsFunc(movingOntoReplicas, func(m scenario) bool { return m.name == s.name })
 }
 
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
 func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.All) && i%7 != 0 || level < state.Level && slices.Contains(unreleased, s.name) {
+		if tier.Samples(t, tier.All) && i%7 != 0 || level < state.Level && isUnreleased(s) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -176,13 +181,34 @@ func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
 				}
 				for _, f := range files {
 					tr.world.ClearFaults(f.Ref.Host.Short())
-					if !tr.rec.State().HasInTrash(f.Ref.Host, f.Ref.RecordedPool(), f.Ref.Path()) {
-						tr.t.Errorf("%s is not in the trash", f.Ref.Path())
-					}
+					tr.checkAccountedFor(f)
+				}
+				if tr.op.MovesOntoReplica() {
+					tr.checkReplicasFollow()
 				}
 				tr.checkSettles()
 			})
 		})
+	}
+}
+
+// checkAccountedFor checks that a file which an undo couldn't delete is in the trash. A layer over the guest's own disk
+// may have its writes, so that stays recorded with the guest instead.
+func (tr *trial) checkAccountedFor(f journal.File) {
+	st, path := tr.rec.State(), f.Ref.Path()
+	isTrashed := st.HasInTrash(f.Ref.Host, f.Ref.RecordedPool(), path)
+	if !tr.op.MovesOntoReplica() || f.Ref.Host != tr.op.From {
+		if !isTrashed {
+			tr.t.Errorf("%s is not in the trash", path)
+		}
+		return
+	}
+	in := tr.only()
+	if isTrashed || !slices.ContainsFunc(in.LayersOn(in.Disks), func(l state.Layer) bool { return l.Top == path }) {
+		tr.t.Errorf("%s is in the trash: %t; the guest's layers are %v", path, isTrashed, in.Layers)
+	}
+	if slices.Contains(tr.findGuest(tr.uuid).Disks, path) {
+		tr.t.Errorf("the guest still writes to %s", path)
 	}
 }
 

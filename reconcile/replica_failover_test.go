@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -161,7 +162,34 @@ func TestInterruptedFailover(t *testing.T) {
 		l.reviveFirst()
 		l.apply()
 	}
+	cancelUnread := func(l *lab) {
+		l.world.Inject(sim.Fault{
+			Kind: sim.Fail, Host: "kvm2", Method: "StatFiles", Err: &hypervisor.PoolError{Fault: hypervisor.PoolBroken},
+		})
+		l.cancelOpen()
+		l.resumeWork()
+		l.world.ClearFaults("kvm2")
+		if c, why := l.rec.State().UsableReplica(l.only()); c == nil || l.rec.State().Busy(l.only().Address) != nil {
+			l.t.Fatalf("the undo hasn't ended, or the replica is unusable: %s\n%s", why, l.dump())
+		}
+	}
 	for name, then := range map[string]func(l *lab, saved, newest []sim.Data){
+		"cancelled while the pool fails": func(l *lab, saved, _ []sim.Data) {
+			cancelUnread(l)
+			l.apply()
+			l.checkSees("after the second failover", saved)
+		},
+		"cancelled after work by hand while the pool fails": func(l *lab, _, newest []sim.Data) {
+			data := workOnBases(l)
+			cancelUnread(l)
+			l.reviveFirst()
+			l.apply()
+			l.nextRound()
+			l.checkSees("on its old host", newest)
+			if !l.isInTrash(data) {
+				l.t.Errorf("the written base isn't in the trash\n%s", l.dump())
+			}
+		},
 		"cancelled": func(l *lab, saved, _ []sim.Data) {
 			l.cancelOpen()
 			l.resumeWork()

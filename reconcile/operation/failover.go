@@ -2,7 +2,9 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -39,7 +41,11 @@ func (r *Runner) takeBases(ctx context.Context) error {
 	return nil
 }
 
-// areBasesWritten reports whether somebody has run the guest on the bases before the operation has moved it.
+// errBasesUnread means that the last try of an undo can't tell whether the bases were written to.
+var errBasesUnread = errors.New("the replica's files can't be read")
+
+// areBasesWritten reports whether somebody has run the guest on the bases before the operation has moved it. Like
+// retire, it gives a faulty pool two tries, so that the undo can end.
 func (r *Runner) areBasesWritten(ctx context.Context) (bool, error) {
 	if !r.op.OntoReplica || !r.hasCompleteCopy() {
 		return false, nil
@@ -51,14 +57,27 @@ func (r *Runner) areBasesWritten(ctx context.Context) (bool, error) {
 		}
 	}
 	unwritten, err := r.areUnwritten(ctx, r.lastAttempt(), bases...)
-	return err == nil && !unwritten, err
+	switch {
+	case err == nil:
+		return !unwritten, nil
+	case r.undoing == nil, ctx.Err() != nil, isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign):
+		return false, err
+	case r.undoErr == nil:
+		return false, deletionError{error: err}
+	}
+	return false, fmt.Errorf("%w: %w", errBasesUnread, err)
 }
 
 // undefineRestored is removeEvacuated, except that a guest has also arrived if it has written to the bases and its old
 // host is still fenced. There is then nothing better to go back to.
 func undefineRestored(ctx context.Context, r *Runner) error {
+	if r.op.OntoReplica { // A silent host is waited for, and not taken for a faulty pool.
+		if _, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
+			return err
+		}
+	}
 	written, err := r.areBasesWritten(ctx)
-	if err != nil {
+	if err != nil && !errors.Is(err, errBasesUnread) {
 		return err
 	}
 	if written && r.checkSourceFenced(ctx) == nil {
@@ -81,7 +100,9 @@ func deleteRestoredFiles(ctx context.Context, r *Runner) error {
 
 // dropWrittenBases moves the replica's copy to the trash if somebody has run the guest on its bases.
 func (r *Runner) dropWrittenBases(ctx context.Context) error {
-	if written, err := r.areBasesWritten(ctx); !written {
+	if written, err := r.areBasesWritten(ctx); errors.Is(err, errBasesUnread) {
+		return r.checkBasesLater(ctx, err)
+	} else if !written {
 		return err
 	}
 	if err := r.commitUndoCause(ctx, r.undoing); err != nil {
@@ -91,6 +112,24 @@ func (r *Runner) dropWrittenBases(ctx context.Context) error {
 		if n.Copy != nil {
 			n.Copy, n.Lost = nil, n.Copy.Files()
 			n.Event = "its replica goes to the trash, because the guest has run on it before it had moved there"
+		}
+	})
+}
+
+// checkBasesLater gives the bases the fingerprints that the attempt has committed, so that whatever uses them next
+// notices a write. They may be the only copy of the guest's data, which a faulty pool is no reason to give up.
+func (r *Runner) checkBasesLater(ctx context.Context, cause error) error {
+	committed := strings.Join(r.journal().CommittedFingerprints(r.lastAttempt()), " ")
+	if committed == "" {
+		return cause
+	}
+	if err := r.commitUndoCause(ctx, r.undoing); err != nil {
+		return err
+	}
+	r.warn(fmt.Sprintf("%v; they are checked before their next use", cause))
+	return r.changeReplica(ctx, func(n *state.ReplicaNote) {
+		for i := 0; n.Copy != nil && i < len(n.Copy.Disks); i++ {
+			n.Copy.Disks[i].Fingerprint = committed
 		}
 	})
 }

@@ -19,6 +19,10 @@ import (
 // errStaysOnLayer means that a layer couldn't be merged, and that the guest's domain is known to have it still.
 var errStaysOnLayer = errors.New("the guest stays on that layer")
 
+// errMergedFileStays means that a layer has just been merged, and that only the deletion of its file has failed. The
+// record still names the layer, so the next round or operation removes it.
+var errMergedFileStays = errors.New("it is merged, but its file is left")
+
 // recordedLayers returns the layers that the record has now over any of some disks.
 func (r *Runner) recordedLayers(disks []state.Disk) []state.Layer {
 	in, ok := r.instanceIn(r.env.Record.State())
@@ -86,13 +90,14 @@ func (r *Runner) mergeLayers(ctx context.Context) error {
 	return r.mergeLayersOn(ctx, in.Host, in.Disks)
 }
 
-// mergeLayersOn merges the layers over some disks. It returns errStaysOnLayer only if nothing else is wrong with any.
+// mergeLayersOn merges the layers over some disks. It returns errStaysOnLayer or errMergedFileStays only if nothing
+// worse is wrong with any.
 func (r *Runner) mergeLayersOn(ctx context.Context, host spec.Address, disks []state.Disk) (failure error) {
 	for _, d := range disks {
 		for _, l := range r.recordedLayers([]state.Disk{d}) {
 			if err := r.mergeLayer(ctx, host, d, l); err != nil {
 				failure = fmt.Errorf("merging %s on %s into its disk: %w", l.Top, r.hostName(host), err)
-				if !errors.Is(err, errStaysOnLayer) {
+				if !isAnyOf(err, errStaysOnLayer, errMergedFileStays) {
 					return failure
 				}
 			}
@@ -126,6 +131,9 @@ func (r *Runner) mergeLayer(ctx context.Context, host spec.Address, d state.Disk
 		return err
 	}
 	if err := r.deleteLayer(ctx, top); err != nil {
+		if merged && !isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign) {
+			return fmt.Errorf("%w: %w", errMergedFileStays, err)
+		}
 		return err
 	}
 	// A late call may have given the guest the layer just before its deletion. From now on, none finds the file.

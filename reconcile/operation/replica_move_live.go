@@ -104,7 +104,11 @@ func undoLayers(ctx context.Context, r *Runner, cause error) error {
 	if err := r.returnToMarkBelow(ctx); err != nil { // The merge matters more.
 		r.log.Warn("the replica may need a full copy", "error", err)
 	}
-	return r.leaveIfUnmergeable(ctx, r.mergeLayers(ctx))
+	err := r.mergeLayers(ctx)
+	if errors.Is(err, errMergedFileStays) { // Nothing can give the guest that layer again, so a late deletion is harmless.
+		err = asDefinite(err)
+	}
+	return r.leaveIfUnmergeable(ctx, err)
 }
 
 // stepMarkBelow is followed by the replica's mark at the time when the guest got its layers.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -85,6 +86,12 @@ func (rd *round) fingerprintTop(ctx context.Context, host spec.Address, d state.
 	return fingerprint, err
 }
 
+// isWrittenSince reports whether the present fingerprint of a disk's top file shows a write. After checkBasesLater the
+// record has several fingerprints, of which only one can match, because each covers a path.
+func isWrittenSince(d state.ReplicaDisk, now string) bool {
+	return d.Fingerprint != "" && !slices.Contains(strings.Fields(d.Fingerprint), now)
+}
+
 // findDamage returns what is wrong with the files of a disk, or "".
 func (rd *round) findDamage(ctx context.Context, host spec.Address, d state.ReplicaDisk) (string, error) {
 	h, err := rd.storageHostFor(ctx, host, disk.HostPool(d.Pool))
@@ -104,7 +111,7 @@ func (rd *round) findDamage(ctx context.Context, host spec.Address, d state.Repl
 			return "", err
 		case now == "":
 			return fmt.Sprintf("%s on %s is gone", file, rd.hostName(host)), nil
-		case file == cmp.Or(d.Layer, d.Base) && d.Fingerprint != "" && d.Fingerprint != now:
+		case file == cmp.Or(d.Layer, d.Base) && isWrittenSince(d, now):
 			return fmt.Sprintf("something else has written to %s on %s", file, rd.hostName(host)), nil
 		}
 	}
