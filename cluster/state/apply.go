@@ -28,6 +28,9 @@ func Apply(st State, e Entry) (State, Result) {
 	if refused != nil {
 		return before.indexedLike(&st), Result{Index: e.Index, Refused: refused}
 	}
+	if t.Level >= LevelDrift && t.Hosts != before.Hosts { // Propose does this for an edit of the spec.
+		t.renewAwaitingTrash(before)
+	}
 	return t.indexedLike(&st), Result{Index: e.Index, First: t.original}
 }
 

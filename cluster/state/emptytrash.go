@@ -89,9 +89,17 @@ func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 		named == trash.Instance.Block()
 }
 
+// eventSubject names the entry's files in the history.
+func (trash *Trash) eventSubject() string {
+	if trash.IsReplica() {
+		return "files of its replica on " + string(trash.Host)
+	}
+	return "disks of " + trash.UUID
+}
+
 // deletionEvent returns the event that records the deletion of a trash entry.
 func (trash *Trash) deletionEvent() Event {
-	e := Event{Kind: "trash", Address: trash.Instance, Message: fmt.Sprintf("disks of %s deleted", trash.UUID)}
+	e := Event{Kind: "trash", Address: trash.Instance, Message: trash.eventSubject() + " deleted"}
 	if trash.Purged != nil {
 		e.By = trash.Purged.By
 		e.Message += fmt.Sprintf(" before their time, confirmed by typing %q", trash.Purged.Name)

@@ -480,6 +480,8 @@ func (t *transition) describeOperation(op *Operation) string {
 		return string(op.Kind) + " of backups"
 	case op.Action == CacheImage:
 		return "cache " + op.Image.Short()
+	case op.Kind == Rebuilt && len(op.Swaps) > 0 && t.Level >= LevelDrift: // It may undo a restore or a failover.
+		return "revert to earlier disks"
 	case op.Kind == Rebuilt:
 		return "revert of a rebuild"
 	case op.Action == CheckReady:

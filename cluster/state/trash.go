@@ -191,6 +191,9 @@ func (t *transition) purge(c *Purge) *Refusal {
 			}
 			if c.Abandoned && t.Level >= LevelRealSize {
 				e.Message = "disks of " + trash.UUID + " forgotten; their files stay on " + string(trash.Host)
+				if trash.IsReplica() {
+					e.Message = trash.eventSubject() + " forgotten; they stay there"
+				}
 				e.Routine = ""
 			}
 			t.addEvent(e)

@@ -124,8 +124,25 @@ func (p *purge) adviseOnSilence(trash *state.Trash, err error) error {
 		hypervisor.SpeakerOf(err) == hypervisor.SpeakerLibvirt {
 		return err
 	}
+	if p.waitsForRepair(trash) {
+		return fmt.Errorf("%w: %w", errKept, err)
+	}
 	return fmt.Errorf("%w; if it is off for good, run %s and apply", err,
 		advise.Command("takeover -host-gone %s", trash.Host))
+}
+
+// waitsForRepair reports whether an expired entry is no reason to give up its fenced host: it is only a replica, or
+// that host has disks which a revert may still fetch.
+func (p *purge) waitsForRepair(trash *state.Trash) bool {
+	if trash.Purged != nil || p.st.HostMode(trash.Host) != spec.ModeFenced {
+		return false
+	}
+	for _, other := range p.st.Trash.All() {
+		if other.Host == trash.Host && p.st.AwaitsHost(other) {
+			return true
+		}
+	}
+	return trash.IsReplica()
 }
 
 // checkSnapshots keeps an entry whose disk holds an instant snapshot, unless isGone accepts that snapshot's own entry.
