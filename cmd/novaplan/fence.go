@@ -106,6 +106,8 @@ func (x *hostSwitch) fence(ctx context.Context) error {
 	case len(guests) == 0:
 	case x.status.AutoFencing:
 		x.c.Notef("The server evacuates the guests that can come back. `novaplan status` shows how far it is.")
+	case x.session.Peer.Command == "watch":
+		x.c.Notef("Next, end `novaplan watch`. Then `novaplan apply` evacuates the guests that can come back.")
 	default:
 		x.c.Notef("Next, `novaplan apply` evacuates the guests that can come back.")
 	}
