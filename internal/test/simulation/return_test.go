@@ -132,6 +132,24 @@ func (s *simulation) lacksAnyRoom(c *reconcile.Controller, part *spec.Spec, m pl
 	return true
 }
 
+// keepsVolumeOfUnplaced reports whether an error is about a guest that keeps a volume because no host has room for the
+// guest that is to have it next. That refusal is right for as long as the room is lacking.
+func (s *simulation) keepsVolumeOfUnplaced(plan *planner.Plan, part *spec.Spec, m planner.Message) bool {
+	holder, ok := s.newestRecord().Instances.Get(string(m.Address))
+	if m.Code != planner.CodeVolume || !ok {
+		return false
+	}
+	return slices.ContainsFunc(plan.Unplaced, func(u planner.Unplaced) bool {
+		i := slices.IndexFunc(part.Instances, func(in spec.Instance) bool { return in.Address.Local() == u.Address.Local() })
+		return i >= 0 && u.Reason.Code == planner.CodeNoValidHost &&
+			slices.ContainsFunc(holder.AttachedVolumes(), func(d state.Disk) bool {
+				return slices.ContainsFunc(part.Instances[i].Attach, func(at spec.Attach) bool {
+					return at.Volume.Local() == d.Volume.Address.Local()
+				})
+			})
+	})
+}
+
 // findUnplaced returns why no host has room for an instance, or nil.
 func findUnplaced(plan *planner.Plan, a spec.Address) *planner.Unplaced {
 	for i := range plan.Unplaced {
