@@ -46,6 +46,7 @@ type ReplicaDisk struct {
 	Layer string `json:"layer,omitempty"` // a path; the file is deleted only once the record has stopped naming it
 	Bytes int64  `json:"bytes"`           // the virtual size
 	// Fingerprint changes with any write to Layer, or to Base if there is no Layer. It is "" if it isn't known.
+	// After an undo that couldn't read the file, it lists all that the file may have, separated by spaces.
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 

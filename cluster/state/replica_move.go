@@ -9,7 +9,7 @@ import (
 const (
 	// StepBasesOffered says that a domain may be defined on the replica's bases, so that somebody could write to them.
 	StepBasesOffered = "bases offered "
-	// StepBasesBack says that the domain is gone, and that the record names only bases that weren't written to.
+	// StepBasesBack says that the domain is gone, and that a write to a base that the record names will be noticed.
 	StepBasesBack = "bases back "
 )
 
