@@ -19,6 +19,9 @@ const (
 	// Between two observations a view rests restFactor times as long as the last one took, and at least minRest.
 	restFactor, minRest = 5, 3 * time.Second
 	firstLookWait       = 5 * time.Second // after which a new view is used although its hosts aren't known yet
+	// A command has the record locked for a while before it serves it, and afterwards. On a busy machine that takes
+	// seconds, and a follower meets it at every command.
+	followerLockAttempts = 10 * maxLockAttempts
 )
 
 // Follower reads a folder's record for a long time, without keeping other commands from it. It is a client of whichever
@@ -106,7 +109,7 @@ func (f *Follower) open(ctx context.Context) (*View, error) {
 	change, _ := cluster.LatestChange(loc.RecordDir())
 	ahead := StartPreload(ctx, loc.cli, loc.Dir, loc.Simulate)
 	defer ahead.Stop()
-	s, err := openLocalReader(ctx, loc, ahead)
+	s, err := openLocalReader(ctx, loc, ahead, followerLockAttempts)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func OpenPreloaded(ctx context.Context, loc Location, ahead *Preload) (*Session,
 	if loc.Server != nil {
 		return loc.openServer(ctx)
 	}
-	s, err := openLocalReader(ctx, loc, ahead)
+	s, err := openLocalReader(ctx, loc, ahead, maxLockAttempts)
 	if err != nil || s.Local != nil {
 		return s, err
 	}
@@ -71,7 +71,7 @@ func OpenPreloaded(ctx context.Context, loc Location, ahead *Preload) (*Session,
 }
 
 // openLocalReader connects to the command that holds a folder's record, or else replays that record.
-func openLocalReader(ctx context.Context, loc Location, ahead *Preload) (*Session, error) {
+func openLocalReader(ctx context.Context, loc Location, ahead *Preload, attempts int) (*Session, error) {
 	if err := cmp.Or(loc.checkNotMoved(), loc.checkLocalStack()); err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func openLocalReader(ctx context.Context, loc Location, ahead *Preload) (*Sessio
 			return local.NewSession(), nil
 		}
 		var locked *cluster.LockedError
-		if !errors.As(err, &locked) || tries == maxLockAttempts || ctx.Err() != nil {
+		if !errors.As(err, &locked) || tries == attempts || ctx.Err() != nil {
 			return nil, explainOpenError(err, loc, forReading)
 		}
 	}

@@ -75,17 +75,23 @@ func (g *gateway) routes() http.Handler {
 
 // read passes on a request that changes nothing.
 func (g *gateway) read(w http.ResponseWriter, r request) (err error) {
-	for range maxReadTries {
+	for failures := 0; failures < maxReadTries; {
+		isOutdated := false
 		err = g.follower.With(r.Context(), func(v *connect.View) error {
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			if r.URL.Path == "/v1/overview" || r.URL.Path == "/v1/events" { // These wait for changes.
 				defer context.AfterFunc(v.Current, cancel)()
 			}
-			return relay(ctx, w, r, v.Dial)
+			err := relay(ctx, w, r, v.Dial)
+			isOutdated = v.Current.Err() != nil
+			return err
 		})
 		if err == nil || r.Context().Err() != nil {
 			break
+		}
+		if !isOutdated { // Any number of commands may come and go while one request waits.
+			failures++
 		}
 	}
 	return err
@@ -200,18 +206,28 @@ func relay(
 				p.Out.Header.Del(name)
 			}
 		},
-		ModifyResponse: func(answer *http.Response) error {
-			if answer.Header.Get("Content-Type") == "text/event-stream" {
-				answer.Body = eventStream{answer.Body}
-			}
-			return nil
-		},
-		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failure = err },
+		ModifyResponse: guardBody,
+		ErrorHandler:   func(_ http.ResponseWriter, _ *http.Request, err error) { failure = err },
 	}
 	out := r.WithContext(ctx)
 	out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(r.body)), int64(len(r.body))
 	proxy.ServeHTTP(w, out)
 	return failure
+}
+
+// guardBody keeps the browser from getting half an answer if its controller goes away.
+func guardBody(answer *http.Response) error {
+	switch {
+	case answer.StatusCode == http.StatusSwitchingProtocols:
+	case answer.Header.Get("Content-Type") == "text/event-stream":
+		answer.Body = eventStream{answer.Body}
+	default:
+		defer answer.Body.Close()
+		whole, err := io.ReadAll(answer.Body)
+		answer.Body = io.NopCloser(bytes.NewReader(whole))
+		return err
+	}
+	return nil
 }
 
 // eventStream ends without an error when its controller goes away. The page then opens the next one's.

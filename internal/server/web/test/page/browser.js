@@ -81,7 +81,8 @@ export class User {
   /** Fails on any error since the last call, except the failed requests that the test has caused. */
   hadNoErrors(caused = /^$/) {
     const isCaused = (error) => error.startsWith('Failed to load resource') && caused.test(error);
-    assert.deepEqual(this.#errors.splice(0).filter((error) => !isCaused(error)), []);
+    const errors = this.#errors.splice(0).filter((error) => !isCaused(error));
+    assert.equal(errors.join('\n'), '');
   }
 
   /**

@@ -1,10 +1,12 @@
 // The page of a folder that has no server. Each step builds on the ones before.
 
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { request } from 'node:http';
 import test from 'node:test';
+import { promisify } from 'node:util';
 
 import { launch, User } from './browser.js';
 import { Server, until } from './server.js';
@@ -148,6 +150,14 @@ const steps = {
     await ann.visit('#/');
     await ann.sees('3 instances on 2 hosts');
     ann.hadNoErrors(/409.*v1\/apply/);
+  },
+
+  async 'the page waits for a command that is slow to open the record'() {
+    const record = folder.path('spec/.novaplan/sim');
+    const script = 'mv "$1" "$1.away"; sleep 8; mv "$1.away" "$1"';
+    await promisify(execFile)('flock', [`${record}/lock`, 'sh', '-c', script, 'sh', `${record}/raft`]);
+    await ann.sees(/^live$/);
+    await ann.sees('3 instances on 2 hosts');
   },
 
   async 'a watch carries out the actions'(t) {
