@@ -148,6 +148,17 @@ func TestRevertRefusesALayerThatMayHaveBeenMerged(t *testing.T) {
 	})
 }
 
+func TestRevertRefusesALayerWithoutWhichTheGuestHasRun(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		g.takeOffLayers(g.rootLayer())
+		g.byHand(hypervisor.Host.StartDomain)
+		g.write()
+		g.failOverAndReturn(2)
+		g.do(revertLatest)
+		g.checkFailedWith(state.Revert, "`qemu-img convert`")
+	})
+}
+
 func TestLiveMoveLaysNoLayerThatAHostCannotMerge(t *testing.T) {
 	for host := range 2 {
 		whileMoving(t, "", nil, func(g *movingGuest) {

@@ -294,6 +294,24 @@ func TestReplicaThatIsGivenUpLeavesNothing(t *testing.T) {
 	})
 }
 
+func TestFullCopyDropsMarksThatTheRecordHasForgotten(t *testing.T) {
+	withReplica(t, quickHosts, func(r *roundLab) {
+		block := r.spec.Instances[0].Replica
+		for range 3 {
+			mend := r.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DropMarks"})
+			r.spec.Instances[0].Replica = nil
+			r.apply()
+			mend()
+			r.spec.Instances[0].Replica = block
+			r.apply()
+			r.awaitRound(oneRound)
+		}
+		if marks := r.mostRoundMarks(); marks != 1 {
+			t.Errorf("a disk has %d marks", marks)
+		}
+	})
+}
+
 func TestDueRoundsRunWithoutAServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoundLab(t, 2, 1, sim.Options{GuestWrites: 1 << 30, UploadSpeed: 50 << 20})

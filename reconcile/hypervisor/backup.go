@@ -20,6 +20,8 @@ type Backups interface {
 	// the disks that BackUpDisks would copy whole, and those of which the host can't tell. It ignores To. Discards count
 	// as writes, and a figure may be too high if a disk has got a layer since the mark.
 	MeasureChanges(ctx context.Context, uuid string, disks []DiskCopy) (map[string]int64, error)
+	// ListMarks returns the marks in the disks of a domain, sorted. It returns none if the host can't tell.
+	ListMarks(ctx context.Context, uuid string) ([]string, error)
 	// DropMarks removes marks from the disks of a domain, where they exist.
 	DropMarks(ctx context.Context, uuid string, marks []string) error
 }

@@ -260,11 +260,9 @@ func (r *Runner) findTopInTrash(ctx context.Context, trash *state.Trash, base di
 	}
 	l := trash.Layers[len(trash.Layers)-1]
 	top := base.Sibling(disk.NameOf(l.Top))
-	if l.Needed {
-		return top, nil
-	}
 	v, err := r.readFile(ctx, top)
-	if errors.Is(err, hypervisor.ErrNotFound) || err == nil && disk.IsBlank(v) { // It was merged, or never used.
+	isMerged := errors.Is(err, hypervisor.ErrNotFound) && !l.Needed
+	if isMerged || err == nil && disk.IsBlank(v) {
 		return base, nil
 	} else if err != nil {
 		return top, err
@@ -272,9 +270,9 @@ func (r *Runner) findTopInTrash(ctx context.Context, trash *state.Trash, base di
 	if isOvertaken, err := r.isOvertaken(ctx, base.Host, l); !isOvertaken {
 		return top, err
 	}
-	return top, fmt.Errorf("%w: %s was lost while it merged %s into %s; if that hadn't ended, `qemu-img convert` "+
-		"of the former gives the disk, and otherwise the latter is it: copy both, check them, and name the right "+
-		"one in an image block", ErrInvalid, r.hostName(base.Host), l.Top, l.Base)
+	return top, fmt.Errorf("%w: %s on %s was written after its layer %s; if that was a merge which broke off, "+
+		"`qemu-img convert` of the layer gives the disk, and otherwise the former is it: copy both, check them, and "+
+		"name the right one in an image block", ErrInvalid, l.Base, r.hostName(base.Host), l.Top)
 }
 
 // deleteLayer deletes a layer that nothing uses, and verifies that it is gone.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -133,8 +134,8 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 	next := rd.replica.Next
 	err = rd.readGuest(ctx, func(ctx context.Context) error {
 		h, err := rd.checkDomain(ctx)
-		if err == nil && len(rd.replica.SpentMarks) > 0 {
-			err = h.DropMarks(ctx, rd.inst.UUID, rd.replica.SpentMarks)
+		if err == nil {
+			err = rd.dropSpentMarks(ctx, h)
 		}
 		if err != nil {
 			return err
@@ -160,6 +161,26 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 		return err
 	})
 	return empty, err
+}
+
+// dropSpentMarks removes the marks of earlier rounds. A disk that needs a full copy may also have some that the record
+// doesn't know of, because it has been another guest's, or in the trash, or the record is new.
+func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
+	marks := rd.replica.SpentMarks
+	if rd.tops == nil && slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }) {
+		found, err := h.ListMarks(ctx, rd.inst.UUID)
+		if err != nil {
+			return err
+		}
+		known := slices.Concat(rd.replica.LiveMarks(), marks)
+		marks = slices.Concat(marks, slices.DeleteFunc(found, func(mark string) bool {
+			return !strings.HasPrefix(mark, (&state.ReplicaRound{}).Mark()) || slices.Contains(known, mark)
+		}))
+	}
+	if len(marks) == 0 {
+		return nil
+	}
+	return h.DropMarks(ctx, rd.inst.UUID, marks)
 }
 
 // endReading leaves the guest without a block job. An operation that has interrupted the round sees to that itself.

@@ -47,9 +47,12 @@ func testBackup(t *testing.T, s *suite) {
 		return disks[0].To
 	}
 	full := backUp("", first, false, false)
+	s.wantMarks(t, def.UUID, first)
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	changes := backUp(first, second, true, false)
+	s.wantMarks(t, def.UUID, first, second)
 	must(t, s.a.DropMarks(ctx, def.UUID, []string{first, hypervisor.MarkPrefix + "never"}))
+	s.wantMarks(t, def.UUID, second)
 	inMemory = true
 	backUp(first, third, false, false)
 	backUp(third, third+"2", true, true)
@@ -65,6 +68,13 @@ func testBackup(t *testing.T, s *suite) {
 	}, nil))
 	if s.Compare != nil {
 		s.Compare(t, root, merged)
+	}
+}
+
+func (s *suite) wantMarks(t *testing.T, uuid string, want ...string) {
+	t.Helper()
+	if marks, err := s.a.ListMarks(t.Context(), uuid); err != nil || !slices.Equal(marks, want) {
+		t.Errorf("the marks are %q (%v), want %q", marks, err, want)
 	}
 }
 

@@ -175,6 +175,20 @@ type bitmap struct {
 	DirtyBytes   int64  `json:"count"`
 }
 
+// marks returns the names of our bitmaps, sorted. It returns none if the monitor is denied.
+func (d bitmaps) marks() (names []string, err error) {
+	_, nodes, err := d.listDisks()
+	for _, all := range nodes {
+		for _, b := range all {
+			if strings.HasPrefix(b.Name, hypervisor.MarkPrefix) {
+				names = append(names, b.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
 // dropBroken removes our inconsistent bitmaps from all disks.
 func (d bitmaps) dropBroken() error {
 	return d.dropWhere(func(_ string, b bitmap) bool { return b.Inconsistent })

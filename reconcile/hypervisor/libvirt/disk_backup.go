@@ -71,6 +71,22 @@ func (h *host) keepSparse(ctx context.Context, dom golibvirt.Domain, disk, to st
 	}
 }
 
+// ListMarks implements hypervisor.Backups.
+func (h *host) ListMarks(ctx context.Context, id string) ([]string, error) {
+	listed := make(chan []string, 1) // The work on a copier outlasts a cancelled call.
+	err := h.withOpenDisks(ctx, "list bitmaps of", id, nil, func(dom golibvirt.Domain, _ []openDisk) error {
+		marks, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) ([]string, error) {
+			return bitmaps{rpc, dom}.marks()
+		})
+		listed <- marks
+		return err
+	})
+	if err != nil || len(listed) == 0 {
+		return nil, err
+	}
+	return <-listed, nil
+}
+
 // DropMarks implements hypervisor.Backups.
 func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
 	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []openDisk) (err error) {

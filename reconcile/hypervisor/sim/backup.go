@@ -85,6 +85,26 @@ func (b *backupInstant) add(t *txn, h *host, d hypervisor.DiskCopy, mark string)
 	return nil
 }
 
+// ListMarks returns the marks in the volumes of a domain, and in its memory.
+func (c *conn) ListMarks(ctx context.Context, uuid string) ([]string, error) {
+	return call(ctx, c, "ListMarks", func(t *txn) (marks []string, _ error) {
+		d, err := c.host.findOwner(ctx, uuid)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range d.Marks {
+			marks = append(marks, m.Name)
+		}
+		for _, disk := range d.currentDef().Disks {
+			if f := t.w.findFile(c.host, disk.Path); f.volume != nil {
+				marks = append(marks, strings.Fields(f.Marks)...)
+			}
+		}
+		slices.Sort(marks)
+		return slices.Compact(marks), nil
+	})
+}
+
 // DropMarks removes marks from the volumes of a domain.
 func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error {
 	_, err := call(ctx, c, "DropMarks", func(t *txn) (none, error) {

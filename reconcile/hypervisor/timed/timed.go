@@ -219,6 +219,14 @@ func (t timedHost) MeasureChanges(
 	return changes, err
 }
 
+func (t timedHost) ListMarks(ctx context.Context, uuid string) (marks []string, err error) {
+	err = t.do(ctx, "ListMarks", t.call, func(ctx context.Context) (err error) {
+		marks, err = t.host.ListMarks(ctx, uuid)
+		return err
+	})
+	return marks, err
+}
+
 func (t timedHost) DropMarks(ctx context.Context, uuid string, marks []string) error {
 	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.host.DropMarks(ctx, uuid, marks) })
 }
