@@ -114,6 +114,8 @@ func setUpNamedFleet(t *testing.T) (domain string) {
 }
 
 // A word has the effect of its guest's address in every command, or is refused by every command.
+//
+//tier:race all
 func TestCommandsResolveWordsAlike(t *testing.T) {
 	tier.Of(t, tier.CI)
 	home, fleet, saved := t.TempDir(), t.TempDir(), t.TempDir()

@@ -12,13 +12,15 @@ import (
 // TestPage uses the web page in Chromium. The scripts start servers with simulated hosts themselves, from the novaplan
 // that TestMain puts on the PATH, because they also stop them.
 func TestPage(t *testing.T) {
-	tier.Of(t, tier.CI)
-	for _, name := range []string{
-		"maintenance", "access", "signon", "tasks", "stacks", "guests", "lists", "folder", "scale",
-	} {
+	tier.Of(t, tier.CI, tier.All)
+	for _, name := range []string{"maintenance", "access", "signon", "tasks", "stacks", "guests", "lists", "folder"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.CI) // A resumed run repeats only those that have failed.
 			browsertest.Run(t, "page/"+name+".js")
 		})
 	}
+	t.Run("scale", func(t *testing.T) {
+		tier.Of(t, tier.All)
+		browsertest.Run(t, "page/scale.js")
+	})
 }
