@@ -103,6 +103,30 @@ func TestFailoverAndItsRevert(t *testing.T) {
 	}
 }
 
+func TestRevertOfAFailoverMindsAnExternalSnapshot(t *testing.T) {
+	inFailoverLab(t, replicatedOnFirst, func(l *lab, saved, _ []sim.Data) {
+		overlays, err := l.world.SnapshotDisks("kvm1", l.only().UUID, "nightly")
+		l.must(err)
+		_, err = l.world.WriteDisk("kvm1", l.only().UUID, 0, 999)
+		l.must(err)
+		l.killHost(1)
+		l.apply()
+		l.reviveFirst()
+		l.apply()
+		l.must(l.c.Housekeeping(l.t.Context()))
+		l.do(revertLatest)
+		l.checkFailedWith(state.Revert, overlays[0].To+" is an overlay on its disk")
+		l.checkSees("after the refused revert", saved)
+		time.Sleep(2 * spec.DefaultTrashRetention)
+		if err := l.c.Housekeeping(l.t.Context()); err == nil || !strings.Contains(err.Error(), overlays[0].To) {
+			t.Errorf("emptying the trash gives %v", err)
+		}
+		if data, err := l.world.ReadFile("kvm1", overlays[0].To); err != nil || !slices.Contains(data[:], 999) {
+			t.Errorf("the overlay has %v: %v", data, err)
+		}
+	})
+}
+
 func (l *lab) hasEventWith(text string) bool {
 	for e := range l.rec.State().EventsAfter(0) {
 		if strings.Contains(e.Message, text) {

@@ -49,6 +49,30 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 	return nil
 }
 
+// checkNoOverlayInTrash is checkNoOverlay for the disk of a trash entry that a dead host has left. All others were
+// compared with the guest's domain before they went there.
+func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, at disk.Ref) error {
+	isFromDead := trash.Host != r.inst.Host // This is a guess for when the record has forgotten the operation.
+	if op, ok := r.env.Record.State().Operations.Get(trash.Operation); ok {
+		isFromDead = op.Kind.FromDead()
+	}
+	if !isFromDead || !disk.TraitsOf(at.Pool).Overlays {
+		return nil
+	}
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return err
+	}
+	all, err := h.SelectVolumes(ctx, at.Pool, func(name string) bool {
+		isInEntry := slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return disk.NameOf(d.Path) == name })
+		return disk.MayBeOverlay(name) && !isInEntry && !isRootOfAnother(name, r.inst)
+	})
+	for i := 0; i < len(trash.Disks) && err == nil; i++ {
+		err = r.checkLayersAbove(ctx, at.Host, all, trash.Disks[i].Path)
+	}
+	return err
+}
+
 // isRootOfAnother reports whether a file is another instance's root disk, which is no layer of this one's. Such files
 // are most of a pool. An adopted guest may be built on any file.
 func isRootOfAnother(name string, inst *state.Instance) bool {

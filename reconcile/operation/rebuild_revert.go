@@ -61,6 +61,13 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 			return false, err
 		}
 	}
+	for _, s := range r.op.Swaps {
+		if trash, ok := r.env.Record.State().Trash.Get(s.Trash); ok && !s.Copy {
+			if err := r.checkNoOverlayInTrash(ctx, trash, r.refOf(r.inst.Host, r.inst.Disks[s.Disk])); err != nil {
+				return false, err
+			}
+		}
+	}
 	return true, nil
 }
 
@@ -133,6 +140,9 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d st
 	from := disk.At(trash.Host, trash.Pool, old.Path)
 	if trash.Pool.Shared {
 		from.Host = r.inst.Host
+	}
+	if err := r.checkNoOverlayInTrash(ctx, trash, from); err != nil {
+		return err
 	}
 	top, err := r.findTopInTrash(ctx, trash, from)
 	if err != nil {

@@ -22,6 +22,7 @@ type contents struct {
 	tpms      map[string]tpmState // by UUID
 	checked   time.Time
 	committed map[string]string // the file into which an outsider has committed each overlay, which is then gone
+	overlays  map[string]string // the latest overlay that an outsider has laid over each file
 	givenBack map[string]bool   // guests that were once forgotten, whose files need only exist
 	// These are kept because the record may drop them before they are needed.
 	backups map[string]*state.Backup     // as first seen, by ID
@@ -36,7 +37,8 @@ func newContents() contents {
 	return contents{
 		disks: map[diskID]*guestDisk{}, permits: map[string]*permit{}, backups: map[string]*state.Backup{},
 		trashed: map[string]map[sim.Data]bool{}, givenBack: map[string]bool{}, committed: map[string]string{},
-		takes: map[string]*state.Operation{}, filled: map[string]bool{}, tpms: map[string]tpmState{},
+		overlays: map[string]string{},
+		takes:    map[string]*state.Operation{}, filled: map[string]bool{}, tpms: map[string]tpmState{},
 		stored: map[string][]sim.Data{},
 	}
 }
@@ -330,7 +332,9 @@ func (s *simulation) noteTrash(st state.State) {
 	holders := map[sim.Data][]*state.Trash{}
 	for _, trash := range st.Trash.All() {
 		held := map[sim.Data]bool{}
-		s.readFiles(held, trash.Host.Short(), trash.Disks...)
+		for _, d := range trash.Disks {
+			s.readFiles(held, trash.Host.Short(), s.withOverlay(trash.Host.Short(), d))
+		}
 		for data := range held {
 			holders[data] = append(holders[data], trash)
 		}
@@ -344,6 +348,16 @@ func (s *simulation) noteTrash(st state.State) {
 			}
 		}
 	}
+}
+
+// withOverlay returns the overlay that an outsider has laid over a disk and not committed, or else the disk. A guest
+// that had one when its host died has its last writes there.
+func (s *simulation) withOverlay(host string, d state.Disk) state.Disk {
+	overlay, ok := s.content.overlays[d.Path]
+	if _, err := s.readFile(host, overlay); ok && err == nil && s.content.committed[overlay] == "" {
+		d.Path = overlay
+	}
+	return d
 }
 
 // dataInUse returns the content of the disks of all instances, volumes, and domains other than clones.

@@ -128,7 +128,10 @@ func (s *simulation) snapshotByHand() {
 	if !ok {
 		return
 	}
-	_, err := s.world.SnapshotDisks(d.Host, d.UUID, fmt.Sprint(overlayPrefix, s.counts.Steps))
+	overlays, err := s.world.SnapshotDisks(d.Host, d.UUID, fmt.Sprint(overlayPrefix, s.counts.Steps))
+	for _, o := range overlays {
+		s.content.overlays[o.From] = o.To
+	}
 	s.log("somebody takes an external snapshot of %s on %s: %v", d.Name, d.Host, err)
 	s.counts.Outsiders++
 	s.schedule(s.randomDuration(time.Minute, 10*time.Minute), s.commitSnapshots)

@@ -186,7 +186,7 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 // adviseOnReplica says how a guest with a replica block comes back that doesn't by itself.
 func adviseOnReplica(given *input.Given, inst *fleet.Instance) string {
 	offer := cmp.Or(oneoff.OfferReplica(given, inst), guard.AdviseRestoreElsewhere(inst,
-		advise.Command("restore %s", inst.Address())+" takes a backup of any age."))
+		advise.Command("restore %s", inst.Address())+" uses a backup of any age."))
 	if inst.Want.OnHostLoss == spec.LossRebuild {
 		offer += " Without its replica block, it is rebuilt."
 	}

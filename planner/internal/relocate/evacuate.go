@@ -140,7 +140,7 @@ func (r *relocator) reportUnevacuated() {
 			u.Placement = r.abortMove(inst, q)
 			u.Reason = state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(u.Placement)}
 			if q.FailsOver {
-				u.Reason.Message = fmt.Sprintf("it %s; it waits until that host takes it, unless %s takes a backup",
+				u.Reason.Message = fmt.Sprintf("it %s; it waits until that host takes it, unless %s uses a backup",
 					r.picker.DescribeFailover(q), advise.Command("restore %s", inst.Address()))
 			}
 		}

@@ -103,7 +103,7 @@ func (r *restorer) failOver() bool {
 	replica, flaw := findReplica(r.given, inst)
 	if replica == nil {
 		return r.refuse(plan.CodeTransition, cmp.Or(flaw, "it has no replica"),
-			advise.Command("restore %s", inst.Address())+" takes a backup.")
+			advise.Command("restore %s", inst.Address())+" restores it from a backup.")
 	}
 	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
 	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
