@@ -83,6 +83,9 @@ func (w *workload) adaptReplicas(s *spec.Spec) {
 			return isRefused(v.Pool) && slices.ContainsFunc(in.Attach, isIt)
 		}
 		pool := in.Pool
+		if in.Adopt != nil && isRefused(pool) { // Its disks stay there if it is adopted again without a pool.
+			w.storage.stopReplicating(in.Adopt.UUID)
+		}
 		if in.Adopt != nil && w.adoptedReplica != nil && w.storage.mayReplicate(in.Adopt.UUID) {
 			in.Replica, in.OnHostLoss, pool = cloneReplica(w.adoptedReplica), spec.LossRestore, cmp.Or(pool, "pool.vms")
 		}
@@ -92,9 +95,15 @@ func (w *workload) adaptReplicas(s *spec.Spec) {
 	}
 }
 
-// mayReplicate reports whether a guest that was made by hand has only qcow2 disks.
+// mayReplicate reports whether a guest that was made by hand has only qcow2 files in local directories.
 func (w *storage) mayReplicate(uuid string) bool {
-	return slices.ContainsFunc(w.legacy, func(g *legacyGuest) bool { return g.uuid == uuid && g.allQcow2 })
+	return slices.ContainsFunc(w.legacy, func(g *legacyGuest) bool { return g.uuid == uuid && g.allQcow2 && !g.leftLocal })
+}
+
+func (w *storage) stopReplicating(uuid string) {
+	for _, g := range w.legacy {
+		g.leftLocal = g.leftLocal || g.uuid == uuid
+	}
 }
 
 func cloneReplica(r *spec.Replica) *spec.Replica {

@@ -46,6 +46,7 @@ type legacyGuest struct {
 	forgotten  bool // it has a removed block, for as long as it is recorded
 	recorded   bool
 	allQcow2   bool
+	leftLocal  bool   // its block has named a pool that is no local directory
 	host       string // where it was last recorded, or else made
 	crowded    string // the host on which it was made, if that was full
 	power      spec.Power
