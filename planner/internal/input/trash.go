@@ -35,11 +35,20 @@ func (g *Given) Undeletable(a spec.Address) *state.Trash {
 // Missed returns the last life at an address if its block may have been removed by mistake, and nil otherwise. Nobody
 // has then asked for a destroy or for an empty successor. An API client names what it wants back.
 func (g *Given) Missed(a spec.Address) *state.Trash {
-	last := g.LastLife(a)
-	if last == nil || last.Succeeded || last.Destroyed && !last.Wanted || g.WantsEmpty(a) {
-		return nil
+	if last := g.LastLife(a); wouldReturn(last) && !g.WantsEmpty(a) {
+		return last
 	}
-	return last
+	return nil
+}
+
+// Declines reports whether only Options.Fresh keeps the last life at an address in the trash. The record learns of that
+// when a successor is created.
+func (g *Given) Declines(a spec.Address) bool {
+	return wouldReturn(g.LastLife(a)) && g.WantsEmpty(a) && !g.State.OwnedByAPI(a.Tenant())
+}
+
+func wouldReturn(last *state.Trash) bool {
+	return last != nil && !last.Succeeded && (!last.Destroyed || last.Wanted)
 }
 
 // WantsEmpty reports whether a new block at an address asks for an empty instance or volume, whatever the trash has.

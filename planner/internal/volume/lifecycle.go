@@ -40,12 +40,14 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		return
 	}
 	h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile)
-	if pool.Shared && h != nil {
+	// A local volume waits for its instance, unless the next plan would then bring back the one in the trash.
+	isDue := pool.Shared || l.given.Declines(v.want.Address)
+	if isDue && h != nil {
 		l.createOrGrow(v, h)
 		return
 	}
 	reason, warn := "its pool is local to each host, and no instance has it yet", l.draft.Warn
-	if pool.Shared || h == nil && (v.want.CopyOf() != "" || v.want.HasFile()) {
+	if isDue || h == nil && (v.want.CopyOf() != "" || v.want.HasFile()) {
 		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s%s", v.want.Size, pool.Dir(), l.adviseRatio(pool))
 		warn = l.draft.WarnUnreached
 	}
