@@ -230,3 +230,30 @@ func TestArchiveWithTrashOfAHostThatLeft(t *testing.T) {
 		l.checkPlanEmpty()
 	})
 }
+
+// The archive has a volume with a guest that is gone, and the takeover finds it with that guest's successor.
+func TestArchiveOlderThanAVolumesNextGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer func() { l.kill() }()
+		l.wantInstances(1)
+		l.volumes(1024, 0)
+		l.apply()
+		old, next := l.rec.State(), l.copySpec().Instances
+		next[0].Address, next[0].Name = spec.NewAddress("instance", "next"), "next"
+		l.spec.Instances = nil
+		l.apply()
+		l.spec.Instances = next
+		l.apply()
+		l.kill()
+		l.restore(old)
+		wanted := l.copySpec()
+		l.must(l.c.Takeover(t.Context(), &wanted, nil, "test"))
+		l.apply()
+		if in := l.only(); len(in.AttachedVolumes()) != 1 {
+			t.Errorf("%s has the disks %+v", in.Address, in.Disks)
+		}
+		l.checkPlanEmpty()
+	})
+}

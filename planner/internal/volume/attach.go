@@ -193,9 +193,11 @@ func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
 }
 
 // Release notes that j, a termination or shelving, frees the volumes of an instance. The volumes themselves stay.
+// An instance from an old record may list a volume that a takeover has found with another.
 func (l *Ledger) Release(in *state.Instance, j *draft.Job) {
 	for _, d := range in.AttachedVolumes() {
-		if v := l.entries[d.Volume.Address]; v != nil && v.have != nil {
+		if v := l.entries[d.Volume.Address]; v != nil && v.have != nil &&
+			(v.have.Instance == in.Address || v.have.Instance == "") {
 			v.wait = append(v.wait, j)
 			v.markDetached()
 		}
