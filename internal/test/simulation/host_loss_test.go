@@ -107,6 +107,9 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 		slices.ContainsFunc(in.AttachedVolumes(), in.Travels) || in.Assignment != nil {
 		return false
 	}
+	if c, _ := st.UsableReplica(in); want.Replica != nil && (c != nil || want.Replica.MaxAge > 0) {
+		return false // It waits rather than give up newer data.
+	}
 	if in.HasLocalData() && want.OnHostLoss != spec.LossRebuild &&
 		(want.OnHostLoss != spec.LossRestore || len(st.BackupsOf(in.UUID)) == 0) {
 		return false
