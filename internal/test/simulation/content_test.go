@@ -231,11 +231,13 @@ func (s *simulation) checkIdleGuests(truth sim.Truth, st state.State) {
 }
 
 // viewThroughOverlay returns what a guest's definition sees through an outsider's overlay, if its recorded disks lack
-// its last writes too. An undone rebuild on another host brings it back to that definition.
+// its last writes too. An undone rebuild on another host brings it back to that definition. It does the same if a late
+// commit has merged a layer that the record calls needed, because novaplan then freezes the guest.
 func (s *simulation) viewThroughOverlay(truth sim.Truth, in *state.Instance, recorded []sim.DiskView) []sim.DiskView {
 	for _, d := range truth.Domains {
-		if d.UUID == in.UUID && d.Host == in.Host.Short() && slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) &&
-			!s.isCurrent(in.UUID, recorded) {
+		isLost := func(l state.Layer) bool { return l.Needed && slices.Contains(d.Disks, l.Base) }
+		if d.UUID == in.UUID && d.Host == in.Host.Short() && !s.isCurrent(in.UUID, recorded) &&
+			(slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) || slices.ContainsFunc(in.Layers, isLost)) {
 			return d.Sees
 		}
 	}
