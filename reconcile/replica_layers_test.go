@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -10,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -125,6 +127,36 @@ func TestRevertBringsBackAHalfMergedDiskWithItsLayer(t *testing.T) {
 		const swap = 1
 		newest[swap], g.want = sim.Data{}, newest
 		g.checkHasAll("kvm1")
+	})
+}
+
+// An adopted guest keeps the paths of its disks in a move, so the trash has such a path on two hosts.
+func TestLayerJoinsTheDiskOnItsOwnHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &movingGuest{lab: newLab(t, 3, false)}
+		g.opts.Trace = func(op state.Operation, at string, when operation.TracePoint) {
+			if op.MovesOntoReplica() && at == "migrate" && when == operation.Before {
+				g.write()
+				g.world.SetCondition("kvm3", sim.Down)
+			}
+		}
+		g.startController()
+		defer g.kill()
+		g.wantAdopted(strangerWithOneDisk())
+		g.apply()
+		address := g.only().Address
+		g.do(planner.Ask{Action: planner.AskMigrate, Instance: address, Host: "host.kvm3"})
+		g.spec.Instances[0].Replica, g.spec.Instances[0].OnHostLoss = &spec.Replica{Interval: time.Minute}, spec.LossRestore
+		g.apply()
+		g.nextRound()
+		partner := g.rec.State().ReplicaOf(g.only()).Host
+		g.do(planner.Ask{Action: planner.AskMigrate, Instance: address})
+		g.killHost(3)
+		g.apply()
+		time.Sleep(time.Hour)
+		g.failOverAndReturn(3)
+		g.do(planner.Ask{Action: planner.AskRevert, Instance: address})
+		g.checkHasAll(partner.Short())
 	})
 }
 
