@@ -71,7 +71,7 @@ func (s *simulation) checkTPM(d sim.DomainTruth) {
 			continue
 		}
 		switch op := p.op; {
-		case op.Action == state.Create && op.Kind == "" && len(op.Tried) > 0 && !p.closed,
+		case op.Action == state.Create && op.Kind == "" && len(op.Tried) > 0,
 			op.Reverts && op.Kind == state.Evacuate && !op.Pool.Shared && d.Host == op.To.Short(),
 			isKnown && op.Kind.Returns() && canBeGotBack(),
 			isKnown && (op.Kind.FromDead() || op.Kind == state.FromBackup || op.Kind == state.Rebuilt):
