@@ -30,7 +30,8 @@ type Layer struct{ Base, Top string }
 const CapabilityLiveCommit = "live_commit"
 
 // CanCommit reports whether AddLayers and CommitLayer work on the host. Before libvirt 12.1, a guest's AppArmor profile
-// denies writes to its backing files, which outranks the permission that libvirt adds for a commit.
+// denies writes to its backing files, which outranks the permission that libvirt adds for a commit. Ubuntu's package
+// leaves that rule out.
 func (i HostInfo) CanCommit() bool {
-	return i.System.Security != SecurityAppArmor || i.LibvirtVersion >= 12_001_000
+	return i.System.Security != SecurityAppArmor || i.LibvirtVersion >= 12_001_000 || i.System.Family == FamilyUbuntu
 }

@@ -8,7 +8,8 @@ import (
 // System describes how a host's distribution has set up libvirt. The zero value of a field means that it is unknown.
 // Package distro turns it into advice.
 type System struct {
-	// Family is inferred from traces that packagers leave. It may choose the words of advice, but never an action.
+	// Family is inferred from traces that packagers leave. It may choose the words of advice, or a quicker way to the
+	// same result. No disk's safety may rest on it.
 	Family   Family        `json:"family,omitempty"`
 	Daemons  Daemons       `json:"daemons,omitempty"`
 	Security SecurityModel `json:"security,omitempty"`
