@@ -3,6 +3,7 @@ package volume
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -40,8 +41,8 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 		return
 	}
 	h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile)
-	// A local volume waits for its instance, unless the next plan would then bring back the one in the trash.
-	isDue := pool.Shared || l.given.Declines(v.want.Address)
+	// A local volume waits for an instance, unless the next plan would then bring back the one in the trash.
+	isDue := pool.Shared || l.given.Declines(v.want.Address) && !l.isAttachedInSpec(v.want.Address)
 	if isDue && h != nil {
 		l.createOrGrow(v, h)
 		return
@@ -53,6 +54,16 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 	}
 	warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
 		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, reason)})
+}
+
+func (l *Ledger) isAttachedInSpec(volume spec.Address) bool {
+	isIt := func(at spec.Attach) bool { return at.Volume == volume }
+	for i := range l.given.Spec.Instances {
+		if slices.ContainsFunc(l.given.Spec.Instances[i].Attach, isIt) {
+			return true
+		}
+	}
+	return false
 }
 
 // CreateUnattached creates an empty volume that still waits for an instance to determine its host, for a restore.
