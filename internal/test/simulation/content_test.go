@@ -334,8 +334,12 @@ func (s *simulation) noteTrash(st state.State) {
 	holders := map[sim.Data][]*state.Trash{}
 	for _, trash := range st.Trash.All() {
 		held := map[sim.Data]bool{}
+		op, isKnown := st.Operations.Get(trash.Operation)
 		for _, d := range trash.Disks {
-			s.readFiles(held, trash.Host.Short(), s.withOverlay(trash.Host.Short(), d))
+			if isKnown && op.Kind.FromDead() {
+				d = s.withOverlay(trash.Host.Short(), d)
+			}
+			s.readFiles(held, trash.Host.Short(), d)
 		}
 		for data := range held {
 			holders[data] = append(holders[data], trash)

@@ -129,8 +129,12 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 // canFailOver reports whether a guest plainly must start on its replica, whose host has room for it.
 func (s *simulation) canFailOver(st state.State, in *state.Instance, want *spec.Instance) bool {
 	c, _ := st.UsableReplica(in)
+	isRival := func(other spec.Address) bool {
+		return want.Group != "" && st.Desired.Group(other) == st.Desired.Group(in.Address)
+	}
 	return c != nil && want.OnHostLoss == spec.LossRestore && want.Replica != nil && want.Replica.MaxAge == 0 &&
-		want.Group == "" && !in.Stopped && !hasRecordedStop(in) && in.Assignment == nil && !st.HasUnsavedTPM(in) &&
+		want.Group != "group.pair" && !slices.ContainsFunc(st.Residents(c.Host), isRival) &&
+		!in.Stopped && !hasRecordedStop(in) && in.Assignment == nil && !st.HasUnsavedTPM(in) &&
 		s.hasRoom(c.Host.Short(), in.Size)
 }
 
