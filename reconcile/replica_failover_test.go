@@ -111,11 +111,13 @@ func TestRevertOfAFailoverMindsAnExternalSnapshot(t *testing.T) {
 		l.must(err)
 		l.killHost(1)
 		l.apply()
+		time.Sleep(48 * time.Hour) // The record forgets the operation.
 		l.reviveFirst()
 		l.apply()
 		l.must(l.c.Housekeeping(l.t.Context()))
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm1"})
 		l.do(revertLatest)
-		l.checkFailedWith(state.Revert, overlays[0].To+" is an overlay on its disk")
+		l.checkFailedWith(state.Revert, overlays[0].To+" on kvm1 is an overlay on its disk")
 		l.checkSees("after the refused revert", saved)
 		time.Sleep(2 * spec.DefaultTrashRetention)
 		if err := l.c.Housekeeping(l.t.Context()); err == nil || !strings.Contains(err.Error(), overlays[0].To) {

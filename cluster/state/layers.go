@@ -94,17 +94,17 @@ func (t *transition) setLayers(old *Instance, layers []Layer) {
 func (t *transition) trashLayer(in *Instance, l Layer, f HostedDisk, name string) {
 	there := *in
 	there.Host, there.Pool, there.TrashRetention = t.currentAddress(f.Host), f.Pool, t.retentionOf(in, Disk{Path: l.Base})
-	if !t.joinTrashedDisk(&there, l) && !t.HasInTrash(there.Host, f.Pool, l.Top) {
+	if !t.joinTrashedDisk(in, there.Host, l) && !t.HasInTrash(there.Host, f.Pool, l.Top) {
 		t.trashDisks(&Operation{ID: name}, &there, []Disk{f.Disk})
 	}
 }
 
 // joinTrashedDisk moves a layer to the trash entry of its disk, so that no revert brings the disk back alone. It
-// reports whether there is such an entry on the host of in. An adopted guest leaves disks with the same paths on others.
-func (t *transition) joinTrashedDisk(in *Instance, l Layer) bool {
+// reports whether the layer's host has such an entry. An adopted guest leaves disks with the same paths on others.
+func (t *transition) joinTrashedDisk(in *Instance, host spec.Address, l Layer) bool {
 	for id, old := range t.Trash.Prefix(in.UUID + "-") {
 		at := slices.IndexFunc(old.Disks, func(d Disk) bool { return d.Path == l.Base })
-		if at < 0 || old.IsReplica() || old.Host != in.Host {
+		if at < 0 || old.IsReplica() || old.Host != host {
 			continue
 		}
 		if !hasFile(old.Disks, l.Top) {

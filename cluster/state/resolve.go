@@ -75,7 +75,11 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 	t.renewLitter(c)
 	t.trashDiscarded(c, old)
 	for _, l := range old.Layers {
-		t.joinTrashedDisk(old, l)
+		host := old.Host
+		if op != nil && !hasFile(old.Disks, l.Base) { // It is at the destination of a migration.
+			host = op.To
+		}
+		t.joinTrashedDisk(old, host, l)
 	}
 	// The choice may be wrong, so even an instance without retention keeps the other copy for a while.
 	for _, trash := range Changed(before, t.Trash) {

@@ -264,6 +264,8 @@ func (r *Runner) findTopInTrash(ctx context.Context, trash *state.Trash, base di
 	isMerged := errors.Is(err, hypervisor.ErrNotFound) && !l.Needed
 	if isMerged || err == nil && disk.IsBlank(v) {
 		return base, nil
+	} else if errors.Is(err, hypervisor.ErrNotFound) {
+		return top, nil // The copy says that it is missing.
 	} else if err != nil {
 		return top, err
 	}

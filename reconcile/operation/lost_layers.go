@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,11 +53,8 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 // checkNoOverlayInTrash is checkNoOverlay for the disk of a trash entry that a dead host has left. All others were
 // compared with the guest's domain before they went there.
 func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, at disk.Ref) error {
-	isFromDead := trash.Host != r.inst.Host // This is a guess for when the record has forgotten the operation.
-	if op, ok := r.env.Record.State().Operations.Get(trash.Operation); ok {
-		isFromDead = op.Kind.FromDead()
-	}
-	if !isFromDead || !disk.TraitsOf(at.Pool).Overlays {
+	op, isKnown := r.env.Record.State().Operations.Get(trash.Operation) // The record forgets it after a day.
+	if isKnown && !op.Kind.FromDead() || !disk.TraitsOf(at.Pool).Overlays {
 		return nil
 	}
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
@@ -64,11 +62,27 @@ func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, 
 		return err
 	}
 	all, err := h.SelectVolumes(ctx, at.Pool, func(name string) bool {
-		isInEntry := slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return disk.NameOf(d.Path) == name })
-		return disk.MayBeOverlay(name) && !isInEntry && !isRootOfAnother(name, r.inst)
+		isOurs := slices.ContainsFunc(trash.Layers, func(l state.Layer) bool { return disk.NameOf(l.Top) == name })
+		return disk.MayBeOverlay(name) && !isOurs && !isRootOfAnother(name, r.inst)
 	})
 	for i := 0; i < len(trash.Disks) && err == nil; i++ {
 		err = r.checkLayersAbove(ctx, at.Host, all, trash.Disks[i].Path)
+	}
+	if err == nil && r.inst.Found != nil {
+		err = r.checkLayersBelow(ctx, at.Host, all, at.Path())
+	}
+	// Their advice is to change the disk, after which the trash wouldn't know it again.
+	const advice = "`qemu-img convert` gives the disk from the file that the guest used last; name the result in an " +
+		"image block"
+	var above overlayError
+	switch {
+	case errors.As(err, &above):
+		return fmt.Errorf("%w: %s on %s is an overlay on its disk %s, as after an external snapshot. %s. If the guest "+
+			"doesn't need the overlay, move that to another folder, and revert again",
+			errOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice)
+	case errors.Is(err, errOtherDisks):
+		return fmt.Errorf("%w: a backing file of %s on %s was written after it, as when a snapshot is merged. %s",
+			errOtherDisks, at.Path(), r.hostName(at.Host), advice)
 	}
 	return err
 }
