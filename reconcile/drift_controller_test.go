@@ -16,12 +16,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// startDriftController runs a drift controller for the lab until stop is called.
+// startDriftController runs a drift controller for the lab until stop is called. It returns once the controller is at
+// work, because approvals behave differently without one.
 func (l *lab) startDriftController(opts driftcontrol.Options) (stop func()) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.c.RunDriftController(ctx, opts) }()
+	synctest.Wait()
 	return func() {
 		cancel()
 		<-ended
