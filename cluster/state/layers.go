@@ -122,9 +122,10 @@ func (t *transition) joinTrashedDisk(in *Instance, host spec.Address, l Layer) b
 func (trash *Trash) hasOneDisk() bool { return len(trash.Disks) == 1+len(trash.Layers) }
 
 // followLayers keeps the layers of an instance with its disks at the end of an operation. Those over the disks that it
-// has left go to the trash, unless its replica has them. before is the instance as it was, and may be nil.
+// has left go to the trash, unless its replica has them. before is the instance as it was, and may be nil. A CheckReady
+// can end beside a migration, which still needs the layers at its destination.
 func (t *transition) followLayers(op *Operation, before *Instance) {
-	if before == nil || len(before.Layers) == 0 || op.Action == Forget {
+	if before == nil || len(before.Layers) == 0 || op.Action == Forget || op.Action == CheckReady {
 		return
 	}
 	var kept []Layer

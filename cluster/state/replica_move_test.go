@@ -22,6 +22,18 @@ func (m replicaMachine) addLayer(base, top string) {
 	m.must(Command{NoteLayer: &NoteLayer{Epoch: 1, Instance: web0, UUID: m.guest().UUID, Layer: l}})
 }
 
+func TestCheckBesideAMoveLeavesItsLayers(t *testing.T) {
+	m := newReplicaMachine(t)
+	check := m.begin(Operation{Action: CheckReady, Instance: web0})
+	m.beginMove(Live)
+	m.addLayer("np-root", "np-here")
+	m.addLayer("np-root-base", "np-there")
+	m.end(check)
+	if layers := m.guest().Layers; len(layers) != 2 {
+		t.Errorf("its layers are %v", layers)
+	}
+}
+
 func TestEndOfAMoveOntoAReplica(t *testing.T) {
 	left := &ReplicaCopy{Disks: []ReplicaDisk{
 		{Of: "np-root-base", Base: "np-root", Layer: "np-here"}, {Of: "np-eph-base", Base: "np-eph"},
