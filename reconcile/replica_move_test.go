@@ -204,6 +204,7 @@ func TestMovesOntoAReplicaSendOnlyTheDifference(t *testing.T) {
 					g.apply()
 					g.checkHasAll(host)
 					g.checkConverged()
+					g.checkMarksAreKnown()
 					for _, d := range g.world.Truth().Disks {
 						if strings.HasSuffix(d.Path, ".label") && d.Host != host {
 							t.Errorf("the replica on %s has the label %s", d.Host, d.Path)
@@ -278,7 +279,21 @@ func TestFailedMoveCostsTheReplicaNoFullCopy(t *testing.T) {
 		if !slices.Equal(files(), before) {
 			t.Errorf("the replica has %v, and had %v", files(), before)
 		}
+		g.checkMarksAreKnown()
 	})
+}
+
+// checkMarksAreKnown fails if a disk of the guest has a mark of a round that no later round would drop.
+func (g *movingGuest) checkMarksAreKnown() {
+	g.t.Helper()
+	r := g.rec.State().ReplicaOf(g.only())
+	for _, d := range g.world.Truth().Disks {
+		for mark := range strings.FieldsSeq(d.Marks) {
+			if d.Writer != "" && !slices.Contains(r.LiveMarks(), mark) && !slices.Contains(r.SpentMarks, mark) {
+				g.t.Errorf("the record has forgotten the mark %s of %s", mark, d.Path)
+			}
+		}
+	}
 }
 
 // A late definition takes the guest off its layers. Only an operator may decide to go on without their writes.

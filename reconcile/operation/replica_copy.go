@@ -140,7 +140,10 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 		if err != nil {
 			return err
 		}
-		rd.droppedMarks, rd.slot.unused = rd.replica.SpentMarks, ""
+		rd.slot.unused = ""
+		if rd.tops == nil { // The disks below layers keep their marks.
+			rd.droppedMarks = rd.replica.SpentMarks
+		}
 		var copies []hypervisor.DiskCopy
 		for n, d := range rd.disks {
 			v, err := rd.create(ctx, rd.scratchRef(next.Token, n), d.Bytes)
