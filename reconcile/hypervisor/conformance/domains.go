@@ -141,13 +141,21 @@ func (s *suite) checkNext(t *testing.T, id string, memory int64) {
 
 func testSave(t *testing.T, s *suite) {
 	ctx := t.Context()
-	id := s.startGuest(t).UUID
+	def := s.startGuest(t)
+	id, bigger := def.UUID, def
+	bigger.MemoryMiB += 32
 	must(t, s.a.SaveDomain(ctx, id))
 	s.checkListed(t, s.wantPower(t, s.a, id, hypervisor.PowerSaved))
 	wantErr(t, "save what is saved", s.a.SaveDomain(ctx, id), hypervisor.ErrState)
-	must(t, s.a.StartDomain(ctx, id))
-	s.wantPower(t, s.a, id, hypervisor.PowerRunning)
-	must(t, s.a.SaveDomain(ctx, id))
+	must(t, s.a.DefineDomain(ctx, bigger))
+	for range 2 { // The new definition comes after the first save, and before the second.
+		must(t, s.a.StartDomain(ctx, id))
+		if got := s.wantPower(t, s.a, id, hypervisor.PowerRunning); got.MemoryMiB != def.MemoryMiB {
+			t.Errorf("a new definition changed the saved domain to %d MiB", got.MemoryMiB)
+		}
+		s.checkNext(t, id, bigger.MemoryMiB)
+		must(t, s.a.SaveDomain(ctx, id))
+	}
 	must(t, s.a.UndefineDomain(ctx, id)) // the saved memory goes with it
 	_, err := s.a.GetDomain(ctx, id)
 	wantErr(t, "read after undefine", err, hypervisor.ErrNotFound)

@@ -15,7 +15,7 @@ import (
 // domain is one virtual machine on one host. The journal stores the names of its exported fields.
 type domain struct {
 	Def        hypervisor.Definition  // definition for the next start
-	Live       *hypervisor.Definition // running definition, if it differs from Def
+	Live       *hypervisor.Definition // running or saved definition, if it differs from Def
 	Persistent bool
 	Power      hypervisor.Power
 	Reason     string    `json:",omitempty"` // why it is paused
@@ -198,7 +198,7 @@ func (h *host) define(t *txn, def hypervisor.Definition) (err error) {
 		return fmt.Errorf("domain %s: UUID %s %w as %s", def.Name, def.UUID, hypervisor.ErrExists, d.Def.Name)
 	case d.isMigrating():
 		return fmt.Errorf("domain %s: %w: a migration protects it", def.Name, hypervisor.ErrRefused)
-	case d.Power.Active() && d.Live == nil:
+	case d.Power != hypervisor.PowerOff && d.Live == nil:
 		live := d.Def
 		d.Live = &live
 	}

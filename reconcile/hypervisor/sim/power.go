@@ -27,16 +27,17 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 		if d.Power.Active() {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
-		if err := cmp.Or(c.host.requireLease(), c.host.reachDisks(&d.Def)); err != nil {
+		def := cmp.Or(d.Live, &d.Def)
+		if err := cmp.Or(c.host.requireLease(), c.host.reachDisks(def)); err != nil {
 			return err
 		}
-		if err := t.w.checkBootable(t, c.host, &d.Def, true); err != nil {
+		if err := t.w.checkBootable(t, c.host, def, true); err != nil {
 			return err
 		}
-		if err := t.w.lockDisks(t, c.host, &d.Def); err != nil {
+		if err := t.w.lockDisks(t, c.host, def); err != nil {
 			return err
 		}
-		if err := t.ensureNVRAM(c.host, &d.Def); err != nil {
+		if err := t.ensureNVRAM(c.host, def); err != nil {
 			return err
 		}
 		t.replyDelay = t.w.scaled(t.w.opts.Start)
@@ -47,9 +48,9 @@ func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 			d.BootedAt = t.now.Add(t.w.memoryTime(d.Def.MemoryMiB) + t.w.scaled(t.w.opts.Boot))
 			t.w.growOverlays(t, c.host, &d.Def)
 		}
-		t.useTPM(c.host, &d.Def)
-		t.markWritten(c.host, &d.Def)
-		d.Power, d.Reason, d.Live = hypervisor.PowerRunning, "", nil
+		t.useTPM(c.host, def)
+		t.markWritten(c.host, def)
+		d.Power, d.Reason = hypervisor.PowerRunning, ""
 		t.markRunning(c.host, uuid)
 		t.beginTransition(c.host, uuid, d, pausedByStart)
 		return nil
@@ -266,7 +267,10 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	t.markStopped(h, uuid)
 	h.disconnectConsole(uuid)
 	h.disconnectViewers(uuid)
-	d.Power, d.Reason, d.Live, d.LockedUntil = power, "", nil, time.Time{}
+	if power != hypervisor.PowerSaved { // A managed save has the running definition.
+		d.Live = nil
+	}
+	d.Power, d.Reason, d.LockedUntil = power, "", time.Time{}
 	d.ShutdownAt, d.Pressed, d.Quiesced, d.Unstarted = time.Time{}, false, false, false
 	if !d.Persistent {
 		h.removeDomain(uuid)
