@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -316,8 +317,22 @@ func (s *simulation) isThawedByRound(d sim.DomainTruth) bool {
 	return !now.Quiesced
 }
 
-// mostMarks is how many marks a replicated disk may have: two of rounds, and two of backups.
-const mostMarks = 4
+// mostMarks is how many marks of one series a disk may have: two, and one from a late call. Rounds are a series,
+// and so are the backups of each guest or volume. A volume keeps those of the guests that it has outlived.
+const mostMarks = 3
+
+// markSuffix is what tells the marks of a series apart.
+var markSuffix = regexp.MustCompile(`(-\d{8}T\d{6}Z)?-[a-z0-9]+$`)
+
+// hasPiledUp reports whether there are too many marks of one series.
+func hasPiledUp(marks []string) bool {
+	counts := map[string]int{}
+	return slices.ContainsFunc(marks, func(mark string) bool {
+		series := markSuffix.ReplaceAllString(mark, "")
+		counts[series]++
+		return counts[series] > mostMarks
+	})
+}
 
 // checkReplicaLeaks checks that the record still knows each file of a replica or layer that exists, unless it was
 // created late, and that marks don't pile up.
@@ -337,10 +352,13 @@ func (s *simulation) checkReplicaLeaks() {
 	defer r.mu.Unlock()
 	for _, d := range truth.Disks {
 		_, isExempt := s.unrecorded.Load(d.Path)
+		if overlay, ok := s.content.overlays[d.Path]; ok && s.content.committed[overlay] == "" {
+			isExempt = true // It has become a backing file, and novaplan deletes none of those.
+		}
 		if at := d.Host + ":" + d.Path; r.files[at] && !named[at] && !known[d.Path] && !isExempt {
 			s.stuckf("I6: %s of a replica is left over", at)
 		}
-		if marks := strings.Fields(d.Marks); d.Writer != "" && len(marks) > mostMarks {
+		if marks := strings.Fields(d.Marks); d.Writer != "" && hasPiledUp(marks) {
 			s.stuckf("I6: %s on %s has the marks %v", d.Path, d.Host, marks)
 		}
 	}
