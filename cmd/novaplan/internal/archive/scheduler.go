@@ -78,8 +78,9 @@ func (s *Scheduler) Run(ctx context.Context) {
 	defer task.SetPeriod(ctx, s.Interval)()
 	for {
 		task.Begin(ctx)
+		began := time.Now()
 		wait, err := s.saveIfDue(ctx)
-		task.Report(ctx, s.judgeRound(err))
+		task.Report(ctx, s.judgeRound(began, err))
 		if err != nil && ctx.Err() == nil {
 			s.failures.Add(1)
 			s.log.Error("archiving failed and is tried again: the server must be able to write to the folder "+
@@ -95,9 +96,10 @@ func (s *Scheduler) Run(ctx context.Context) {
 // errNotCurrent is why no archive is saved on a member that has no leader, or is behind it.
 var errNotCurrent = errors.New("an archive is due, but this member's record isn't known to be current")
 
-// judgeRound returns the result of a round for the table of tasks. It has succeeded only if no archive is overdue.
-func (s *Scheduler) judgeRound(err error) error {
-	if err == nil && time.Since(time.Unix(s.NewestUnix(), 0)) > s.Interval+time.Second {
+// judgeRound returns the result of a round for the table of tasks. It has succeeded only if no archive is overdue,
+// counted to its beginning, because a save may be slow.
+func (s *Scheduler) judgeRound(began time.Time, err error) error {
+	if err == nil && began.Sub(time.Unix(s.NewestUnix(), 0)) > s.Interval+time.Second {
 		return task.Postpone(errNotCurrent)
 	}
 	return err
