@@ -11,12 +11,17 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -54,10 +59,26 @@ type lab struct {
 // debianFile begins the names of the cached copies of the lab's image.
 var debianFile = "np-image-" + strings.Repeat("0", 64)
 
+// labCounts has the number of labs so far, by the name of their test.
+var labCounts sync.Map
+
+// nextClusterID returns the ID for a test's next lab. It decides the UUIDs, and with them orders and schedules, so only
+// the tier All leaves it to chance.
+func nextClusterID(t testing.TB) string {
+	if os.Getenv(tier.Env) == tier.All.String() {
+		return uuid.NewString()
+	}
+	count, _ := labCounts.LoadOrStore(t.Name(), new(atomic.Int64))
+	return uuid.NewSHA1(uuid.Nil, fmt.Append(nil, t.Name(), count.(*atomic.Int64).Add(1))).String()
+}
+
 // newLab makes hosts kvm1..kvmN with one pool.
 func newLab(t testing.TB, hosts int, shared bool) *lab {
 	t.Helper()
-	l := &lab{t: t, world: sim.New(sim.Options{}), rec: cluster.NewMemory(state.Sim)}
+	l := &lab{t: t, world: sim.New(sim.Options{}), rec: cluster.NewMemoryFrom(state.State{}, time.Now)}
+	l.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
+		ClusterID: nextClusterID(t), Fleet: "default", Mode: state.Sim, Level: state.Level,
+	}})
 	l.spec = spec.Spec{
 		Fleet: "default", Stack: "default",
 		Pools:   []spec.Pool{{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: "/srv/vms", Shared: shared}},
