@@ -109,7 +109,7 @@ func renamed(disk hypervisor.Disk, files []hypervisor.DiskRename) hypervisor.Dis
 // RepointDisks gives disks other files from the next start on.
 func (c *conn) RepointDisks(ctx context.Context, uuid string, files []hypervisor.DiskRename) error {
 	return c.updateDomain(ctx, "RepointDisks", uuid, func(_ *txn, d *domain) error {
-		if d.Power.Active() && d.Live == nil {
+		if d.Power != hypervisor.PowerOff && d.Live == nil {
 			d.Live = new(d.Def)
 		}
 		d.Def = cloneDefinition(d.Def)
