@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -208,4 +209,57 @@ func TestLiveMoveLaysNoLayerThatAHostCannotMerge(t *testing.T) {
 			g.checkHasAll("kvm2")
 		})
 	}
+}
+
+func TestLayersAreMergedWhenTheirReplicaIsGivenUp(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		g.spec.Instances[0].Replica = nil
+		g.apply()
+		g.checkHasAll("kvm2")
+		for _, d := range g.world.Truth().Disks {
+			if d.Writer != "" && d.Marks != "" || len(g.only().Layers) > 0 {
+				g.t.Fatalf("%s has the marks %q, and the guest the layers %v", d.Path, d.Marks, g.only().Layers)
+			}
+		}
+	})
+}
+
+func TestTakeoverOfAStuckMoveKeepsItsLayers(t *testing.T) {
+	whileMoving(t, "migrate", func(g *movingGuest) {
+		g.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: time.Second})
+		time.AfterFunc(time.Millisecond, func() { g.world.Inject(sim.Fault{Kind: sim.Drop, Method: "GetDomain"}) })
+	}, func(g *movingGuest) {
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
+		g.apply()
+		if g.only().Phase != state.Frozen {
+			g.t.Fatal(g.dump())
+		}
+		g.world.ClearFaults("")
+		g.must(g.c.Takeover(g.t.Context(), nil, nil, "test"))
+		if in := g.only(); in.Host != "host.kvm2" || len(in.Layers) != 2 || g.rec.State().OpenOperations() > 0 {
+			g.t.Fatalf("it is on %s with the layers %v\n%s", in.Host, in.Layers, g.dump())
+		}
+		g.write()
+		if g.do(askVM(planner.AskReboot)); len(g.only().Layers) > 0 {
+			g.t.Errorf("its layers aren't merged\n%s", g.dump())
+		}
+		g.checkHasAll("kvm2")
+	})
+}
+
+// A round would merge the layer between resolve's look at the hosts and its decision.
+func TestResolveExcludesRounds(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		all, name := g.copiesOf(g.only().Address), g.completeCopy()
+		g.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StatFiles", After: 5 * time.Second, Times: 1})
+		ctx, cancel := context.WithCancel(g.t.Context())
+		defer cancel()
+		time.Sleep(time.Hour) // A round is due.
+		time.AfterFunc(time.Second, func() { _ = g.c.RunReplicas(ctx) })
+		_, err := g.keep(all, name)
+		g.must(err)
+		time.Sleep(10 * time.Minute)
+		g.checkHasAll("kvm2")
+		g.checkPlanEmpty()
+	})
 }

@@ -55,6 +55,9 @@ func (t *transition) turnReplica(op *Operation, before *Instance, left *ReplicaC
 	if old == nil || !op.MovesOntoReplica() {
 		return
 	}
+	if now, ok := t.Instances.Get(string(before.Address)); ok && old.Copy != nil { // The guest may have lost a disk.
+		t.trashReplicaFiles(now, &Replica{Copy: old.Copy.withoutDisksOf(before)}, t.replicaRetention(before))
+	}
 	next := *old
 	next.Host, next.Since, next.Copy, next.Next = op.From, t.Time, nil, nil
 	if left != nil {
@@ -65,6 +68,13 @@ func (t *transition) turnReplica(op *Operation, before *Instance, left *ReplicaC
 		next.Spent = slices.Concat(old.Spent, old.Next.Files)
 	}
 	t.setReplica(next)
+}
+
+// withoutDisksOf returns the part of the copy whose disks the guest no longer has.
+func (c *ReplicaCopy) withoutDisksOf(in *Instance) *ReplicaCopy {
+	rest := *c
+	rest.Disks = slices.DeleteFunc(slices.Clone(c.Disks), func(d ReplicaDisk) bool { return hasFile(in.Disks, d.Of) })
+	return &rest
 }
 
 // dropOfferedBases gives up the copy of a replica after a migration onto it that has failed, if the guest may have

@@ -34,6 +34,18 @@ func TestCheckBesideAMoveLeavesItsLayers(t *testing.T) {
 	}
 }
 
+func TestMoveOntoAReplicaTrashesTheCopyOfAFormerDisk(t *testing.T) {
+	m := newReplicaMachine(t)
+	id := m.beginMove(Cold)
+	m.st.Instances = m.st.Instances.With(string(web0), m.withFiles("np-root", "np-other")) // as after a Refresh
+	end := finish(id, "")
+	end.Finish.Build = m.withFiles("np-root-base", "np-new")
+	m.must(end)
+	if !m.st.HasInTrash(h1, Pool{}, "np-eph-base") || m.st.HasInTrash(h1, Pool{}, "np-root-base") {
+		t.Errorf("the trash has %d entries, and not only the base of the former disk", m.st.Trash.Len())
+	}
+}
+
 func TestEndOfAMoveOntoAReplica(t *testing.T) {
 	left := &ReplicaCopy{Disks: []ReplicaDisk{
 		{Of: "np-root-base", Base: "np-root", Layer: "np-here"}, {Of: "np-eph-base", Base: "np-eph"},

@@ -78,7 +78,8 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 		a.judgesStarts() && !in.Found.StartJudged ||
 		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
 	mayHavePassed := slices.ContainsFunc(in.Found.Obstacles, func(o state.Obstacle) bool { return !isDefined(o, d) })
-	return in.Generation, a.record.Busy(in.Address) == nil &&
+	// A round may merge a layer at any time, and an inspection from before would name that as the disk.
+	return in.Generation, a.record.Busy(in.Address) == nil && len(in.Layers) == 0 &&
 		(changed || !brief && (mayHavePassed || a.record.ModeOf(h) == spec.ModeDrain))
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // errRoundGivesWay ends a round for other work on its guest or its replica. That is no failure.
@@ -43,6 +44,7 @@ type roundSlot struct {
 	notBefore    time.Time       // the end of the pause after a failure
 	isQuiet      bool            // no round has left a block job or a freeze in the guest
 	gaveWay      bool            // a scheduled backup has ended a reading, and none was completed since
+	isExcluded   bool            // see Env.ExcludeRounds
 
 	// These belong to the round that runs: job, or that of an operation with OntoReplica.
 	unused    string              // the token of Replica.Next, if none of its names was used
@@ -140,6 +142,21 @@ func (r *Runner) endAbandonedReading(ctx context.Context) error {
 	return err
 }
 
+// ExcludeRounds waits until no round works on the guest of an instance, and admits none until release is called.
+func (w *Env) ExcludeRounds(instance spec.Address) (release func()) {
+	in, ok := w.Record.State().Instances.Get(string(instance))
+	if !ok || w.Record.State().ReplicaOf(in) == nil {
+		return func() {}
+	}
+	var reading *roundWork
+	w.rounds.update(in.UUID, func(s *roundSlot) { reading, s.isExcluded = s.reading, true })
+	if reading != nil {
+		reading.stop(errRoundGivesWay)
+		<-reading.ended
+	}
+	return func() { w.rounds.update(in.UUID, func(s *roundSlot) { s.isExcluded = false }) }
+}
+
 // holdGuest runs work that needs the guest's domain or its disks. An operation on the guest interrupts it.
 func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error) error {
 	if rd.scheduler == nil { // The round is a part of an operation.
@@ -151,7 +168,7 @@ func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error
 	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) {
 		st := rd.env.Record.State()
 		now, ok := st.Instances.Get(string(rd.inst.Address))
-		isFree = ok && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
+		isFree = ok && !s.isExcluded && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
 			now.Host == rd.inst.Host && slices.Equal(now.Disks, rd.inst.Disks)
 		if isFree {
 			s.reading = reading

@@ -50,6 +50,7 @@ func (r *Resolver) Resolve(ctx context.Context, req wire.ResolveRequest) (*wire.
 			return nil, err
 		}
 		defer release()
+		defer r.Env.ExcludeRounds(address)()
 	}
 	s, err := r.survey(ctx, address)
 	if err != nil {

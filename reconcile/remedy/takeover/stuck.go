@@ -129,3 +129,18 @@ func (t *takeover) revokeStuckCommands() []state.Command {
 	}
 	return commands
 }
+
+// keepLayerCommands returns the commands that note a guest's layers again. The end of its stuck migration forgets
+// those at the destination, and the guest may have been found on them.
+func (t *takeover) keepLayerCommands(found *state.Instance) (commands []state.Command) {
+	in := t.recorded[found.UUID]
+	if in == nil || t.stuck[in.Address] == nil {
+		return nil
+	}
+	for _, l := range in.LayersOn(found.Disks) {
+		commands = append(commands, state.Command{
+			NoteLayer: &state.NoteLayer{Epoch: t.epoch, Instance: in.Address, UUID: in.UUID, Layer: l},
+		})
+	}
+	return commands
+}

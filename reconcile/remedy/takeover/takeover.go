@@ -170,6 +170,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 				t.Hosts.Name(t.st, inst.Host), strings.Join(t.unread, ", "))
 		}
 		inst.Generation++
+		commands = append(commands, t.keepLayerCommands(inst)...)
 		commands = append(commands, state.Command{Restore: &state.Restore{Instances: []state.Instance{*inst}, By: by}})
 	}
 	commands = append(commands, t.thawCommands()...)
