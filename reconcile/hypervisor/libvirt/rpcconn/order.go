@@ -41,12 +41,16 @@ var errStreamUnopened = errors.New("libvirtd streams without having answered the
 // requires. libvirtd doesn't guarantee that order: a worker opens the stream, the main loop starts sending its data,
 // and the worker's reply may follow later. The library treats the first packet as the reply, so it would drop that
 // data, mistake the real reply for the end of the stream, and hang when more data arrives.
+//
+// It also drops what follows the end of a stream, such as a second error. The library deadlocks if a packet arrives
+// while the call is returning, and closing the connection doesn't free it.
 type replyFirstReader struct {
 	r       io.Reader
 	next    []byte            // bytes to return before reading any more
 	left    int               // bytes of the current packet that are still to be passed on from r
 	release []byte            // held packets, to follow the current one
 	replied map[uint32]bool   // streams, by serial, whose call was answered
+	ended   map[uint32]bool   // streams, by serial, of which the library reads no more
 	held    map[uint32][]byte // stream packets that wait for their call's reply, by serial
 	onReply func()            // called for each reply to a call that opens a stream
 
@@ -58,7 +62,8 @@ type replyFirstReader struct {
 
 func newReplyFirstReader(r io.Reader, opened func()) *replyFirstReader {
 	return &replyFirstReader{
-		r: r, replied: map[uint32]bool{}, held: map[uint32][]byte{}, onReply: opened, opened: make(chan struct{}),
+		r: r, replied: map[uint32]bool{}, ended: map[uint32]bool{}, held: map[uint32][]byte{},
+		onReply: opened, opened: make(chan struct{}),
 	}
 }
 
@@ -78,7 +83,7 @@ func (o *replyFirstReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// advance begins the next packet, or holds it back.
+// advance begins the next packet, holds it back or drops it.
 func (o *replyFirstReader) advance() error {
 	if len(o.release) > 0 {
 		o.next, o.release = o.release, nil
@@ -93,6 +98,13 @@ func (o *replyFirstReader) advance() error {
 	serial := binary.BigEndian.Uint32(header[offsetSerial:])
 	switch binary.BigEndian.Uint32(header[offsetType:]) {
 	case packetStream:
+		if o.ended[serial] {
+			_, err := io.CopyN(io.Discard, o.r, int64(size-headerSize))
+			return err
+		}
+		if size == headerSize || binary.BigEndian.Uint32(header[offsetStatus:]) != statusContinue {
+			o.ended[serial] = true
+		}
 		if !o.replied[serial] {
 			return o.hold(serial, header, size-headerSize)
 		}
@@ -140,6 +152,8 @@ func (o *replyFirstReader) hold(serial uint32, header []byte, size int) error {
 func (o *replyFirstReader) handleReply(serial, status uint32) {
 	if status == statusOK {
 		o.release = o.held[serial]
+	} else {
+		o.ended[serial] = true
 	}
 	delete(o.held, serial)
 	o.replied[serial] = true

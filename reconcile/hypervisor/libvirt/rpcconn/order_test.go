@@ -56,6 +56,7 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 	reply := func(serial, status uint32) []byte {
 		return wirePacket(procDownload, packetReply, serial, status, "")
 	}
+	end := func(status uint32) []byte { return wirePacket(procDownload, packetStream, 3, status, "end") }
 	event := wirePacket(procLifecycle, typeMessage, 0, statusOK, "started")
 	other := wirePacket(procDefine, packetReply, 7, statusOK, "defined")
 	for name, c := range map[string]struct {
@@ -72,7 +73,12 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 			[]string{"event 0 started", "reply 7 defined", "reply 3 ", "data 3 a"}},
 		"two streams": {[][]byte{data(3, "a"), data(4, "x"), reply(4, statusOK), reply(3, statusOK)},
 			[]string{"reply 4 ", "data 4 x", "reply 3 ", "data 3 a"}},
-		"refused call": {[][]byte{data(3, "a"), reply(3, statusError), event}, []string{"reply 3 ", "event 0 started"}},
+		"after an error": {[][]byte{reply(3, statusOK), end(statusError), end(statusError), data(3, "a"), event},
+			[]string{"reply 3 ", "data 3 end", "event 0 started"}},
+		"after the last data": {[][]byte{data(3, ""), end(statusError), reply(3, statusOK), end(statusOK), other},
+			[]string{"reply 3 ", "data 3 ", "reply 7 defined"}},
+		"after a refusal": {[][]byte{reply(3, statusError), data(3, "a"), event}, []string{"reply 3 ", "event 0 started"}},
+		"refused call":    {[][]byte{data(3, "a"), reply(3, statusError), event}, []string{"reply 3 ", "event 0 started"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := io.ReadAll(
@@ -91,7 +97,7 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 func TestNothingIsLostInOrder(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(t *rapid.T) {
-		texts := rapid.SliceOfN(rapid.StringN(0, 50, 50), 0, 8).Draw(t, "data")
+		texts := rapid.SliceOfN(rapid.StringN(1, 50, 50), 0, 8).Draw(t, "data") // An empty packet ends the stream.
 		early := rapid.IntRange(0, len(texts)).Draw(t, "before the reply")
 		var sent []byte
 		want := []string{"reply 3 "}
