@@ -30,9 +30,13 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 		screen.onError = func(err error) { s.close(err) }
 		// libvirtd may never confirm the end of a stream, such as one that another user has just forced out.
 		keys := &eofNotifier{rw, func() { time.AfterFunc(h.opts.HeartbeatTimeout, func() { s.close(errNoHangUp) }) }}
-		return s.stream(func(rpc *golibvirt.Libvirt) error {
+		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.DomainOpenConsoleBidirectional(dom, nil, keys, screen, uint32(flags))
 		})
+		if reply.HasCode(err, golibvirt.ErrRPC) {
+			pause(ctx, forcedOutGrace)
+		}
+		return err
 	})
 	switch localErr := screen.failure(); {
 	case localErr != nil:
@@ -44,6 +48,10 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 	}
 	return h.failRead(action, err)
 }
+
+// forcedOutGrace is how long a connection stays open after its console has failed. The worker of a user who forces it
+// out sends that error, and goes on using the connection. libvirtd crashes if it is gone by then (seen with 9.0).
+const forcedOutGrace = 500 * time.Millisecond
 
 var errNoHangUp = errors.New("libvirt didn't confirm the end of the input")
 
