@@ -357,8 +357,10 @@ func (s *simulation) noteTrash(st state.State) {
 }
 
 // withOverlay returns the overlay that an outsider has laid over a disk and not committed, or else the disk. A guest
-// that had one when its host died has its last writes there.
+// that had one when its host died has its last writes there. If the disk is itself an overlay that was committed just
+// before, they are in the file below it, which novaplan never deletes.
 func (s *simulation) withOverlay(host string, d state.Disk) state.Disk {
+	d.Path = cmp.Or(s.content.committed[d.Path], d.Path)
 	overlay, ok := s.content.overlays[d.Path]
 	if _, err := s.readFile(host, overlay); ok && err == nil && s.content.committed[overlay] == "" {
 		d.Path = overlay

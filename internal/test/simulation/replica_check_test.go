@@ -352,9 +352,7 @@ func (s *simulation) checkReplicaLeaks() {
 	defer r.mu.Unlock()
 	for _, d := range truth.Disks {
 		_, isExempt := s.unrecorded.Load(d.Path)
-		if overlay, ok := s.content.overlays[d.Path]; ok && s.content.committed[overlay] == "" {
-			isExempt = true // It has become a backing file, and novaplan deletes none of those.
-		}
+		isExempt = isExempt || s.content.overlays[d.Path] != "" // novaplan deletes no backing file.
 		if at := d.Host + ":" + d.Path; r.files[at] && !named[at] && !known[d.Path] && !isExempt {
 			s.stuckf("I6: %s of a replica is left over", at)
 		}
