@@ -66,7 +66,9 @@ var labCounts sync.Map
 // the tier All leaves it to chance.
 func nextClusterID(t testing.TB) string {
 	if os.Getenv(tier.Env) == tier.All.String() {
-		return uuid.NewString()
+		id := uuid.NewString()
+		t.Log("cluster", id)
+		return id
 	}
 	count, _ := labCounts.LoadOrStore(t.Name(), new(atomic.Int64))
 	return uuid.NewSHA1(uuid.Nil, fmt.Append(nil, t.Name(), count.(*atomic.Int64).Add(1))).String()

@@ -53,7 +53,7 @@ const (
 	// host. Its images on any other host then go to the trash.
 	Replicate Action = "replicate"
 
-	// PlaceReplica puts the Replica of an instance on To, or gives it up if To is empty. It changes only the record.
+	// PlaceReplica puts the Replica of an instance on To, or gives it up if To is empty. It copies nothing.
 	PlaceReplica Action = "place-replica"
 
 	// PutBack makes the files again that an instance has lost, and that hold none of its data: its host's copy of its

@@ -112,7 +112,7 @@ func (r *Runner) leaveIfUnmergeable(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil || isUnanswered(err) || isAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign) {
 		return err
 	}
-	r.warn(fmt.Sprintf("%v; the next round or operation tries again", err))
+	r.warn(fmt.Sprintf("%v; a later operation or round tries again", err))
 	return nil
 }
 

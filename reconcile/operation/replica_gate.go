@@ -142,10 +142,11 @@ func (r *Runner) endAbandonedReading(ctx context.Context) error {
 	return err
 }
 
-// ExcludeRounds waits until no round works on the guest of an instance, and admits none until release is called.
+// ExcludeRounds waits until no round works on the guest of an instance, and admits none until release is called. It
+// does nothing unless the guest has layers, because a round changes its disks only by merging those.
 func (w *Env) ExcludeRounds(instance spec.Address) (release func()) {
 	in, ok := w.Record.State().Instances.Get(string(instance))
-	if !ok || w.Record.State().ReplicaOf(in) == nil {
+	if !ok || len(in.Layers) == 0 || w.Record.State().ReplicaOf(in) == nil {
 		return func() {}
 	}
 	var reading *roundWork

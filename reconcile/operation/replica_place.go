@@ -8,10 +8,11 @@ import (
 // placeReplicaSteps copy nothing. The rounds that follow make the copy, so that the guest is free meanwhile.
 func placeReplicaSteps() []Step {
 	return []Step{{Name: "record", Does: "Record where the replica belongs. Its rounds then fill it. " +
-		"If it is given up, remove its bitmaps from the guest's disks.", Do: dropReplicaMarks}}
+		"If it is given up, merge any layers, and remove its bitmaps from the guest's disks.", Do: dropReplicaMarks}}
 }
 
-// dropReplicaMarks removes the marks of a replica that is given up. One that stays costs only a little memory.
+// dropReplicaMarks merges the layers of a guest whose replica is given up, and removes its marks. A mark that stays
+// costs only a little memory.
 func dropReplicaMarks(ctx context.Context, r *Runner) error {
 	replica := r.env.Record.State().ReplicaOf(r.inst)
 	if r.op.To != "" || replica == nil || r.isFenced(r.inst.Host) {

@@ -77,8 +77,9 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 			[]string{"reply 3 ", "data 3 end", "event 0 started"}},
 		"after the last data": {[][]byte{data(3, ""), end(statusError), reply(3, statusOK), end(statusOK), other},
 			[]string{"reply 3 ", "data 3 ", "reply 7 defined"}},
-		"after a refusal": {[][]byte{reply(3, statusError), data(3, "a"), event}, []string{"reply 3 ", "event 0 started"}},
-		"refused call":    {[][]byte{data(3, "a"), reply(3, statusError), event}, []string{"reply 3 ", "event 0 started"}},
+		"after a refusal": {[][]byte{reply(3, statusError), data(3, "a"), event},
+			[]string{"reply 3 ", "event 0 started"}},
+		"refused call": {[][]byte{data(3, "a"), reply(3, statusError), event}, []string{"reply 3 ", "event 0 started"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := io.ReadAll(
