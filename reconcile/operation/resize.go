@@ -179,16 +179,20 @@ func defineResized(ctx context.Context, r *Runner) error {
 	return defineDomain(ctx, &after)
 }
 
-// applyNewSize defines the domain, and fails if the guest was started before that and so has its old hardware.
+// applyNewSize defines the domain, and fails if the guest was started or suspended before that, and so has its old
+// hardware.
 func applyNewSize(ctx context.Context, r *Runner) error {
 	if err := defineResized(ctx, r); err != nil {
 		return err
 	}
 	d, err := r.requireDomain(ctx)
-	if err == nil && d.Power.Active() && r.changesHardware() && !r.hasNewSize(d) {
+	switch {
+	case err != nil || !r.changesHardware():
+		return err
+	case d.Power.Active() && !r.hasNewSize(d):
 		return r.startedMeanwhileError()
 	}
-	return err
+	return r.checkNotSuspended(d.Power)
 }
 
 func (r *Runner) startedMeanwhileError() error {

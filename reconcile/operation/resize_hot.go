@@ -25,9 +25,12 @@ func hotResizeSteps() []Step {
 }
 
 func hotplugResources(ctx context.Context, r *Runner) error {
-	off, err := isOff(ctx, r)
-	if err != nil || off {
+	p, err := r.power(ctx, r.inst.Host)
+	if err != nil {
 		return err
+	}
+	if !p.Active() {
+		return r.checkNotSuspended(p)
 	}
 	if r.isCommitted(state.StepPlugRefused) {
 		return fmt.Errorf("%w: %s has refused to give its guest more", ErrInvalid, r.hostName(r.inst.Host))

@@ -73,11 +73,19 @@ func notSuspendedStep() Step {
 	return Step{Name: "awake", Does: "Verify that the guest is not suspended.", Do: doNothing,
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
 			p, err := r.power(ctx, r.inst.Host)
-			if err == nil && p == hypervisor.PowerSaved && !(r.resumed && r.op.Action == state.Attach) {
-				err = fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had", ErrInvalid, r.inst.Address)
+			if err == nil && !(r.resumed && r.op.Action == state.Attach) {
+				err = r.checkNotSuspended(p)
 			}
 			return err == nil, err
 		}}
+}
+
+// checkNotSuspended fails if a new definition wouldn't reach the guest, because its managed save has the old one.
+func (r *Runner) checkNotSuspended(p hypervisor.Power) error {
+	if p == hypervisor.PowerSaved {
+		return fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had", ErrInvalid, r.inst.Address)
+	}
+	return nil
 }
 
 func createVolume(ctx context.Context, r *Runner) error {
@@ -153,6 +161,9 @@ func growVolume(ctx context.Context, r *Runner) error {
 // attachmentState reports whether the domain is active and whether it has the volume.
 func (r *Runner) attachmentState(ctx context.Context) (runs, has bool, err error) {
 	d, err := r.requireDomain(ctx)
+	if err == nil && r.op.Action == state.Detach { // It may be suspended while it is asked to release the volume.
+		err = r.checkNotSuspended(d.Power)
+	}
 	if err != nil {
 		return false, false, err
 	}
