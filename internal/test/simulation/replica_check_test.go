@@ -220,6 +220,11 @@ func (s *simulation) noteReplicaFiles(st state.State) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		maps.Copy(r.files, replicaFiles(st))
+		for _, in := range st.Instances.All() {
+			for _, l := range in.Layers {
+				r.covered[in.Host.Short()+":"+l.Base] = true
+			}
+		}
 	}
 }
 
@@ -240,13 +245,14 @@ func replicaFiles(st state.State) map[string]bool {
 }
 
 // rereadReplicaClones accepts what merges write underneath the clones of a guest's disk. A disk that becomes a replica
-// goes on getting its guest's writes.
+// goes on getting its guest's writes, and so does one whose layer is merged back.
 func (s *simulation) rereadReplicaClones() {
 	r := s.replicas.Load()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range s.clones {
-		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err == nil && r.files[c.host+":"+c.plain] {
+		at := c.host + ":" + c.plain
+		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err == nil && (r.files[at] || r.covered[at]) {
 			c.data = data
 		}
 	}

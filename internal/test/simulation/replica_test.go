@@ -41,6 +41,7 @@ type replicas struct {
 	trap      *roundTrap
 	failovers map[string]*failover // by operation ID
 	files     map[string]bool      // "host:path" of all that the record has ever named as files of replicas or layers
+	covered   map[string]bool      // "host:path" of the disks that have had a layer
 }
 
 // addReplicas gives the guests with local disks replica blocks, and keeps more volumes in local pools.
@@ -49,7 +50,7 @@ func (s *simulation) addReplicas() {
 	s.world.UseExactMarks()
 	s.replicas.Store(&replicas{
 		judged: map[string]time.Time{}, heard: map[string]time.Time{}, failovers: map[string]*failover{},
-		files: map[string]bool{},
+		files: map[string]bool{}, covered: map[string]bool{},
 	})
 	w := s.workload
 	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute}
