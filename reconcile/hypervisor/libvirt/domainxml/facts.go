@@ -130,6 +130,8 @@ func (n *node) saysNothing(parent *xmlpatch.Element) bool {
 		return n.Attr("type") == "none"
 	case "input":
 		return n.Attr("bus") == "ps2"
+	case "source": // A running guest's drive keeps one after its medium is ejected.
+		return parent.Attr("device") == "cdrom" && len(n.attrs) == 0
 	case "link":
 		return n.Attr("state") == "up"
 	case "event":

@@ -197,6 +197,18 @@ func TestEditsOfARunningGuest(t *testing.T) {
 	check("taken over by a patch", "", false)
 }
 
+func TestEjectedMediumIsAnEditOnlyIfItIsWanted(t *testing.T) {
+	const medium = "<source file='/p/np-image-1'/>"
+	full := changed(t, printed, "<rng ", "<disk type='file' device='cdrom'>"+medium+"<target dev='sdb'/></disk><rng ")
+	live := changed(t, withBaseline(t, full), "<domain ", "<domain id='1' ", medium, "<source index='3'/>")
+	for want, next := range map[string]string{"": changed(t, full, medium, ""), "disk[target/@dev='sdb']/source": full} {
+		edits := domainxml.ParseDump(live).LiveEdits(domainxml.ParseDump(withBaseline(t, next)), nil)
+		if editedPaths(edits) != want {
+			t.Errorf("got %+v, want %q", edits, want)
+		}
+	}
+}
+
 func TestWatchdogOfAnEarlierVersionIsToldByItsSlot(t *testing.T) {
 	for slot, want := range map[string]string{"0x15": "", "0x03": "watchdog[@model='i6300esb']"} {
 		d := domainxml.ParseDump(changed(t, printed, "</rng>", "<address type='pci' slot='0x14'/></rng>"+
