@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -83,7 +84,8 @@ func notSuspendedStep() Step {
 // checkNotSuspended fails if a new definition wouldn't reach the guest, because its managed save has the old one.
 func (r *Runner) checkNotSuspended(p hypervisor.Power) error {
 	if p == hypervisor.PowerSaved {
-		return fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had", ErrInvalid, r.inst.Address)
+		return fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had; run %s, and apply again",
+			ErrInvalid, r.inst.Address, advise.Command("start %s", r.inst.Address))
 	}
 	return nil
 }
