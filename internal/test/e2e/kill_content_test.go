@@ -227,7 +227,10 @@ func (k *trial) requireReplaced() {
 func (k *trial) trashFiles(status *wire.Status) (all []hostFile) {
 	for _, entry := range status.Trash {
 		for _, name := range entry.Disks {
-			all = append(all, k.file(entry.Host, name))
+			// A round records the names of its temporary files before it makes them.
+			if f := k.file(entry.Host, name); !strings.Contains(name, "-scratch-") || slices.Contains(k.stored(), f) {
+				all = append(all, f)
+			}
 		}
 	}
 	return all
