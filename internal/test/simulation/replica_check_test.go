@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -297,8 +298,13 @@ func (s *simulation) findLaggingReplicas(since time.Time) (all []string) {
 	st := s.newestRecord()
 	for _, in := range st.Instances.All() {
 		r, want := st.ReplicaOf(in), st.Desired.Index.Instances[in.Address]
+		// A restored archive can name layers that are long gone. Without rounds, the next operation finds that out.
+		isLeft := func(l state.Layer) bool {
+			_, err := s.readFile(in.Host.Short(), l.Top)
+			return r != nil || !errors.Is(err, hypervisor.ErrNotFound)
+		}
 		switch {
-		case len(in.Layers) > 0:
+		case slices.ContainsFunc(in.Layers, isLeft):
 			all = append(all, fmt.Sprintf("%s has the layers %+v", in.Address, in.Layers))
 		case want == nil || want.Replica == nil || in.WhyNoReplica() != "":
 			if r != nil && want != nil && want.Replica == nil {
