@@ -107,6 +107,31 @@ func TestResumedResizeDoesNotStopAGuestThatWasStartedByHand(t *testing.T) {
 	}
 }
 
+// The undo would take an added disk away from under the saved memory.
+func TestResumedResizeOfAGuestThatWasSuspendedSince(t *testing.T) {
+	for name, interrupt := range map[string]func(*lab){
+		"old size": func(l *lab) { l.interruptBefore("define") },
+		"new size": func(l *lab) { l.interruptDefinition() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				in, _ := l.stoppedGuest()
+				l.grow()
+				interrupt(l)
+				l.workByHand("kvm1", in.UUID, 8)
+				l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
+				l.resumeWork()
+				l.workByHand("kvm1", in.UUID, 9)
+				if name == "new size" {
+					l.checkRunsWithRecordedSize()
+				} else if got := l.only().Flavor; got != in.Flavor {
+					t.Errorf("it has %s\n%s", got, l.dump())
+				}
+			})
+		})
+	}
+}
+
 // applyWithRestarts applies the plan while somebody starts the guest anew before each of the steps.
 func (l *lab) applyWithRestarts(steps ...string) {
 	l.kill()

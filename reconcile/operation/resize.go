@@ -186,6 +186,12 @@ func applyNewSize(ctx context.Context, r *Runner) error {
 		return err
 	}
 	d, err := r.requireDomain(ctx)
+	if err == nil && d.Power == hypervisor.PowerSaved && r.resumed && r.changesHardware() {
+		// An earlier run may have defined it before it was started. Only the running guest shows what it has.
+		if err = r.startDomain(ctx); err == nil {
+			d, err = r.requireDomain(ctx)
+		}
+	}
 	switch {
 	case err != nil || !r.changesHardware():
 		return err
