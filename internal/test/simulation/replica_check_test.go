@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -300,8 +299,9 @@ func (s *simulation) findLaggingReplicas(since time.Time) (all []string) {
 		r, want := st.ReplicaOf(in), st.Desired.Index.Instances[in.Address]
 		// A restored archive can name layers that are long gone. Without rounds, the next operation finds that out.
 		isLeft := func(l state.Layer) bool {
-			_, err := s.readFile(in.Host.Short(), l.Top)
-			return r != nil || !errors.Is(err, hypervisor.ErrNotFound)
+			return r != nil || slices.ContainsFunc(s.world.Truth().Disks, func(d sim.DiskTruth) bool {
+				return path.Base(d.Path) == path.Base(l.Top)
+			})
 		}
 		switch {
 		case slices.ContainsFunc(in.Layers, isLeft):
