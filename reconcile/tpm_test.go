@@ -70,6 +70,28 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 	}
 }
 
+// The host of the second set of images has the state from the guest's earlier stay.
+func TestTPMOfAGuestThatIsUnshelvedFromItsReplica(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Hosts = l.spec.Hosts[:2]
+		l.tpm()
+		l.wantInstances(1)
+		l.applyOnFirst()
+		for range 2 {
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+		}
+		before := l.tpms()
+		l.setPower(spec.Shelved)
+		l.apply()
+		l.killHost(1)
+		l.setPower(spec.Running)
+		l.apply()
+		if l.checkTPMsKept(before); l.only().Host != "host.kvm2" {
+			t.Errorf("it is on %s\n%s", l.only().Host, l.dump())
+		}
+	})
+}
+
 // The guest runs for a while before its undelete is given up, and its disks keep what it wrote then.
 func TestTPMInAnUndoneUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -89,8 +89,8 @@ func occasionOf(op *state.Operation) choice.Occasion {
 	switch {
 	case op.Kind.FromDead():
 		return choice.Failover
-	case op.Kind == state.Undelete:
-		return choice.Undelete
+	case op.Kind.Returns():
+		return choice.Return
 	case op.Action == state.StartUp || op.Action == state.Reboot:
 		return choice.Boot
 	}

@@ -147,6 +147,7 @@ func TestCopyWithoutItsKeyIsSetAsideIfTheHostsVariablesAreOlder(t *testing.T) {
 		g := newTestGuest(state.Operation{Action: state.Create, Kind: state.Unshelve})
 		g.Shelved = &state.Shelved{}
 		g.Shelved.Instance.Host = lastHost
+		g.record.Hosts = g.record.Hosts.With(string(lastHost), &state.Host{Address: lastHost})
 		g.host.variables = "on host.a"
 		g.put(t, state.Firmware{Path: "/vars.fd", Host: lastHost, Final: true}, "recorded")
 		g.Unseal = func(spec.Secret) (string, error) { return "", errors.New("wrong key") }

@@ -47,8 +47,8 @@ type Occasion int
 // The occasions.
 const (
 	Boot     Occasion = iota // a start or reboot, in a domain that stays defined
-	Define                   // a restore, revert or unshelve, or the repair of a lost domain
-	Undelete                 // a return from the trash
+	Define                   // a restore or revert, or the repair of a lost domain
+	Return                   // a return from the trash or the shelf
 	Failover                 // a move away from a dead host
 	Undo                     // the undo of an operation that has replaced the guest's state
 )
@@ -65,7 +65,7 @@ type Facts struct {
 	BackupIsNewer     bool // than Current
 	CurrentIsFinal    bool // Current was read when the guest's last domain was removed
 	CurrentIsFromHere bool // Current was read on this host
-	WasElsewhere      bool // the guest was shelved or terminated on another host
+	WasElsewhere      bool // the guest's images or its trash entry are recorded on another host
 	CannotUndo        bool // the guest's own state can't be recorded before it is replaced
 
 	// These facts concern the one part that Choice.Action is about.
@@ -120,8 +120,8 @@ func Choose(f Facts) Choice {
 		c.Given, c.Standing = f.Requested, Replaced
 	case f.WasElsewhere && f.CurrentIsFinal:
 		c.Standing = Outdated
-	case f.WasElsewhere,
-		f.Occasion == Undelete && f.CurrentIsFinal && !f.CurrentIsFromHere: // The guest ran in an undone undelete.
+	// The guest ran elsewhere in an undone undelete, or this host has only the replica of its shelved images.
+	case f.WasElsewhere, f.Occasion == Return && f.CurrentIsFinal && !f.CurrentIsFromHere:
 		c.Standing = Doubtful
 	}
 	if c.Given.TPM != nil && (f.TPMVersion == "" || c.Given.TPMVersion != f.TPMVersion) {

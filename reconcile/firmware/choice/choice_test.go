@@ -111,14 +111,14 @@ var rules = []struct {
 				o.usesCurrent() && o.WasElsewhere && o.CurrentIsFinal
 		}},
 	{"only a request replaces the state of a guest that stays on its host",
-		func(o *outcome) bool { return o.usesCurrent() && !o.WasElsewhere && o.Occasion != Undelete },
+		func(o *outcome) bool { return o.usesCurrent() && !o.WasElsewhere && o.Occasion != Return },
 		func(o *outcome) bool { return !o.overwrites() }},
-	{"an undelete keeps the state of the host on which the guest ran last",
+	{"a return keeps the state of the host on which the guest ran last",
 		func(o *outcome) bool { return o.usesCurrent() && !o.WasElsewhere && o.CurrentIsFromHere },
 		func(o *outcome) bool { return !o.overwrites() }},
-	{"an undelete brings the state of an undone undelete on another host",
+	{"a return brings the final state from another host",
 		func(o *outcome) bool {
-			return o.Occasion == Undelete && o.usesCurrent() && o.isDue() && o.canUse(o.Current) &&
+			return o.Occasion == Return && o.usesCurrent() && o.isDue() && o.canUse(o.Current) &&
 				o.CurrentIsFinal && !o.CurrentIsFromHere
 		},
 		func(o *outcome) bool { return o.endsWith(o.Current) }},
