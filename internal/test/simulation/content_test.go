@@ -120,7 +120,7 @@ func (s *simulation) checkContent(sure bool) {
 	s.notePermits(st)
 	s.noteFilledVolumes(st)
 	s.followDetachedVolumes(st)
-	s.followTerminatedGuests(st)
+	s.followDepartedGuests(st)
 	s.noteTrash(st)
 	for _, d := range truth.Domains {
 		if d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused {

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,7 +21,7 @@ const legacyGuests = 2
 const legacyMiB = 512
 
 // defineLegacyGuest defines a guest by hand, with a qcow2 and a raw disk, and gives it a block. Where there are
-// replicas, most have two qcow2 disks instead.
+// replicas, most have two qcow2 disks instead. It returns nil if the chosen host's storage driver hangs.
 func (s *simulation) defineLegacyGuest() *legacyGuest {
 	w, host := s.workload.storage, hostName(s.random.IntN(hostCount))
 	g := &legacyGuest{name: fmt.Sprint("old", len(w.legacy)), wanted: true, power: spec.Stopped, host: host}
@@ -34,6 +35,9 @@ func (s *simulation) defineLegacyGuest() *legacyGuest {
 		pool.Path = "/var/lib/nova/instances/" + sim.ForeignUUID(host, domain)
 	}
 	_, err := h.EnsurePool(ctx, pool)
+	if failure, ok := errors.AsType[*hypervisor.PoolError](err); ok && failure.Fault == hypervisor.PoolDriverHung {
+		return nil
+	}
 	var disks []string
 	data := hypervisor.VolumeSpec{Name: g.name + "-data.img", Format: "raw", Bytes: 8 << 10}
 	if s.replicas.Load() != nil && len(w.legacy)%3 != 1 {
@@ -172,7 +176,9 @@ func (s *simulation) adopt() string {
 		}
 	}
 	if len(existing) < legacyGuests {
-		return s.defineLegacyGuest().name + " adopted"
+		if g := s.defineLegacyGuest(); g != nil {
+			return g.name + " adopted"
+		}
 	}
 	return ""
 }

@@ -246,7 +246,8 @@ func (s *simulation) followPermits(guest string, id diskID, data sim.Data) bool 
 	return data == disk.now.data
 }
 
-// followDetachedVolumes follows the volumes that were restored with a guest, and detached before any check saw that.
+// followDetachedVolumes follows the volumes that were restored with a guest or put back, and detached before any check
+// saw that. Another guest may have them by now.
 func (s *simulation) followDetachedVolumes(st state.State) {
 	for _, p := range s.content.permits {
 		if p.closed || p.op.Action != state.Detach {
@@ -254,7 +255,7 @@ func (s *simulation) followDetachedVolumes(st state.State) {
 		}
 		v, ok := st.Volumes.Get(string(p.op.Volume.Address))
 		id := diskID{p.op.Volume.UUID, string(hypervisor.DiskVolume)}
-		if !ok || v.UUID != id.owner || v.Instance != "" || s.content.disks[id] == nil {
+		if !ok || v.UUID != id.owner || v.Instance == p.op.Instance || s.content.disks[id] == nil {
 			continue
 		}
 		if data, err := s.readFile(v.Host.Short(), v.Path); err == nil && data != s.content.disks[id].now.data &&
@@ -264,9 +265,9 @@ func (s *simulation) followDetachedVolumes(st state.State) {
 	}
 }
 
-// followTerminatedGuests follows the disks of the guests that were restored, and terminated before any check saw that.
-// It ends those permits, so that they excuse nothing that happens to a volume later.
-func (s *simulation) followTerminatedGuests(st state.State) {
+// followDepartedGuests follows the disks of the guests that were restored, and terminated or shelved before any check
+// saw that. It ends those permits, so that they excuse nothing that happens to a volume later.
+func (s *simulation) followDepartedGuests(st state.State) {
 	for _, id := range slices.SortedFunc(maps.Keys(s.content.permits), state.CompareIDs) {
 		p := s.content.permits[id]
 		if p.closed || !hasRestored(p.op) || isRecordedOwner(st, p.guest) {
@@ -275,6 +276,11 @@ func (s *simulation) followTerminatedGuests(st state.State) {
 		var views []sim.DiskView
 		if trash, ok := st.Trash.Get(p.guest); ok {
 			views = s.viewRecordedDisks(&state.Instance{Host: trash.Host, Disks: trash.Disks})
+		}
+		for _, shelved := range st.Shelved.All() {
+			if set := shelved.Sets()[0]; shelved.Instance.UUID == p.guest {
+				views = s.viewRecordedDisks(&state.Instance{Host: set.Host, Disks: set.Disks()})
+			}
 		}
 		for _, v := range st.Volumes.All() {
 			if slices.ContainsFunc(p.disks, func(d state.Disk) bool { return d.Volume.UUID == v.UUID }) {

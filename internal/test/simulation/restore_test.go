@@ -102,9 +102,12 @@ func (s *simulation) checkOldRestore() {
 	s.applyWhileBehind(ahead)
 
 	s.workload.activateAll()
-	for range recoveryRounds {
+	for round := range recoveryRounds {
 		if s.failed() {
 			return
+		}
+		if round >= recoveryRounds/2 {
+			s.resolveWhere(isFrozen)
 		}
 		s.endRoll()
 		s.resumeClientStacks()
@@ -123,6 +126,7 @@ func (s *simulation) checkOldRestore() {
 		s.checkReplicasCatchUp()
 		s.checkBehind(nil)
 	}
+	s.judgeRemedies()
 }
 
 // resumeClientStacks ends the hold of the stacks that the API owns. An apply ends that of the others.
