@@ -38,7 +38,7 @@ func atLevel(s scenario, level uint32) scenario {
 var unreleased = []string{
 	"backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
 	"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key", "restore from a bucket",
-	"put files back", "fail over", "fail an adopted guest over",
+	"put files back", "restore a site", "fail over", "fail an adopted guest over",
 }
 
 func isUnreleased(s scenario) bool {
