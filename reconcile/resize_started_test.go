@@ -132,6 +132,40 @@ func TestResumedResizeOfAGuestThatWasSuspendedSince(t *testing.T) {
 	}
 }
 
+func TestResumedResizeKeepsTheAddedDiskOfAGuestThatStaysSuspended(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.spec.Flavors[0].Swap = 1024
+		l.interruptDefinition()
+		l.workByHand("kvm1", in.UUID, 8)
+		l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		if l.resumeWork(); l.only().Phase != state.Frozen {
+			t.Fatal(l.dump())
+		}
+		l.world.ClearFaults("")
+		l.workByHand("kvm1", in.UUID, 9)
+		time.Sleep(time.Hour)
+		if l.checkRunsWithRecordedSize(); len(l.only().Disks) <= len(in.Disks) || l.only().Phase != state.Active {
+			t.Error(l.dump())
+		}
+	})
+}
+
+// A later leader would otherwise resume it, to see which size it has.
+func TestResizeOfAGuestThatWasSuspendedSinceThePlanFailsAtOnce(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		in, _ := l.stoppedGuest()
+		l.grow()
+		l.interruptBefore("was-on")
+		l.workByHand("kvm1", in.UUID, 8)
+		l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
+		if l.resumeWork(); l.runningTotal() > 0 || l.only().Size != in.Size || l.rec.State().OpenOperations() > 0 {
+			t.Error(l.dump())
+		}
+	})
+}
+
 // applyWithRestarts applies the plan while somebody starts the guest anew before each of the steps.
 func (l *lab) applyWithRestarts(steps ...string) {
 	l.kill()

@@ -1,7 +1,9 @@
 package operation
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -30,14 +32,20 @@ func resizeSteps() []Step {
 	}
 }
 
-// commitWasOnIfPlanned is commitWasOn, but fails if the guest is running although the plan announced no interruption.
-// After the step "cut", going on interrupts nothing.
+// commitWasOnIfPlanned is commitWasOn, but fails if the guest is running although the plan announced no interruption,
+// or was suspended since. After the step "cut", going on interrupts nothing.
 func commitWasOnIfPlanned(ctx context.Context, r *Runner) error {
-	stopped, err := wasStopped(ctx, r)
+	if r.isCommitted("cut") {
+		return commitWasOn(ctx, r)
+	}
+	p, err := r.power(ctx, r.inst.Host)
+	if err == nil && r.changesHardware() {
+		err = r.checkNotSuspended(p)
+	}
 	if err != nil {
 		return err
 	}
-	if stopped || r.op.Block != "" || r.isCommitted("was-on") {
+	if !p.Active() || r.op.Block != "" || r.isCommitted("was-on") {
 		return commitWasOn(ctx, r)
 	}
 	return fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, r.inst.Address)
@@ -187,10 +195,7 @@ func applyNewSize(ctx context.Context, r *Runner) error {
 	}
 	d, err := r.requireDomain(ctx)
 	if err == nil && d.Power == hypervisor.PowerSaved && r.resumed && r.changesHardware() {
-		// An earlier run may have defined it before it was started. Only the running guest shows what it has.
-		if err = r.startDomain(ctx); err == nil {
-			d, err = r.requireDomain(ctx)
-		}
+		d, err = r.resumeToSeeSize(ctx)
 	}
 	switch {
 	case err != nil || !r.changesHardware():
@@ -199,6 +204,21 @@ func applyNewSize(ctx context.Context, r *Runner) error {
 		return r.startedMeanwhileError()
 	}
 	return r.checkNotSuspended(d.Power)
+}
+
+// resumeToSeeSize resumes a guest that an earlier run may have defined before it was started. Only the running guest
+// shows what it has. If it stays suspended, an undo could take an added disk away from under its saved memory.
+func (r *Runner) resumeToSeeSize(ctx context.Context) (*hypervisor.Domain, error) {
+	refused := r.startDomain(ctx)
+	if isUnanswered(refused) || errors.Is(refused, ErrLost) {
+		return nil, refused
+	}
+	d, err := r.requireDomain(ctx)
+	if err == nil && d.Power == hypervisor.PowerSaved && r.journal().NeedsNewDisks() {
+		return nil, errors.Join(fmt.Errorf("%w: it is suspended, and may have the added disk; resume it on %s with "+
+			"`virsh start %s`", ErrFrozen, r.hostName(r.inst.Host), r.inst.UUID), refused)
+	}
+	return d, cmp.Or(err, refused)
 }
 
 func (r *Runner) startedMeanwhileError() error {

@@ -84,7 +84,8 @@ func notSuspendedStep() Step {
 // checkNotSuspended fails if a new definition wouldn't reach the guest, because its managed save has the old one.
 func (r *Runner) checkNotSuspended(p hypervisor.Power) error {
 	if p == hypervisor.PowerSaved {
-		return fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had; run %s, and apply again",
+		return fmt.Errorf("%w: %s is suspended, and resumes with the devices that it had; resume it with %s, or "+
+			"with state = \"running\" if its block says otherwise, and apply again",
 			ErrInvalid, r.inst.Address, advise.Command("start %s", r.inst.Address))
 	}
 	return nil
