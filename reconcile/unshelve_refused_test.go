@@ -84,6 +84,26 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 	}
 }
 
+// The guest has run on its images in a shared pool, and goes on elsewhere with what it wrote to them and to its TPM.
+func TestTPMOfAGuestThatItsHostRefusesAfterItHasRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer func() { l.kill() }()
+		l.tpm()
+		l.unshelves(false)
+		l.interruptBefore("verify")
+		ran, in := l.tpms(), l.only()
+		first := l.hostName(in.Host)
+		l.must(l.world.OpenDirect(first).DestroyDomain(t.Context(), in.UUID))
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: first, Method: "StartDomain"})
+		l.resumeWork()
+		if l.checkTPMsKept(ran); len(ran) != 1 || l.runningTotal() != 1 || l.only().Host == in.Host {
+			t.Errorf("it had %q on %s\n%s", ran, first, l.dump())
+		}
+	})
+}
+
 // TestHostRefusesWhatHasRun: a guest ran from copies of its images, crashed, and its host refuses to start it again. No
 // image has what it wrote, so it waits for that host.
 func TestHostRefusesWhatHasRun(t *testing.T) {

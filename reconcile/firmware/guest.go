@@ -135,8 +135,9 @@ func (g *Guest) SaveFinal(ctx context.Context) error {
 	return g.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", err)
 }
 
-// SaveFinalAgain is SaveFinal for a guest that goes back to the trash. Its copy must stay final, or the guest would be
-// bound to the host on which it was terminated. So a failed read sets aside what it has found, and marks the host.
+// SaveFinalAgain is SaveFinal for a guest that goes back to the trash or the shelf. Its copy must stay final, or the
+// guest would be bound to the host that it left first. So a failed read sets aside what it has found, and in an
+// undelete marks the host.
 func (g *Guest) SaveFinalAgain(ctx context.Context) error {
 	note, readErr := g.readCurrent(ctx)
 	hasChanged := note != nil && note.Put != nil
@@ -149,7 +150,7 @@ func (g *Guest) SaveFinalAgain(ctx context.Context) error {
 	err := g.warnUnlessPassing(ctx, "its latest UEFI variables and TPM state are not saved", readErr)
 	if err == nil && hasChanged && hasOtherPart(note.Put, g.current()) {
 		err = g.setAside(ctx, note.Put,
-			"it goes back to the trash with its earlier "+note.Put.Noun()+", because a read on its host failed")
+			"it keeps its earlier "+note.Put.Noun()+", because a read on its host failed")
 	}
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -53,9 +54,15 @@ func (r *Runner) releaseDomain(
 	ctx context.Context, matches func(context.Context) (bool, error),
 ) (unchanged bool, err error) {
 	err = r.retryUnanswered(ctx, func() error {
-		if d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation); err != nil ||
-			d != nil && (d.Power.Active() || d.Held) {
+		d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+		if err != nil || d != nil && (d.Power.Active() || d.Held) {
 			return err
+		}
+		// Images that were its disks keep what it may have written, so its firmware state must keep up.
+		if g := r.firmware(); d != nil && r.isCommitted(state.StepTaken) && g.IsRecorded() && g.HasGivenAll() {
+			if err := g.SaveFinalAgain(ctx); err != nil {
+				return err
+			}
 		}
 		if err := r.undefineDomain(ctx, r.inst.Host); err != nil {
 			return err
