@@ -299,9 +299,8 @@ func (s *simulation) findLaggingReplicas(since time.Time) (all []string) {
 		r, want := st.ReplicaOf(in), st.Desired.Index.Instances[in.Address]
 		// A restored archive can name layers that are long gone. Without rounds, the next operation finds that out.
 		isLeft := func(l state.Layer) bool {
-			return r != nil || slices.ContainsFunc(s.world.Truth().Disks, func(d sim.DiskTruth) bool {
-				return path.Base(d.Path) == path.Base(l.Top)
-			})
+			isFile := func(d sim.DiskTruth) bool { return path.Base(d.Path) == path.Base(l.Top) }
+			return r != nil || s.counts.Restores == 0 || slices.ContainsFunc(s.world.Truth().Disks, isFile)
 		}
 		switch {
 		case slices.ContainsFunc(in.Layers, isLeft):

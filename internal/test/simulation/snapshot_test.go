@@ -120,23 +120,35 @@ func (s *simulation) noteFilledVolumes(st state.State) {
 		}
 	}
 	for _, v := range st.Volumes.All() {
-		op, id := last[v.UUID], diskID{v.UUID, string(hypervisor.DiskVolume)}
-		if op == nil {
-			continue
+		if op := last[v.UUID]; op != nil {
+			s.followFilledVolume(op, v.Host.Short(), v.Path)
+			delete(last, v.UUID)
 		}
-		data, err := s.readFile(v.Host.Short(), v.Path)
-		if err != nil || !s.isOfSource(op, data) {
-			s.failf("I2: operation %s has given %s %s: %v", op.ID, v.Address, s.describeData(data), err)
-		}
-		if c.disks[id] == nil {
-			c.disks[id] = &guestDisk{now: &branch{}}
-		}
-		disk := c.disks[id]
-		if data != disk.now.data {
-			disk.former, disk.now = append(disk.former, disk.now), &branch{data: data}
-		}
-		disk.note()
 	}
+	for _, snapshot := range st.Snapshots.All() { // One may be all that is left of a volume.
+		for _, part := range snapshot.Parts {
+			if op := last[part.Of.Volume]; op != nil && !snapshot.At.Before(op.Ended) {
+				s.followFilledVolume(op, snapshot.Host.Short(), part.Disk.Path)
+			}
+		}
+	}
+}
+
+// followFilledVolume checks a file that has what an operation has given its volume, and makes that the volume's data.
+func (s *simulation) followFilledVolume(op *state.Operation, host, file string) {
+	data, err := s.readFile(host, file)
+	if err != nil || !s.isOfSource(op, data) {
+		s.failf("I2: operation %s has given %s %s: %v", op.ID, op.Volume.Address, s.describeData(data), err)
+	}
+	id := diskID{op.Volume.UUID, string(hypervisor.DiskVolume)}
+	if s.content.disks[id] == nil {
+		s.content.disks[id] = &guestDisk{now: &branch{}}
+	}
+	disk := s.content.disks[id]
+	if data != disk.now.data {
+		disk.former, disk.now = append(disk.former, disk.now), &branch{data: data}
+	}
+	disk.note()
 }
 
 // checkSnapshots checks that each snapshot of a guest or a volume still has all disks as they were at one instant (I2).
