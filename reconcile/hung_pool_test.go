@@ -78,6 +78,26 @@ func TestHungPoolAffectsOnlyItsGuests(t *testing.T) {
 	})
 }
 
+func TestRepairsGoOnOnceThePoolOfAVolumeIsBack(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.spec.Hosts = l.spec.Hosts[:1]
+		l.wantInstances(1)
+		l.volumes(1024, 0)
+		l.spec.Instances[0].Pool, l.spec.Volumes[0].Pool = "pool.vms", l.addPoolOfTheOtherKind()
+		l.apply()
+		defer l.startDriftController(driftcontrol.Options{Housekeeping: 24 * time.Hour})()
+		l.world.SetPoolHung("kvm1", "/srv/other", true)
+		time.Sleep(3 * time.Minute)
+		l.must(l.openHost(1).DestroyDomain(t.Context(), l.only().UUID))
+		time.Sleep(time.Hour)
+		whileHung := l.runningTotal()
+		l.world.SetPoolHung("kvm1", "/srv/other", false)
+		if time.Sleep(2 * time.Minute); whileHung != 0 || l.runningTotal() != 1 {
+			t.Errorf("%d ran while the pool hung\n%s", whileHung, l.dump())
+		}
+	})
+}
+
 func TestGuestsNeedNoStorageDriver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabWithShare(t)

@@ -56,6 +56,9 @@ func (c *driftController) detectDrift(fresh []observation) {
 		if parked := describeParked(st, o); parked != h.parked {
 			h.parked, c.needsRound = parked, true
 		}
+		if unusable := findUnusablePools(o); !slices.Equal(unusable, h.unusable) {
+			h.unusable, c.needsRound = unusable, true
+		}
 		c.reportResolved(gone)
 		c.noteLeftDomains(st, obs.address, o)
 	}
@@ -79,6 +82,17 @@ func describeParked(st state.State, o *planner.HostObservation) string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
+}
+
+// findUnusablePools returns the paths of a host's pools that hang or lack their storage. A plan may leave their guests
+// alone, and a finding tells only of the pools with root disks.
+func findUnusablePools(o *planner.HostObservation) (paths []string) {
+	for _, p := range o.Idle {
+		if p.Hung || p.Why != "" {
+			paths = append(paths, p.Path)
+		}
+	}
+	return paths
 }
 
 // listingBasis returns a function that gives the record as it was when one of the host's pools was listed.
