@@ -283,6 +283,19 @@ func TestFailedMoveCostsTheReplicaNoFullCopy(t *testing.T) {
 	})
 }
 
+func TestColdMoveThatBeginsAgainLeavesNoMarkForGood(t *testing.T) {
+	whileMoving(t, "copy", func(g *movingGuest) {
+		g.world.Inject(sim.Fault{Kind: sim.Lose, Method: "MarkFile", Times: 1})
+	}, func(g *movingGuest) {
+		migrateCold(g.lab)
+		g.apply()
+		g.write()
+		g.checkReplicasFollow()
+		g.checkHasAll("kvm2")
+		g.checkMarksAreKnown()
+	})
+}
+
 // checkMarksAreKnown fails if a disk of the guest has a mark of a round that no later round would drop.
 func (g *movingGuest) checkMarksAreKnown() {
 	g.t.Helper()

@@ -167,10 +167,13 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 }
 
 // dropSpentMarks removes the marks of earlier rounds. A disk that needs a full copy may also have some that the record
-// doesn't know of, because it has been another guest's, or in the trash, or the record is new.
+// doesn't know of, because it has been another guest's, or in the trash, or the record is new. So may one that was the
+// replica during an interrupted move, which is why each generation of the guest is searched once.
 func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 	marks := rd.replica.SpentMarks
-	if rd.tops == nil && slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }) {
+	searches := rd.tops == nil &&
+		(rd.slot.swept != rd.inst.Generation || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }))
+	if searches {
 		found, err := h.ListMarks(ctx, rd.inst.UUID)
 		if err != nil {
 			return err
@@ -180,10 +183,15 @@ func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 			return !strings.HasPrefix(mark, (&state.ReplicaRound{}).Mark()) || slices.Contains(known, mark)
 		}))
 	}
-	if len(marks) == 0 {
-		return nil
+	if len(marks) > 0 {
+		if err := h.DropMarks(ctx, rd.inst.UUID, marks); err != nil {
+			return err
+		}
 	}
-	return h.DropMarks(ctx, rd.inst.UUID, marks)
+	if searches {
+		rd.slot.swept = rd.inst.Generation
+	}
+	return nil
 }
 
 // endReading leaves the guest without a block job. An operation that has interrupted the round sees to that itself.

@@ -50,6 +50,7 @@ type roundSlot struct {
 	unused    string              // the token of Replica.Next, if none of its names was used
 	gone      []state.ReplicaFile // the files that were deleted since the last note
 	idle      string              // see fingerprintGuest
+	swept     uint64              // the guest's generation when its disks were last searched for unknown marks
 	explained bool                // the history tells of a full copy, and no other kind of round has followed it
 }
 
