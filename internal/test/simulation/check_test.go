@@ -24,6 +24,7 @@ type ledger struct {
 	created      map[string]bool            // instances that were once complete, by UUID
 	trashed      map[string]trashedFile     // the last entry with a root disk of an instance, by its UUID
 	kept         map[string]trashedFile     // files in the trash at the last check, by host and path
+	renewed      map[string]time.Time       // when an expired trash entry was seen to be kept longer, by its ID
 	purged       map[string]bool            // IDs of trash entries whose purge was requested
 	trashedBy    map[string]string          // the operation that made a trash entry, by the ID of the entry
 	deletions    int                        // number of the world's deletions already checked
@@ -49,7 +50,7 @@ func newLedger() ledger {
 		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
 		created: map[string]bool{}, trashedBy: map[string]string{}, lateArrivals: map[string]bool{},
 		trashed: map[string]trashedFile{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
-		guests: map[string]guest{}, busy: map[string]time.Time{},
+		guests: map[string]guest{}, busy: map[string]time.Time{}, renewed: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
 	}
 }

@@ -92,13 +92,21 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 		}
 	}
 	s.ledger.deletions = len(truth.Deletions)
+	earlier := s.ledger.kept
 	s.ledger.kept = map[string]trashedFile{}
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
+			at, since := s.locate(trash.PoolOf(d), trash.Host)+d.Path, trash.At
+			if was := earlier[at]; was.id == trash.ID && was.until.Before(time.Now()) && trash.Expires.After(was.until) {
+				s.ledger.renewed[trash.ID] = time.Now() // Its deletion may be on its way, and rightly so.
+			}
+			if s.ledger.renewed[trash.ID].After(since) {
+				since = s.ledger.renewed[trash.ID]
+			}
 			// A late deletion may hit a config drive, or a copy that an operation failed to delete. Neither has writes.
 			// Nor has a temporary copy, which a later run of its operation may get to delete after all.
-			if d.Role != string(hypervisor.DiskConfig) && d.Role != "scratch" && !s.wasDeletionSent(d.Path, trash.At) {
-				s.ledger.kept[s.locate(trash.PoolOf(d), trash.Host)+d.Path] = newTrashedFile(trash)
+			if d.Role != string(hypervisor.DiskConfig) && d.Role != "scratch" && !s.wasDeletionSent(d.Path, since) {
+				s.ledger.kept[at] = newTrashedFile(trash)
 			}
 		}
 	}
