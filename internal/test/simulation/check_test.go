@@ -371,9 +371,7 @@ func (s *simulation) checkConverged() {
 			s.stuckf("I6: the last plan: %v", err)
 			return
 		}
-		own.Errors = slices.DeleteFunc(own.Errors, func(m planner.Message) bool {
-			return s.lacksAnyRoom(c, part, m) || s.keepsVolumeOfUnplaced(own, part, m)
-		})
+		s.dropErrorsOfRoom(c, own, part)
 		plan.Changes, plan.Errors = append(plan.Changes, own.Changes...), append(plan.Errors, own.Errors...)
 		plan.Unplaced = append(plan.Unplaced, own.Unplaced...)
 	}

@@ -116,6 +116,22 @@ func chooseReturnRemedy(plan *planner.Plan, a spec.Address, waiting []*state.Tra
 	return "", ""
 }
 
+// dropErrorsOfRoom drops the errors that a lack of room explains, and those that follow from them in the same block.
+func (s *simulation) dropErrorsOfRoom(c *reconcile.Controller, plan *planner.Plan, part *spec.Spec) {
+	var blocks []spec.Address
+	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
+		isExplained := s.lacksAnyRoom(c, part, m) || s.keepsVolumeOfUnplaced(plan, part, m)
+		if isExplained {
+			s.log("a lack of room explains: %s", m.Summary)
+			blocks = append(blocks, m.Address.Block())
+		}
+		return isExplained
+	})
+	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
+		return m.Code == planner.CodeBesideRefused && slices.Contains(blocks, m.Address.Block())
+	})
+}
+
 // lacksAnyRoom reports whether an error is about a guest that can't return, and for which no host would have room
 // even if it were new. The checks allow that, as for any new guest.
 func (s *simulation) lacksAnyRoom(c *reconcile.Controller, part *spec.Spec, m planner.Message) bool {
