@@ -322,12 +322,14 @@ func (s *simulation) switchBranch(p *permit, id diskID, to *branch) {
 }
 
 // closePermits ends the permits of an idle guest. If the last one that concerns a disk has succeeded, the guest must
-// have got what that promised.
+// have got what that promised. Nothing was promised about a volume that was attached afterwards.
 func (s *simulation) closePermits(guest string, disks []diskID) {
 	open := s.openPermits(guest)
 	for _, id := range disks {
-		i := slices.IndexFunc(open, func(p *permit) bool { return id != diskID{} && s.promise(p, id) != nil })
-		if i < 0 || open[i].op.Phase != state.Done || open[i].op.Action == state.Create {
+		attaches := func(p *permit) bool { return p.op.Action == state.Attach && p.op.Volume.UUID == id.owner }
+		concerns := func(p *permit) bool { return id != diskID{} && (attaches(p) || s.promise(p, id) != nil) }
+		i := slices.IndexFunc(open, concerns)
+		if i < 0 || open[i].op.Phase != state.Done || open[i].op.Action == state.Create || attaches(open[i]) {
 			continue
 		}
 		if p := open[i]; !p.reached[id] || p.before[id] == s.content.disks[id].now {
