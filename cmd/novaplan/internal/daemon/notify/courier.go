@@ -189,7 +189,7 @@ func (c *courier) tellNews(ctx context.Context, term uint64, isRest bool) bool {
 
 // deliver makes one attempt, and reports whether the message has arrived. paid is as in draft.
 func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
-	start, wasHeld := time.Now(), c.followed.conditions[siteKey].text != ""
+	start, before := time.Now(), c.followed
 	c.size.mayRetry = false
 	err := c.attempt(ctx, m, paid)
 	if err != nil && (ctx.Err() != nil || c.gaveWay) {
@@ -213,7 +213,8 @@ func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
 		wait := c.noteFailure(m, start, err)
 		c.Log.Error("a notification wasn't delivered", "notify", c.Name, "error", err, "retry", wait.String())
 	}
-	if !wasHeld && c.followed.conditions[siteKey].text != "" {
+	if before.conditions[siteKey].text == "" && c.followed.conditions[siteKey].text != "" ||
+		c.followed.beginsTermAfter(before) {
 		c.urgentAt = time.Time{}
 	}
 	return hasArrived

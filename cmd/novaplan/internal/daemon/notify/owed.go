@@ -54,6 +54,9 @@ func (c *courier) follow() {
 	if c.followed != nil && (v.conditions[siteKey].text == "") != (c.followed.conditions[siteKey].text == "") {
 		c.urgentAt = time.Time{}
 	}
+	if c.followed != nil && v.beginsTermAfter(c.followed) {
+		c.urgentAt = time.Time{}
+	}
 	c.followed = v
 	c.flaps.follow(v)
 	if c.leaderless.since.IsZero() && c.wants(noLeader) && v.leaderless.isDue(v.at) {

@@ -97,6 +97,10 @@ type view struct {
 	replaced   chan struct{} // closed once there is a newer view
 }
 
+// beginsTermAfter reports whether the member has looked as the leader of a new term since an earlier view. What it has
+// sent before that could take no critical items along, so it begins no pause.
+func (v *view) beginsTermAfter(earlier *view) bool { return v.term != 0 && v.term != earlier.term }
+
 const (
 	lookInterval = 2 * time.Second
 	lookRest     = 20 // how many times its duration must pass between two looks at a large fleet

@@ -33,6 +33,7 @@ type world struct {
 	seen     *planner.Observed
 	failing  []string // hosts whose loss isn't absorbed
 	noQuorum bool
+	isBlind  bool // the leader can't look yet
 	failures int
 	configs  []chan []Receiver
 	stops    map[string]func() // each ends a member, and returns once it has
@@ -186,7 +187,9 @@ func inWorld(t *testing.T, run func(*world)) {
 		for _, id := range []string{"a", "b", "c"} {
 			s := &Service{
 				Sender: Sender{Member: id}, Node: node{w, id}, Log: slog.New(slog.DiscardHandler),
-				Input: func() (attention.Input, bool) { return locked(w, w.input), true },
+				Input: func() (attention.Input, bool) {
+					return locked(w, w.input), !locked(w, func() bool { return w.isBlind })
+				},
 				Outlook: func() *attention.Outlook {
 					return &attention.Outlook{NotAbsorbed: locked(w, func() []string { return w.failing })}
 				},

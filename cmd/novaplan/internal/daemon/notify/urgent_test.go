@@ -106,6 +106,21 @@ func TestANewLeaderDoesNotWaitAgain(t *testing.T) {
 	})
 }
 
+// That message couldn't take the item along.
+func TestWhatANewLeaderSendsBeforeItsFirstLookDelaysNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.pass(time.Minute)
+		w.freeze("db")
+		w.ops.expect(12 * time.Second)
+		w.elect("b")
+		w.isBlind = true
+		w.event(state.OutcomeEvacuated)
+		w.ops.expect(2*lookInterval, "evacuation")
+		w.isBlind = false
+		w.ops.expect(promised-12*time.Second-2*lookInterval, "frozen instance.db")
+	})
+}
+
 func TestAWarningThatTurnsCriticalIsToldAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
 		seen := planner.HostObservation{Reachable: true, Revision: 1}
