@@ -169,6 +169,7 @@ func (l *lab) plan() *planner.Plan {
 func (l *lab) copySpec() spec.Spec {
 	s := l.spec
 	s.Hosts = append([]spec.Host(nil), l.spec.Hosts...)
+	s.Images = append([]spec.Image(nil), l.spec.Images...)
 	s.Instances = append([]spec.Instance(nil), l.spec.Instances...)
 	s.Volumes = append([]spec.Volume(nil), l.spec.Volumes...)
 	s.SecurityGroups = append([]spec.SecurityGroup(nil), l.spec.SecurityGroups...)
