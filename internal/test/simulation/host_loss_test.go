@@ -33,10 +33,12 @@ func (s *simulation) checkHostLoss() {
 			s.newestRecord().HostFencing(hostAddress(host)))
 	}
 	s.checkPriorities(died)
-	left := len(s.newestRecord().Residents(hostAddress(host)))
+	before := s.newestRecord()
 	s.bringBack(host)
-	if now := s.newestRecord().Residents(hostAddress(host)); len(now) > left {
-		s.failf("I8: guests have moved back to %s unasked: %v", host, now)
+	for _, a := range s.newestRecord().Residents(hostAddress(host)) { // One that has had no host may get this one.
+		if in, ok := before.Instances.Get(string(a)); ok && in.Host != hostAddress(host) {
+			s.failf("I8: %s has moved back to %s unasked", a, host)
+		}
 	}
 	s.resolveWhere(isFrozen) // A guest in Ceph is frozen if its blocklisted copy was seen running.
 	s.applyAndWait()
