@@ -105,7 +105,7 @@ func listenerOf(t *testing.T, socket string) int32 {
 // virshScripts returns functions that make and remove domains, overlays and config drives like the fleet's, with one
 // virsh process for each host. They make no network filters, and check nothing.
 func (m *metered) virshScripts() (create, remove func()) {
-	pool := strings.TrimSpace(m.lab.Virsh("kvm1", "pool-list", "--name"))
+	const pool = "figures" // novaplan removes its own with the last guest.
 	dir, instances := m.t.TempDir(), m.status().Instances
 	first := instances[0]
 	template := m.lab.Virsh(strings.Split(first.Host, `"`)[1], "dumpxml", first.UUID)
@@ -119,21 +119,25 @@ func (m *metered) virshScripts() (create, remove func()) {
 			"vol-create-as %[1]s %[3]s 512K\nvol-upload %[3]s %[4]s %[1]s\ndefine %[5]s\n", pool, root, config, drive, xml)
 		fmt.Fprintf(&removing[i%2], "undefine %s\nvol-delete %s %[4]s\nvol-delete %[3]s %[4]s\n", in.UUID, root, config, pool)
 	}
+	for i := range removing {
+		fmt.Fprintln(&removing[i], "pool-destroy", pool)
+	}
 	for name, content := range files {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			m.t.Fatal(err)
 		}
 	}
 	m.lab.Exec("kvm1", "truncate", "-s", "1M", "/srv/shared/base")
-	run := func(scripts *[2]strings.Builder) {
+	run := func(first string, scripts *[2]strings.Builder) {
 		for i, host := range []string{"kvm1", "kvm2"} {
 			virsh := exec.Command("virsh", "-qc", m.lab.Host(host).UnixURI())
 			var failures strings.Builder
-			virsh.Stdin, virsh.Stderr = strings.NewReader("pool-refresh "+pool+"\n"+scripts[i].String()), &failures
+			virsh.Stdin, virsh.Stderr = strings.NewReader(first+"\n"+scripts[i].String()), &failures
 			if err := virsh.Run(); err != nil || strings.Contains(failures.String(), "error") {
 				m.t.Fatalf("virsh: %v: %.500s", err, &failures)
 			}
 		}
 	}
-	return func() { run(&making) }, func() { run(&removing) }
+	return func() { run("pool-create-as "+pool+" dir --target /srv/shared", &making) },
+		func() { run("pool-refresh "+pool, &removing) }
 }
