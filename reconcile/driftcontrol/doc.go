@@ -20,8 +20,9 @@
 // the hosts on which they were just seen (sweep.go).
 //
 // A repair round plans for the whole fleet (repair.go). It therefore runs only when a difference has appeared,
-// disappeared or been confirmed, when operations have ended, or when postponed work is due. The pause after it is ten
-// times as long as its planning took, without the waits for hosts, and at most a minute.
+// disappeared or been confirmed, when a pool has become usable or unusable, when operations have ended, or when
+// postponed work is due. The pause after it is ten times as long as its planning took, without the waits for hosts, and
+// at most a minute.
 //
 // Changes that the policy doesn't allow, or not yet, are excluded through the planner's options Leave and Hold. The
 // rest is judged and approved like a user's plan, after another observation of the hosts concerned. The number of
