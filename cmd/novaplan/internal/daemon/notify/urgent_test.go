@@ -106,7 +106,7 @@ func TestANewLeaderDoesNotWaitAgain(t *testing.T) {
 	})
 }
 
-// That message couldn't take the item along.
+// A message from before the first look can't include a critical item that is almost due, so no pause may follow it.
 func TestWhatANewLeaderSendsBeforeItsFirstLookDelaysNothing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.pass(time.Minute)
