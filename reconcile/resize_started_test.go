@@ -152,6 +152,43 @@ func TestResumedResizeKeepsTheAddedDiskOfAGuestThatStaysSuspended(t *testing.T) 
 	})
 }
 
+// A host that shuts down suspends its guests, which fails the resize in its last step.
+func TestUndoneResizeOfAGuestThatWasSuspendedWithTheNewSize(t *testing.T) {
+	for _, c := range []struct{ addsDisk, refuses bool }{{false, false}, {true, false}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				in, _ := l.stoppedGuest()
+				l.setPower(spec.Running)
+				l.spec.Instances[0].Update = &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute}
+				l.apply()
+				l.kill()
+				l.startWithHook("healthy", operation.Before, func() {
+					l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
+					if c.refuses {
+						l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+					}
+				})
+				if l.spec.Flavors[0].VCPUs++; c.addsDisk {
+					l.spec.Flavors[0].Swap = 1024
+				}
+				l.approve()
+				time.Sleep(time.Hour)
+				if c.refuses {
+					if l.only().Phase != state.Frozen {
+						t.Fatal(l.dump())
+					}
+					l.world.ClearFaults("")
+					l.workByHand("kvm1", in.UUID, 9)
+					time.Sleep(time.Hour)
+				}
+				if l.checkRunsWithRecordedSize(); l.only().Size != in.Size || l.rec.State().OpenOperations() > 0 {
+					t.Error(l.dump())
+				}
+			})
+		})
+	}
+}
+
 // A later leader would otherwise resume it, to see which size it has.
 func TestResizeOfAGuestThatWasSuspendedSinceThePlanFailsAtOnce(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

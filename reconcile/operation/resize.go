@@ -206,8 +206,8 @@ func applyNewSize(ctx context.Context, r *Runner) error {
 	return r.checkNotSuspended(d.Power)
 }
 
-// resumeToSeeSize resumes a guest that an earlier run may have defined before it was started. Only the running guest
-// shows what it has. If it stays suspended, an undo could take an added disk away from under its saved memory.
+// resumeToSeeSize resumes a guest that may have been started with the new size. Only the running guest shows what it
+// has. If it stays suspended, an undo could take an added disk away from under its saved memory.
 func (r *Runner) resumeToSeeSize(ctx context.Context) (*hypervisor.Domain, error) {
 	refused := r.startDomain(ctx)
 	if isUnanswered(refused) || errors.Is(refused, ErrLost) {
@@ -216,7 +216,8 @@ func (r *Runner) resumeToSeeSize(ctx context.Context) (*hypervisor.Domain, error
 	d, err := r.requireDomain(ctx)
 	if err == nil && d.Power == hypervisor.PowerSaved && r.journal().NeedsNewDisks() {
 		return nil, errors.Join(fmt.Errorf("%w: it is suspended, and may have the added disk; resume it on %s with "+
-			"`virsh start %s`", ErrFrozen, r.hostName(r.inst.Host), r.inst.UUID), refused)
+			"`virsh start %[3]s`, or discard its memory with `virsh managedsave-remove %[3]s`",
+			ErrFrozen, r.hostName(r.inst.Host), r.inst.UUID), refused)
 	}
 	return d, cmp.Or(err, refused)
 }
@@ -232,7 +233,13 @@ func restoreOldSize(ctx context.Context, r *Runner) error {
 		return err
 	}
 	d, err := r.requireDomain(ctx)
+	mayHaveNewSize := r.isCommitted("cut") && r.changesHardware() && (r.resumed || r.isCommitted("define"))
+	if err == nil && d.Power == hypervisor.PowerSaved && mayHaveNewSize {
+		d, err = r.resumeToSeeSize(ctx)
+	}
 	switch {
+	case d != nil && d.Power == hypervisor.PowerSaved: // It has no added disk, so a refusal holds up nothing.
+		return nil
 	case err != nil || !d.Power.Active():
 		return err
 	case r.isCommitted("cut") && r.hasNewSize(d): // Without a cut, it has that size from a failed hot resize.
