@@ -104,6 +104,69 @@ func TestTPMOfAGuestThatItsHostRefusesAfterItHasRun(t *testing.T) {
 	})
 }
 
+// The state that stays behind is set aside as soon as its host can be read.
+func TestTPMThatAnUndoneUnshelveCannotReadIsKept(t *testing.T) {
+	for name, fail := range map[string]func(l *lab, host string){
+		"read fails": func(l *lab, host string) {
+			l.startWithHook("start", operation.Before, func() {
+				l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "StartDomain"})
+				l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "ReadTPM"})
+			})
+			time.Sleep(time.Hour)
+			l.world.ClearFaults("*")
+		},
+		"host dies": func(l *lab, host string) {
+			n := int(host[len(host)-1] - '0')
+			l.world.SetCondition(host, sim.Down)
+			l.resumeWork()
+			l.setMode(n, spec.ModeFenced)
+			l.approve()
+			time.Sleep(10 * time.Minute)
+			l.apply()
+			l.world.SetCondition(host, sim.Up)
+			l.setMode(n, spec.ModeActive)
+			l.apply()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 2, true)
+				l.startController()
+				defer func() { l.kill() }()
+				l.tpm()
+				l.unshelves(false)
+				l.interruptBefore("verify")
+				ran, in := l.tpms(), l.only()
+				l.must(l.world.OpenDirect(l.hostName(in.Host)).DestroyDomain(t.Context(), in.UUID))
+				fail(l, l.hostName(in.Host))
+				l.must(l.c.Housekeeping(t.Context()))
+				l.takeNewerFirmware()
+				l.checkTPMsKept(ran)
+			})
+		})
+	}
+}
+
+// Its domain is undefined for the comparison of its disks, and that deletes the variables.
+func TestFirmwareOfAnUnshelvedGuestThatWaitsForItsHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3, false)
+		l.startController()
+		defer func() { l.kill() }()
+		l.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi", "hw_tpm_version": "2.0"}
+		l.unshelves(true)
+		l.interruptBefore("verify")
+		l.workByHand(l.hostName(l.only().Host), l.only().UUID, 8)
+		l.writeFirmware("newer;")
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		l.resumeWork()
+		l.world.ClearFaults("*")
+		time.Sleep(time.Hour)
+		l.apply()
+		l.checkMark("on the host that had refused it", "newer")
+	})
+}
+
 // TestHostRefusesWhatHasRun: a guest ran from copies of its images, crashed, and its host refuses to start it again. No
 // image has what it wrote, so it waits for that host.
 func TestHostRefusesWhatHasRun(t *testing.T) {

@@ -136,8 +136,8 @@ func (g *Guest) SaveFinal(ctx context.Context) error {
 }
 
 // SaveFinalAgain is SaveFinal for a guest that goes back to the trash or the shelf. Its copy must stay final, or the
-// guest would be bound to the host that it left first. So a failed read sets aside what it has found, and in an
-// undelete marks the host.
+// guest would be bound to the host that it left first. So a failed read sets aside what it has found, and marks the
+// host.
 func (g *Guest) SaveFinalAgain(ctx context.Context) error {
 	note, readErr := g.readCurrent(ctx)
 	hasChanged := note != nil && note.Put != nil
@@ -251,9 +251,11 @@ func (g *Guest) MarkDeadSource(ctx context.Context, answers bool) error {
 	return g.note(ctx, &state.NoteFirmware{Put: mark})
 }
 
-// MarkUnreadDest marks a host that can't be read, and on which the guest of an undone undelete may have run.
+// MarkUnreadDest marks a host that can't be read, and on which a guest that goes back to the trash or the shelf may
+// have written to the disks that it keeps.
 func (g *Guest) MarkUnreadDest(ctx context.Context) error {
-	if g.Op.Kind != state.Undelete || !g.IsCommitted("define") || !g.IsRecorded() || !g.current().HasContent() {
+	keepsDisks := g.Op.Kind == state.Undelete || g.Op.Kind == state.Unshelve && g.IsCommitted(state.StepTaken)
+	if !keepsDisks || !g.IsCommitted("define") || !g.IsRecorded() || !g.current().HasContent() {
 		return nil
 	}
 	return g.note(ctx, &state.NoteFirmware{Put: g.newMark(g.Op.To, g.Op.ID+"-"+g.Op.To.Short())})

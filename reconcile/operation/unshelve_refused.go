@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -58,8 +57,8 @@ func (r *Runner) releaseDomain(
 		if err != nil || d != nil && (d.Power.Active() || d.Held) {
 			return err
 		}
-		// Images that were its disks keep what it may have written, so its firmware state must keep up.
-		if g := r.firmware(); d != nil && r.isCommitted(state.StepTaken) && g.IsRecorded() && g.HasGivenAll() {
+		// It goes on with what it may have written to its disks, here or elsewhere, so its firmware state must keep up.
+		if g := r.firmware(); d != nil && g.IsRecorded() && g.HasGivenAll() {
 			if err := g.SaveFinalAgain(ctx); err != nil {
 				return err
 			}
