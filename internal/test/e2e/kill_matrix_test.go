@@ -302,12 +302,18 @@ func (k *trial) killInEveryStep(s killScenario, _ string, command []string) bool
 	return len(killed) > 0
 }
 
-// killPurge kills the command once it has deleted as many files as the moment says.
+// killPurge kills the command once it has deleted as many files as the moment says. The command is stopped during
+// each listing, which in Ceph takes longer than the rest of a purge.
 func (k *trial) killPurge(s killScenario, moment string, command []string) bool {
 	left := len(k.stored()) - 1 - slices.Index(s.also, moment)
-	p := k.begin(command...)
-	k.retry(200*time.Microsecond, func() error {
+	p, runsFor := k.begin(command...), 200*time.Microsecond
+	if k.ceph != nil {
+		runsFor = 5 * time.Millisecond
+	}
+	k.retry(runsFor, func() error {
+		p.signal(syscall.SIGSTOP)
 		if files := k.stored(); len(files) > left {
+			p.signal(syscall.SIGCONT)
 			return fmt.Errorf("the purge has left %v: %s", files, p.stderr.String())
 		}
 		return nil
