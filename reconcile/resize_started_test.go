@@ -168,7 +168,8 @@ func TestUndoneResizeOfAGuestThatWasSuspendedWithTheNewSize(t *testing.T) {
 						l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
 					}
 				})
-				if l.spec.Flavors[0].VCPUs++; c.addsDisk {
+				l.spec.Flavors[0].VCPUs++
+				if c.addsDisk {
 					l.spec.Flavors[0].Swap = 1024
 				}
 				l.approve()
