@@ -84,15 +84,15 @@ func describeParked(st state.State, o *planner.HostObservation) string {
 	return strings.Join(lines, "\n")
 }
 
-// findUnusablePools returns the paths of a host's pools that hang or lack their storage. A plan may leave their guests
-// alone, and a finding tells only of the pools with root disks.
-func findUnusablePools(o *planner.HostObservation) (paths []string) {
+// findUnusablePools returns a host's pools that hang or lack their storage, without the texts, which may vary. A plan
+// may leave their guests alone, and a finding tells only of the pools with root disks.
+func findUnusablePools(o *planner.HostObservation) (pools []planner.IdlePool) {
 	for _, p := range o.Idle {
 		if p.Hung || p.Why != "" {
-			paths = append(paths, p.Path)
+			pools = append(pools, planner.IdlePool{Path: p.Path, Hung: p.Hung, Lost: p.Lost})
 		}
 	}
-	return paths
+	return pools
 }
 
 // listingBasis returns a function that gives the record as it was when one of the host's pools was listed.

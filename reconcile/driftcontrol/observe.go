@@ -32,7 +32,7 @@ type watchedHost struct {
 	backAt    time.Time // when it last came back
 
 	parked     string             // see describeParked
-	unusable   []string           // see findUnusablePools
+	unusable   []planner.IdlePool // see findUnusablePools
 	filesBasis state.State        // the record with which its files were last compared
 	stopEvents context.CancelFunc // stops the event listener
 }

@@ -1,6 +1,7 @@
 package driftcontrol
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -40,5 +41,18 @@ func TestObservationOfReplacedHost(t *testing.T) {
 	}
 	if _, listed := c.sharedListedAt["/srv/more"]; listed {
 		t.Error("a pool that could not be listed counts as listed")
+	}
+}
+
+// A plan holds back the guests of a pool that hangs, but not those of one that only refuses writes.
+func TestPoolThatStopsHangingIsAChange(t *testing.T) {
+	unusable := func(p planner.IdlePool) []planner.IdlePool {
+		return findUnusablePools(&planner.HostObservation{Idle: []planner.IdlePool{p}})
+	}
+	hung := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it hangs", Hung: true})
+	readOnly := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it is read-only"})
+	reworded := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it is still read-only", Cure: "mount it again"})
+	if slices.Equal(hung, readOnly) || !slices.Equal(readOnly, reworded) {
+		t.Errorf("hung: %v, read-only: %v, reworded: %v", hung, readOnly, reworded)
 	}
 }
