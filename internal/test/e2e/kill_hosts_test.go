@@ -63,7 +63,7 @@ func (f *fleet) must(err error) {
 // retry repeats try until it succeeds.
 func (f *fleet) retry(every time.Duration, try func() error) {
 	f.t.Helper()
-	if err := tooltest.Retry(every, patience, try); err != nil {
+	if err := tooltest.Retry(every, max(f.patience, patience), try); err != nil {
 		f.t.Fatal(err)
 	}
 }

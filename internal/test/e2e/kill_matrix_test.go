@@ -306,10 +306,11 @@ func (k *trial) killInEveryStep(s killScenario, _ string, command []string) bool
 // each listing, which in Ceph takes longer than the rest of a purge.
 func (k *trial) killPurge(s killScenario, moment string, command []string) bool {
 	left := len(k.stored()) - 1 - slices.Index(s.also, moment)
-	p, runsFor := k.begin(command...), 200*time.Microsecond
+	runsFor := 200 * time.Microsecond
 	if k.ceph != nil {
-		runsFor = 5 * time.Millisecond
+		runsFor, k.patience = 5*time.Millisecond, 5*patience
 	}
+	p := k.begin(command...)
 	k.retry(runsFor, func() error {
 		p.signal(syscall.SIGSTOP)
 		if files := k.stored(); len(files) > left {
