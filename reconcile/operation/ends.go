@@ -212,7 +212,7 @@ func (r *Runner) asFrozen(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, ErrFrozen) || errors.Is(err, ErrAborted) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", ErrFrozen, err)
+	return fmt.Errorf("%w: it can't be known where the guest runs: %w", ErrFrozen, err)
 }
 
 // reportMigration reports the progress of the source's migration. It returns false if there is none.

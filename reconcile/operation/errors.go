@@ -18,8 +18,9 @@ var (
 	// ErrAhead means that a domain's generation or a claim's epoch is higher than the record's. The record is out of
 	// date, and nothing is changed until that is resolved.
 	ErrAhead = errors.New("the hosts are ahead of the record")
-	// ErrFrozen means that the guest's location can't be determined. Nothing more is done to it.
-	ErrFrozen = errors.New("it can't be known where it runs")
+	// ErrFrozen means that any further step could harm the guest, as when its location can't be determined. Nothing
+	// more is done to it.
+	ErrFrozen = errors.New("it isn't safe to go on")
 	// ErrAborted means that the operation was aborted on request.
 	ErrAborted = errors.New("aborted on request")
 	// ErrLost means that this process no longer leads, or can't commit. The next leader continues the operation.
