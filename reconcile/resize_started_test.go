@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -184,6 +185,11 @@ func TestUndoneResizeOfAGuestThatWasSuspendedWithTheNewSize(t *testing.T) {
 				}
 				if l.checkRunsWithRecordedSize(); l.only().Size != in.Size || l.rec.State().OpenOperations() > 0 {
 					t.Error(l.dump())
+				}
+				for _, op := range l.rec.State().Operations.All() {
+					if strings.Contains(op.Error, "undoing") {
+						t.Errorf("the finished undo still says what held it up: %s", op.Error)
+					}
 				}
 			})
 		})

@@ -30,8 +30,7 @@ func withResolveAdvice(st state.State, op *state.Operation, o operation.Outcome)
 	if now, ok := st.Operations.Get(op.ID); ok { // A block may have been renamed during the run.
 		address = now.Instance
 	}
-	// The cause of an undo is stored, and begins the error of each later run.
-	if advice := advise.Resolve(address); !strings.Contains(op.Error, advice) {
+	if advice := advise.Resolve(address); !strings.Contains(o.Err.Error(), advice) {
 		o.Err = fmt.Errorf("%w; %s", o.Err, advice)
 	}
 	return o

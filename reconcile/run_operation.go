@@ -156,7 +156,7 @@ func (c *Controller) runOnce(
 		return operation.Outcome{End: operation.Undone, Err: err}
 	}
 	if op.Phase == state.Revoking {
-		return runner.Revoke(ctx, errors.New(op.Error))
+		return runner.Revoke(ctx)
 	}
 	outcome := runner.Run(ctx)
 	if image := runner.UploadedImage(); image != nil && outcome.End != operation.Complete {

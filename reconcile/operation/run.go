@@ -169,8 +169,10 @@ func (r *Runner) result() *state.Instance {
 }
 
 // Revoke undoes a revoking operation, however far it got.
-func (r *Runner) Revoke(ctx context.Context, cause error) (outcome Outcome) {
+func (r *Runner) Revoke(ctx context.Context) (outcome Outcome) {
 	defer r.adviseOnFencedDest(&outcome)
+	reason, _, _ := strings.Cut(r.op.Error, undoFailed) // What held up an earlier undo may be over.
+	cause := errors.New(reason)
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
@@ -369,10 +371,10 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 	var left []state.Disk
 	if unabortable.isCreateOnDeadHost(ctx) {
 		if err := r.shutOut(ctx, r.op.To); err != nil {
-			return r.failedUndoOutcome(ctx, cause, err)
+			return r.failedUndoOutcome(ctx, cause, "it", err)
 		}
 		if err := r.firmware().MarkUnreadDest(ctx); err != nil {
-			return r.failedUndoOutcome(ctx, cause, err)
+			return r.failedUndoOutcome(ctx, cause, "it", err)
 		}
 		reached, left = nil, r.strandedDisks(r.op.To)
 	}
@@ -400,7 +402,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 			}
 		}
 		if err != nil {
-			return r.failedUndoOutcome(ctx, cause, fmt.Errorf("undoing %s: %w", s.Name, err))
+			return r.failedUndoOutcome(ctx, cause, s.Name, err)
 		}
 		r.trace("undo "+s.Name, After)
 		if ctx.Err() != nil {
@@ -450,11 +452,15 @@ func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	return r.complete(Outcome{Build: r.result(), Moved: &moved})
 }
 
-func (r *Runner) failedUndoOutcome(ctx context.Context, cause, err error) Outcome {
+// undoFailed stands between the cause of an undo and the error that holds it up.
+const undoFailed = "; undoing "
+
+func (r *Runner) failedUndoOutcome(ctx context.Context, cause error, what string, err error) Outcome {
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return Outcome{End: Lost, Err: cause}
 	}
-	return Outcome{End: Parked, Err: fmt.Errorf("%w; %w", cause, err), Frozen: true, Revoking: true}
+	err = fmt.Errorf("%w%s%s: %w", cause, undoFailed, what, err)
+	return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}
 }
 
 // isPastFinalStep reports whether a step marked Final was committed.

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
@@ -98,6 +99,51 @@ func TestResize(t *testing.T) {
 	f.apply()
 	f.hasIOLimits(address)
 	f.run("migrate", "-auto-approve", address).ok()
+	f.settled()
+}
+
+// TestResizeOfAGuestThatIsSuspendedMeanwhile suspends a guest that has just started with an added disk, as the shutdown
+// of its host would, and follows the advice where its memory can't be resumed.
+func TestResizeOfAGuestThatIsSuspendedMeanwhile(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	const address = "instance.db"
+	f := newCounterFleet(t, 1, `instance "db" {
+  flavor = flavor.tiny
+  image  = image.linux
+  pool   = pool.local
+  update { min_healthy_time = "20s" }
+}`)
+	f.apply()
+	in := f.instance(address)
+	f.edit("hosts.np.hcl", "  vcpus = 1\n", "  vcpus = 2\n  swap = \"64MiB\"\n")
+	suspendDuringResize := func(savedSize string) result {
+		p := f.begin("apply", "-auto-approve", "-json")
+		p.began(address, "healthy")
+		p.signal(syscall.SIGSTOP)
+		f.lab.Virsh(in.HostName, "managedsave", in.UUID)
+		f.lab.Exec(in.HostName, "truncate", "-s", savedSize, "/var/lib/libvirt/qemu/save/"+in.Domain+".save")
+		p.signal(syscall.SIGCONT)
+		return p.wait().exits(1)
+	}
+	runsWithOldSize := func() {
+		f.ticks(address)
+		text := f.lab.Virsh(in.HostName, "dumpxml "+in.UUID+"; dumpxml --inactive "+in.UUID)
+		if strings.Count(text, ">1</vcpu>") != 2 || strings.Contains(text, "swap") {
+			t.Fatalf("the resize isn't undone:\n%s", text)
+		}
+	}
+
+	suspendDuringResize("+0").says("was saved before it had run")
+	runsWithOldSize()
+
+	suspendDuringResize("64K").says("virsh managedsave-remove " + in.UUID)
+	f.lab.Virsh(in.HostName, "managedsave-remove", in.UUID)
+	if undo := f.run("apply", "-auto-approve").exits(1); strings.Contains(undo.stderr, "virsh") {
+		t.Errorf("the finished undo still gives the advice:\n%s", undo.stderr)
+	}
+	runsWithOldSize()
+	f.apply()
 	f.settled()
 }
 
