@@ -272,9 +272,10 @@ func (c *Controller) commitRevokedMove(
 ) (endKind, bool, error) {
 	moved := *o.Moved
 	moved.Phase, moved.Why = state.Active, "" // Its location was verified.
-	reason := op.Error + "; it is on " + string(moved.Host) + " already"
+	cause := operation.RevokeReason(op)
+	reason := cause + "; it is on " + string(moved.Host) + " already"
 	if moved.Host != op.To {
-		reason = op.Error + "; an earlier migration has moved it to " + string(moved.Host)
+		reason = cause + "; an earlier migration has moved it to " + string(moved.Host)
 	}
 	if o.Err != nil {
 		reason += ", off: " + o.Err.Error()

@@ -215,9 +215,9 @@ func (r *Runner) resumeToSeeSize(ctx context.Context) (*hypervisor.Domain, error
 	}
 	d, err := r.requireDomain(ctx)
 	if err == nil && d.Power == hypervisor.PowerSaved && r.journal().NeedsNewDisks() {
-		return nil, fmt.Errorf("%w: it may have the added disk, and can't be resumed (%w); resume it on %s with "+
+		return nil, fmt.Errorf("%w: it may have the added disk, and is still suspended (%w); resume it on %s with "+
 			"`virsh start %[4]s`, or discard its memory with `virsh managedsave-remove %[4]s`",
-			ErrFrozen, cmp.Or(refused, errors.New("it was suspended again")), r.hostName(r.inst.Host), r.inst.UUID)
+			ErrFrozen, cmp.Or(refused, errors.New("it was saved again after its start")), r.hostName(r.inst.Host), r.inst.UUID)
 	}
 	return d, cmp.Or(err, refused)
 }

@@ -171,8 +171,7 @@ func (r *Runner) result() *state.Instance {
 // Revoke undoes a revoking operation, however far it got.
 func (r *Runner) Revoke(ctx context.Context) (outcome Outcome) {
 	defer r.adviseOnFencedDest(&outcome)
-	reason, _, _ := strings.Cut(r.op.Error, undoFailed) // What held up an earlier undo may be over.
-	cause := errors.New(reason)
+	cause := errors.New(RevokeReason(&r.op))
 	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
@@ -454,6 +453,12 @@ func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 
 // undoFailed stands between the cause of an undo and the error that holds it up.
 const undoFailed = "; undoing "
+
+// RevokeReason returns why an operation is revoking, without what held up an earlier undo, which may be over.
+func RevokeReason(op *state.Operation) string {
+	reason, _, _ := strings.Cut(op.Error, undoFailed)
+	return reason
+}
 
 func (r *Runner) failedUndoOutcome(ctx context.Context, cause error, what string, err error) Outcome {
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
