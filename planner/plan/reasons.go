@@ -107,7 +107,7 @@ const (
 	CodeFenced          = "fenced"            // instances have their disks on a fenced host
 	CodeFenceDevice     = "fence-device"      // a fence agent is missing, or refuses its options
 	CodeFencedRuns      = "fenced-runs"       // instances are running on a fenced host
-	CodeFrozen          = "frozen"            // it can't be known where it runs
+	CodeFrozen          = "frozen"            // its location or its disks are uncertain
 	CodeElsewhere       = "elsewhere"         // the domain is on another host than recorded
 	CodeTwice           = "twice"             // the domain runs on two hosts
 	CodeBehind          = "behind"            // a host has seen a later record than ours
