@@ -181,6 +181,7 @@ func (s *simulation) checkView(guest, who string, views []sim.DiskView) {
 		if disk == nil {
 			disk = &guestDisk{now: &branch{}}
 			s.content.disks[id] = disk
+			disk.note() // It may have been replicated or backed up since, and been brought back from there.
 		}
 		switch {
 		case view.Broken:
