@@ -145,6 +145,15 @@ func (s *simulation) vouchForManager(host string) {
 	}
 }
 
+// putBackManager returns the spare host to the spec if a volume group waits for it, as the plan advises.
+func (s *simulation) putBackManager() {
+	w, spare := s.workload.storage, hostName(hostCount)
+	if w != nil && !w.spareHost && len(s.newestRecord().PoolsAwaiting(hostAddress(spare))) > 0 {
+		s.log("the operator puts the block of %s back", spare)
+		w.spareHost = true
+	}
+}
+
 // extendVolumes does what a plan asks for a volume that is to grow in a volume group.
 func (s *simulation) extendVolumes(m planner.Message) {
 	st, advice := s.newestRecord(), m.Remedy

@@ -319,6 +319,7 @@ func (s *simulation) converge() {
 		s.dismissOutsiders()
 		s.confirmResizes()
 		s.endStopsInRescue()
+		s.putBackManager()
 		s.resolveWhere(s.hasFormerDisk)
 		s.applyAndWait()
 		if round >= 3 {
