@@ -30,7 +30,8 @@ func withResolveAdvice(st state.State, op *state.Operation, o operation.Outcome)
 	if now, ok := st.Operations.Get(op.ID); ok { // A block may have been renamed during the run.
 		address = now.Instance
 	}
-	if advice := advise.Resolve(address); !strings.Contains(o.Err.Error(), advice) {
+	// The cause of an undo is stored, and begins the error of each later run.
+	if advice := advise.Resolve(address); !strings.Contains(operation.RevokeReason(op), advice) {
 		o.Err = fmt.Errorf("%w; %s", o.Err, advice)
 	}
 	return o
