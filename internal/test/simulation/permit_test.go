@@ -41,7 +41,7 @@ func (s *simulation) notePermits(st state.State) {
 			continue
 		}
 		in, ok := st.Instances.Get(string(op.Instance))
-		if !ok && hasRestored(op) && op.Started.After(c.checked) {
+		if !ok && hasReplacedDisks(op) && op.Started.After(c.checked) {
 			in, ok = c.guests.Get(string(op.Instance))
 		}
 		if !ok || op.Started.IsZero() || op.Phase.Final() && op.Ended.Before(c.checked.Add(-quietPeriod)) {
@@ -57,8 +57,9 @@ func (s *simulation) notePermits(st state.State) {
 	c.guests = st.Instances
 }
 
-func hasRestored(op *state.Operation) bool {
-	return op.Phase == state.Done && (op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere)
+func hasReplacedDisks(op *state.Operation) bool {
+	return op.Phase == state.Done &&
+		(op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere || op.Kind == state.RebuildElsewhere)
 }
 
 // findTakenBack returns the operation that a revert takes back: the one that filled its trash entry, or the guest's
@@ -265,12 +266,12 @@ func (s *simulation) followDetachedVolumes(st state.State) {
 	}
 }
 
-// followDepartedGuests follows the disks of the guests that were restored, and terminated or shelved before any check
-// saw that. It ends those permits, so that they excuse nothing that happens to a volume later.
+// followDepartedGuests follows the disks of the guests that got other disks, and were terminated or shelved before any
+// check saw that. It ends those permits, so that they excuse nothing that happens to a volume later.
 func (s *simulation) followDepartedGuests(st state.State) {
 	for _, id := range slices.SortedFunc(maps.Keys(s.content.permits), state.CompareIDs) {
 		p := s.content.permits[id]
-		if p.closed || !hasRestored(p.op) || isRecordedOwner(st, p.guest) {
+		if p.closed || !hasReplacedDisks(p.op) || isRecordedOwner(st, p.guest) {
 			continue
 		}
 		var views []sim.DiskView
