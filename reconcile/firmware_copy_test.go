@@ -295,6 +295,37 @@ func TestTPMWithoutACopyWaitsForItsHost(t *testing.T) {
 	})
 }
 
+func TestUnusedTPMWaitsForItsHostIfAStartMayHaveUsedIt(t *testing.T) {
+	for _, starts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.startController()
+			defer l.kill()
+			windows(l)
+			l.setPower(spec.Stopped)
+			l.applyOnFirst()
+			l.must(l.c.Housekeeping(t.Context()))
+			if l.setPower(spec.Running); starts {
+				l.kill()
+				l.startWithHook("start", operation.Before, func() {
+					l.must(l.openHost(1).StartDomain(t.Context(), l.only().UUID))
+					l.world.SetCondition("kvm1", sim.Down)
+				})
+				l.approve()
+				time.Sleep(10 * time.Minute)
+			}
+			l.killHost(1)
+			l.apply()
+			if l.apply(); starts != (l.only().Host == "host.kvm1") {
+				t.Fatalf("started: %t; %v\n%s", starts, l.plan().Warnings, l.dump())
+			}
+			if starts {
+				l.checkPlanSays("is not evacuated from kvm1: the state of its TPM is on that host")
+			}
+		})
+	}
+}
+
 func TestFirmwareOutlivesAStartWithABlankTPM(t *testing.T) {
 	for _, byHand := range []bool{true, false} {
 		withWindows(t, func(t *testing.T, l *lab) {

@@ -212,10 +212,19 @@ func (st State) TPMVersion(in *Instance) string {
 	return in.TPM().Version
 }
 
-// HasUnusedTPM reports whether a guest is off, and its host was seen to have no state of its TPM.
+// HasUnusedTPM reports whether a guest is off, and its host was seen to have no state of its TPM. A start that has
+// failed since may have run the guest all the same.
 func (st State) HasUnusedTPM(in *Instance) bool {
 	f := st.FirmwareOf(in.UUID)
-	return in.Stopped && f != nil && !f.Failed && f.TPMVersion != "" && !f.TPM.IsSaved() && f.Host == in.Host
+	if !in.Stopped || f == nil || f.Failed || f.TPMVersion == "" || f.TPM.IsSaved() || f.Host != in.Host {
+		return false
+	}
+	for _, op := range st.Operations.All() {
+		if op.Instance == in.Address && op.Action == StartUp && op.Phase == Failed && !op.Ended.Before(f.At) {
+			return false
+		}
+	}
+	return true
 }
 
 // HasUnsavedTPM reports whether a guest may have a TPM state of which the record has no copy.

@@ -33,8 +33,8 @@ func FindSavedFirmware(given *input.Given, in *state.Instance) (s SavedFirmware)
 	f := st.FirmwareOf(in.UUID)
 	if f.HasContent() {
 		variables, tpm, s.At = f.Variables.IsSaved(), f.TPM.IsSaved() && f.TPMVersion == version, f.AsOf()
-	} else if f != nil && !f.Failed && in.Stopped && f.Host == in.Host { // It has never run.
-		return s
+	} else if f != nil && !f.Failed && in.Stopped && f.Host == in.Host && (f.TPMVersion == "" || st.HasUnusedTPM(in)) {
+		return s // It has never run.
 	}
 	if b := st.FirmwareBackup(in, given.BackupsOf(in)); b != nil && (!f.HasContent() || f.Failed || b.At.After(s.At)) {
 		if b.At.After(s.At) || variables != uefi || tpm != (version != "") {
