@@ -21,7 +21,6 @@ import (
 )
 
 func (h *Handler) registerApplyRoutes() {
-	schema := func(v any) *huma.Schema { return schemaOf(h.huma, v) }
 	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
 		Summary: "Approve a plan that was seen",
@@ -33,15 +32,15 @@ func (h *Handler) registerApplyRoutes() {
 			"the first.",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 		Responses: map[string]*huma.Response{"200": {Description: "It is approved", Content: map[string]*huma.MediaType{
-			"application/json":  {Schema: schema(wire.Applied{})},
-			"text/event-stream": {Schema: schema(wire.Event{})},
+			"application/json":  {Schema: h.schemaOf(wire.Applied{})},
+			"text/event-stream": {Schema: h.schemaOf(wire.Event{})},
 		}}},
 	}, h.applyPlan)
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "follow", Method: http.MethodGet, Path: "/v1/requests/{request}/events", Tags: []string{"apply"},
 		Summary: "Stream the events of a request until all its operations have ended",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
-			"text/event-stream": {Schema: schema(wire.Event{})},
+			"text/event-stream": {Schema: h.schemaOf(wire.Event{})},
 		}}},
 	}, h.followRequest)
 	register(h, operators().forStacks(), huma.Operation{

@@ -31,7 +31,7 @@ func (h *Handler) registerEventRoutes() {
 			"With progress=true the progress of operations " +
 			"comes between, without an id and without promise.",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
-			sseContentType: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
+			sseContentType: {Schema: h.schemaOf(wire.HistoryEvent{})},
 		}}},
 	}, h.followEvents)
 	register(h, viewers().orStale().forStacks(), huma.Operation{

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
@@ -18,7 +17,6 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/internal/server/api/transfer"
-	"github.com/novaplan/novaplan/internal/server/api/validate"
 )
 
 // Limits of a request's body, in bytes.
@@ -36,10 +34,10 @@ type Handler struct {
 	Ports
 	routed   sync.Once // see needRoutes
 	mux      *http.ServeMux
-	huma     huma.API
-	policies map[string]policy     // by mux pattern; a pattern without a policy isn't served
-	inputs   map[string]routeInput // by mux pattern
-	decoder  *validate.Decoder
+	document huma.API // nil unless the handler only describes itself; see Document
+	openAPI  func() ([]byte, error)
+	policies map[string]policy       // by mux pattern; a pattern without a policy isn't served
+	routes   map[string]func() route // by mux pattern; each is built at its first request
 	limits   *auth.Buckets
 	logins   *auth.Buckets
 	visits   *auth.Buckets
@@ -70,7 +68,7 @@ func New(ports Ports) *Handler {
 		mux:      http.NewServeMux(),
 		policies: map[string]policy{},
 		requests: newRequestOperations(),
-		inputs:   map[string]routeInput{},
+		routes:   map[string]func() route{},
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
@@ -84,21 +82,12 @@ func New(ports Ports) *Handler {
 	}
 	h.notes = newNoteWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
-	if h.Shared {
-		h.needRoutes()
-	}
+	h.openAPI = sync.OnceValues(func() ([]byte, error) { return Document(h.Identity.Version) })
 	return h
 }
 
 // needRoutes registers the routes at the first call. A local plan sends no request, and so saves that time.
-func (h *Handler) needRoutes() {
-	h.routed.Do(func() {
-		h.huma = humago.New(h.mux, documentConfig(h.Identity.Version, transformHumaError))
-		h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
-		h.registerRoutes()
-		h.finishDocument()
-	})
-}
+func (h *Handler) needRoutes() { h.routed.Do(h.registerRoutes) }
 
 // registerRoutes registers every route of the API.
 func (h *Handler) registerRoutes() {

@@ -27,7 +27,18 @@ func routeInputOf(op *huma.Operation) routeInput {
 			names = append(names, p.Name)
 		}
 	}
-	return routeInput{query: names, hasBody: op.RequestBody != nil, limit: op.MaxBodyBytes}
+	return routeInput{query: names, hasBody: op.RequestBody != nil, limit: op.MaxBodyBytes, fields: uploadFields(op)}
+}
+
+// uploadFields returns the fields of a route that takes its spec as a form or an archive too, and nil for the others.
+func uploadFields(op *huma.Operation) []upload.Field {
+	switch op.Method + " " + op.Path {
+	case "POST /v1/plan":
+		return upload.PlanFields()
+	case "POST /v1/apply":
+		return upload.ApplyFields()
+	}
+	return nil
 }
 
 // receive reads the body of a request and rejects a request that doesn't fit its route.
@@ -58,13 +69,13 @@ func (in routeInput) receive(r *http.Request, c *call) error {
 
 // decodeBody fills the Body field of a route's input, if it has one, and reserves memory for planning a spec in it.
 // This isn't left to huma, which accepts field names in any case and copies a body several times.
-func (h *Handler) decodeBody(ctx context.Context, input any) error {
+func (h *Handler) decodeBody(ctx context.Context, decoder *validate.Decoder, input any) error {
 	body := reflect.ValueOf(input).Elem().FieldByName("Body")
 	if !body.IsValid() {
 		return nil
 	}
 	c := callOf(ctx)
-	found := h.decoder.Decode(c.body, body.Addr().Interface())
+	found := decoder.Decode(c.body, body.Addr().Interface())
 	c.body = nil
 	if len(found) > 0 {
 		return validate.Reject(found)

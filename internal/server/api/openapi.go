@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"net/http"
 	"reflect"
 	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,26 +19,22 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/upload"
 )
 
-// finishDocument adds the error response to every route in the document, and notes which input each route accepts.
+// finishDocument describes what the types of the routes don't show: errors, the choice of a stack, and uploads.
 func (h *Handler) finishDocument() {
-	doc := h.huma.OpenAPI()
+	doc := h.document.OpenAPI()
 	addProblems(doc)
 	for op := range documentedOperations(doc) {
-		h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
 		if h.policies[op.Method+" "+op.Path].stackRole != "" {
 			describeStackParameters(op)
 		}
+		if fields := uploadFields(op); fields != nil {
+			describeUploads(op, fields)
+		}
 	}
-	h.acceptUploads(doc.Paths["/v1/plan"].Post, upload.PlanFields())
-	h.acceptUploads(doc.Paths["/v1/apply"].Post, upload.ApplyFields())
 }
 
-// acceptUploads lets a route take its spec as a form or an archive, with the given fields, and describes that.
-func (h *Handler) acceptUploads(op *huma.Operation, fields []upload.Field) {
-	in := h.inputs[op.Method+" "+op.Path]
-	in.fields = fields
-	h.inputs[op.Method+" "+op.Path] = in
-
+// describeUploads says that a route takes its spec as a form or an archive, with the given fields.
+func describeUploads(op *huma.Operation, fields []upload.Field) {
 	form := &huma.Schema{Type: huma.TypeObject, Properties: map[string]*huma.Schema{
 		"file": {
 			Type: huma.TypeArray, Items: &huma.Schema{Type: huma.TypeString, Format: "binary"},
@@ -60,26 +58,32 @@ func (h *Handler) acceptUploads(op *huma.Operation, fields []upload.Field) {
 	}
 }
 
-// OpenAPI returns the OpenAPI 3.1 document, as JSON.
-func (h *Handler) OpenAPI() ([]byte, error) {
-	h.needRoutes()
-	data, err := json.MarshalIndent(h.huma.OpenAPI(), "", "  ")
+// OpenAPI returns the OpenAPI 3.1 document, as JSON. The caller must not change it.
+func (h *Handler) OpenAPI() ([]byte, error) { return h.openAPI() }
+
+// Document returns the OpenAPI 3.1 document of this version's API, without a controller.
+func Document(version string) ([]byte, error) {
+	h := New(Ports{Planner: emptyPlanner{}, Identity: wire.Identity{Version: version}})
+	h.document = h.newAPI(h.mux)
+	h.registerRoutes()
+	h.finishDocument()
+	data, err := json.MarshalIndent(h.document.OpenAPI(), "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("openapi: %w", err)
 	}
 	return append(data, '\n'), nil
 }
 
-// Document returns the OpenAPI 3.1 document of this version's API, without a controller.
-func Document(version string) ([]byte, error) {
-	return New(Ports{Planner: emptyPlanner{}, Identity: wire.Identity{Version: version}}).OpenAPI()
+// newAPI returns an API without routes, which adds them to mux.
+func (h *Handler) newAPI(mux *http.ServeMux) huma.API {
+	return humago.New(mux, documentConfig(h.Identity.Version, transformHumaError))
 }
 
 // Routes returns the API's routes as patterns of [http.ServeMux].
 func Routes() []string {
 	h := New(Ports{Planner: emptyPlanner{}})
 	h.needRoutes()
-	return slices.Sorted(maps.Keys(h.inputs))
+	return slices.Sorted(maps.Keys(h.routes))
 }
 
 // emptyPlanner is a Planner with an empty record, for a handler that only describes itself.
@@ -164,7 +168,11 @@ func addProblems(doc *huma.OpenAPI) {
 }
 
 // schemaOf returns a reference to the schema of v's type, for streamed responses whose type huma can't infer.
-func schemaOf(api huma.API, v any) *huma.Schema {
+// Only the document needs it.
+func (h *Handler) schemaOf(v any) *huma.Schema {
+	if h.document == nil {
+		return nil
+	}
 	t := reflect.TypeOf(v)
-	return api.OpenAPI().Components.Schemas.Schema(t, true, t.Name())
+	return h.document.OpenAPI().Components.Schemas.Schema(t, true, t.Name())
 }

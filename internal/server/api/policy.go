@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
+	"github.com/novaplan/novaplan/internal/server/api/validate"
 )
 
 // policy defines who may use a route and which member serves it. The zero value is invalid.
@@ -109,7 +111,7 @@ const (
 	stackPolicyExtension = "x-novaplan-stack-role"
 )
 
-// register adds a route. It panics if the policy is missing or invalid, which any test that calls New reveals.
+// register adds a route. It panics if the policy is missing or invalid, which any request reveals.
 func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context.Context, *I) (*O, error)) {
 	pattern := op.Method + " " + op.Path
 	if !p.isValid() || p.stale && op.Method != http.MethodGet {
@@ -128,10 +130,39 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	if op.MaxBodyBytes == 0 {
 		op.MaxBodyBytes = maxSmallBody
 	}
+	if h.document != nil {
+		describeRoute(h, h.document, op, do)
+		return
+	}
+	// A command uses few routes, and the schemas of all would take a fifth of its time. Each route has a registry of
+	// its own, because huma's can't grow while requests read it.
+	build := sync.OnceValue(func() route {
+		mux := http.NewServeMux()
+		return route{mux, describeRoute(h, h.newAPI(mux), op, do)}
+	})
+	h.routes[pattern] = build
+	h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { build().handler.ServeHTTP(w, r) })
+}
+
+// route serves the requests of one pattern.
+type route struct {
+	handler http.Handler
+	input   routeInput
+}
+
+// describeRoute adds a route and its schemas to api, and returns the input that the route accepts.
+func describeRoute[I, O any](
+	h *Handler, api huma.API, op huma.Operation, do func(context.Context, *I) (*O, error),
+) routeInput {
+	decoder := validate.NewDecoder(api.OpenAPI().Components.Schemas)
 	checkValues := !op.SkipValidateBody
 	op.SkipValidateBody = true // decodeBody does it, more strictly
-	huma.Register(h.huma, op, func(ctx context.Context, in *I) (out *O, err error) {
-		if err = h.decodeBody(ctx, in); err == nil {
+	var input routeInput
+	api.OpenAPI().OnAddOperation = []huma.AddOpFunc{func(_ *huma.OpenAPI, added *huma.Operation) {
+		input = routeInputOf(added)
+	}}
+	huma.Register(api, op, func(ctx context.Context, in *I) (out *O, err error) {
+		if err = h.decodeBody(ctx, decoder, in); err == nil {
 			out, err = do(ctx, in)
 		}
 		if err != nil {
@@ -141,6 +172,7 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 		return out, nil
 	})
 	if body, ok := reflect.TypeFor[I]().FieldByName("Body"); ok && checkValues {
-		h.decoder.AddSchema(body.Type)
+		decoder.AddSchema(body.Type)
 	}
+	return input
 }

@@ -100,6 +100,7 @@ func TestABugInTheMiddleCutsTheAnswerOff(t *testing.T) {
 	} {
 		pattern := "GET " + tc.path
 		h.policies[pattern] = anyone()
+		h.routes[pattern] = func() route { return route{} }
 		h.mux.HandleFunc(pattern, tc.do)
 		w := httptest.NewRecorder()
 		v := func() (v any) {

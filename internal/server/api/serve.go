@@ -150,9 +150,9 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 		c.header.Set("Cache-Control", "no-store")
 	}
 	r = r.WithContext(context.WithValue(r.Context(), callKey{}, c))
-	if p.anyone && !h.inputs[pattern].hasBody {
+	if input := h.routes[pattern]().input; p.anyone && !input.hasBody {
 		c.upload.Drain()
-	} else if err := h.inputs[pattern].receive(r, c); err != nil {
+	} else if err := input.receive(r, c); err != nil {
 		return err
 	}
 	c.header.Set(LeaderHeader, strconv.FormatBool(leader != "" || leads))
