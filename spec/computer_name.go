@@ -3,15 +3,16 @@ package spec
 import (
 	"crypto/sha256"
 	"encoding/base32"
-	"regexp"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // MaxComputerName is the length of a NetBIOS name, to which cloudbase-init cuts a host name.
 const MaxComputerName = 15
 
 // numberedName splits a name before the index of an instance, if it ends in one.
-var numberedName = regexp.MustCompile(`^(.*?)(-[0-9]{1,4})?$`)
+var numberedName = lazy.Regexp(`^(.*?)(-[0-9]{1,4})?$`)
 
 // ComputerName returns a name that Windows accepts whole for a result of GuestName. One that fits stays as it is, apart
 // from its dots. A longer one keeps its beginning and its index, and a hash stands for the rest. The result depends on
@@ -21,7 +22,7 @@ func ComputerName(name string) string {
 	if len(name) <= MaxComputerName && strings.Trim(name, "0123456789") != "" {
 		return name
 	}
-	parts := numberedName.FindStringSubmatch(name)
+	parts := numberedName().FindStringSubmatch(name)
 	stem, index, digits := parts[1], parts[2], 6
 	if index != "" { // The instances of a block differ by that, so the hash only has to tell blocks apart.
 		digits = 4

@@ -3,10 +3,11 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // The extra specs that choose a guest's processor. They are named after the options of nova.conf.
@@ -33,7 +34,7 @@ const (
 // CPUModes returns the values of CPUModeKey.
 func CPUModes() []string { return []string{cpuHostModel, cpuPassthrough, cpuCustom} }
 
-var cpuName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var cpuName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // ParseCPUChoice reads the extra specs of CPUKeys. A model implies the mode custom.
 func ParseCPUChoice(specs map[string]string) (CPUChoice, error) {
@@ -47,7 +48,7 @@ func ParseCPUChoice(specs map[string]string) (CPUChoice, error) {
 	case model == cpuHostModel, model == cpuPassthrough, model == "host", model == "max":
 		return "", fmt.Errorf("%s = %q is no model: write %s = \"host-passthrough\" or \"host-model\" instead",
 			CPUModelKey, model, CPUModeKey)
-	case model != "" && !cpuName.MatchString(model):
+	case model != "" && !cpuName().MatchString(model):
 		return "", fmt.Errorf("%s = %q: want one of the names that virsh cpu-models lists", CPUModelKey, model)
 	case model != "" && mode != "" && mode != cpuCustom:
 		return "", fmt.Errorf("%s = %q takes the model from the host: remove it or %s", CPUModeKey, mode, CPUModelKey)
@@ -74,7 +75,7 @@ func parseCPUFlags(list string) (flags []string, err error) {
 			sign, opposite, name = "-", "+", word[1:]
 		}
 		switch {
-		case !cpuName.MatchString(name):
+		case !cpuName().MatchString(name):
 			return nil, fmt.Errorf("%q is no flag; write a list such as \"pcid, -hle\"", word)
 		case slices.Contains(flags, opposite+name):
 			return nil, fmt.Errorf("%s is both added and removed", name)

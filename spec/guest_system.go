@@ -3,10 +3,11 @@ package spec
 import (
 	"encoding/json"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Provisioner is the program in a guest that its user data is written for.
@@ -20,8 +21,8 @@ const (
 
 // These match the top-level keys of Talos's documents, with or without the quotes that yamlencode writes.
 var (
-	talosVersion = regexp.MustCompile(`(?m)^["']?(version|apiVersion)["']?: *["']?v1alpha1\b`)
-	talosBody    = regexp.MustCompile(`(?m)^["']?(machine|cluster|kind)["']?:`)
+	talosVersion = lazy.Regexp(`(?m)^["']?(version|apiVersion)["']?: *["']?v1alpha1\b`)
+	talosBody    = lazy.Regexp(`(?m)^["']?(machine|cluster|kind)["']?:`)
 )
 
 // ProvisionerOf returns the program that user data is written for.
@@ -36,7 +37,8 @@ func ProvisionerOf(userData string) Provisioner {
 		return ForIgnition
 	case isJSON && doc.Version == "v1alpha1" && doc.Machine != nil:
 		return ForTalos
-	case !strings.HasPrefix(userData, "#!") && talosVersion.MatchString(userData) && talosBody.MatchString(userData):
+	case !strings.HasPrefix(userData, "#!") &&
+		talosVersion().MatchString(userData) && talosBody().MatchString(userData):
 		return ForTalos
 	}
 	return ""

@@ -2,21 +2,22 @@ package spec
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // loginPattern matches the userinfo of a URL: a user and password, or a token. The whole userinfo is treated as a
 // secret.
-var loginPattern = regexp.MustCompile(`(?i)(https?://)[^/?#\s"]*@`)
+var loginPattern = lazy.Regexp(`(?i)(https?://)[^/?#\s"]*@`)
 
 // WithoutLogins returns a text without the logins of the http and https URLs in it.
 func WithoutLogins(text string) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}
-	return loginPattern.ReplaceAllString(text, "$1")
+	return loginPattern().ReplaceAllString(text, "$1")
 }
 
 // SetURL sets the URL from which the image is fetched. If the URL has a login, it is stored in SecretURL, and Location

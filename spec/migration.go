@@ -3,9 +3,10 @@ package spec
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Migration limits concurrent migrations and sets the policy for live migrations that don't converge.
@@ -81,13 +82,13 @@ func (s *Spec) CheckRoutes() error {
 	return fmt.Errorf("migration: native_tls is auto, always or never, not %q", s.Migration.NativeTLS)
 }
 
-var hostnamePattern = regexp.MustCompile(`^\w[\w-]*(\.\w[\w-]*)*\.?$`)
+var hostnamePattern = lazy.Regexp(`^\w[\w-]*(\.\w[\w-]*)*\.?$`)
 
 // CheckInboundAddress returns an error unless address is a name or an IP address by which one host can reach another.
 func CheckInboundAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	switch {
-	case err != nil && (!hostnamePattern.MatchString(address) || strings.Trim(address, "0123456789.") == ""):
+	case err != nil && (!hostnamePattern().MatchString(address) || strings.Trim(address, "0123456789.") == ""):
 		return fmt.Errorf("%q isn't a host name or an IP address without scheme, brackets, prefix and port", address)
 	case ip.IsLoopback(), ip.IsUnspecified(), ip.IsMulticast(), ip.Zone() != "",
 		strings.EqualFold(address, "localhost"):

@@ -4,9 +4,9 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
 
@@ -16,7 +16,7 @@ import (
 
 // derivedLabel matches the label of a derived flavor: its vCPUs, its memory, its disk if it has a size, and a digest of
 // all else if it has more. The last group is that digest.
-var derivedLabel = regexp.MustCompile(`^\d+vcpu(?:\+\d+[MG]iB){1,2}(?:\+([0-9a-f]{12}))?$`)
+var derivedLabel = lazy.Regexp(`^\d+vcpu(?:\+\d+[MG]iB){1,2}(?:\+([0-9a-f]{12}))?$`)
 
 // Derive returns f as a derived flavor of a stack, with a name such as "2vcpu+4GiB+20GiB". It isn't shared.
 func (f Flavor) Derive(tenant string) Flavor {
@@ -49,7 +49,7 @@ func (m MiB) Written() string { return phrase.Exact(int64(m), "MiB", "GiB") }
 // IsDerived reports whether a is the address of a flavor that stands for an instance's own size; see Flavor.Derive.
 func (a Address) IsDerived() bool {
 	label, isFlavor := strings.CutPrefix(string(a.Local()), `flavor["`)
-	return isFlavor && derivedLabel.MatchString(strings.TrimSuffix(label, `"]`))
+	return isFlavor && derivedLabel().MatchString(strings.TrimSuffix(label, `"]`))
 }
 
 // IsOwnResize reports whether an instance that goes from one flavor to another only writes other vcpus, ram or disk. At
@@ -57,7 +57,7 @@ func (a Address) IsDerived() bool {
 func (x *Index) IsOwnResize(from, to Address) bool {
 	digestOf := func(a Address) string {
 		if a.IsDerived() { // It may have left the spec.
-			return derivedLabel.FindStringSubmatch(a.Label())[1]
+			return derivedLabel().FindStringSubmatch(a.Label())[1]
 		}
 		if f := x.Flavors[a]; f != nil {
 			return f.digestBesidesSize()

@@ -2,9 +2,9 @@ package spec
 
 import (
 	"errors"
-	"regexp"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
@@ -68,23 +68,23 @@ const (
 )
 
 // externalURL matches a scheme, a host with an optional port, and any printable rest.
-var externalURL = regexp.MustCompile(`^https?://([\w.-]+|\[[[:xdigit:]:.]+\])(:\d{1,5})?([/?][[:graph:]]*)?$`)
+var externalURL = lazy.Regexp(`^https?://([\w.-]+|\[[[:xdigit:]:.]+\])(:\d{1,5})?([/?][[:graph:]]*)?$`)
 
 // CheckExternalURL returns an error if text can't be the URL of an external scheduler. The error doesn't quote text.
 func CheckExternalURL(text string) error {
 	switch {
 	case WithoutLogins(text) != text:
 		return errors.New("it can't have a login, which the record would keep readable")
-	case len(text) > 2048 || !externalURL.MatchString(text):
+	case len(text) > 2048 || !externalURL().MatchString(text):
 		return errors.New(`it must be an http or https URL, such as "http://127.0.0.1:8790/"`)
 	}
 	return nil
 }
 
-var ruleName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
+var ruleName = lazy.Regexp(`^[A-Za-z][\w-]*$`)
 
 // IsRuleName reports whether a text has the form of a filter's or weigher's name.
-func IsRuleName(name string) bool { return len(name) <= 63 && ruleName.MatchString(name) }
+func IsRuleName(name string) bool { return len(name) <= 63 && ruleName().MatchString(name) }
 
 // IsBuiltInRule reports whether a built-in filter or weigher has that name. Explanations know both by their names
 // alone, so a spec can't use it for either.

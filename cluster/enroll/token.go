@@ -9,12 +9,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // DefaultLifetime is how long a token is valid unless its maker says otherwise.
@@ -93,7 +93,7 @@ var (
 	ErrDamaged = errors.New("this token is incomplete or mistyped: copy the whole line again")
 )
 
-var namedAddress = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*:[0-9]{1,5}$`)
+var namedAddress = lazy.Regexp(`^[A-Za-z0-9_][A-Za-z0-9_.-]*:[0-9]{1,5}$`)
 
 // ParseToken is the inverse of Token.Text. It ignores white space, which a terminal may have added at a line's end.
 func ParseToken(text string) (Token, error) {
@@ -115,7 +115,7 @@ func ParseToken(text string) (Token, error) {
 	copy(t.secret[:], body[idBytes:])
 	copy(t.Pin[:], body[idBytes+secretBytes:])
 	for _, address := range t.Addresses {
-		if ip, err := netip.ParseAddrPort(address); !namedAddress.MatchString(address) &&
+		if ip, err := netip.ParseAddrPort(address); !namedAddress().MatchString(address) &&
 			(err != nil || ip.Addr().Zone() != "") {
 			return Token{}, ErrDamaged
 		}

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Role determines the permissions of a certificate's holder. Server is for members, and the other roles are for API
@@ -48,7 +49,7 @@ func (id Identity) String() string {
 	return fmt.Sprintf("%s %s of fleet %s", id.Role, id.Name, id.Fleet)
 }
 
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._@-]{0,62}[A-Za-z0-9])?$`)
+var namePattern = lazy.Regexp(`^[A-Za-z0-9]([A-Za-z0-9._@-]{0,62}[A-Za-z0-9])?$`)
 
 // validate returns an error if the fleet, role or name is invalid.
 func (id Identity) validate() error {
@@ -58,7 +59,7 @@ func (id Identity) validate() error {
 	if id.Role != Server && !slices.Contains(ClientRoles(), id.Role) {
 		return fmt.Errorf("role %q: want viewer, operator or admin", id.Role)
 	}
-	if !namePattern.MatchString(id.Name) {
+	if !namePattern().MatchString(id.Name) {
 		return fmt.Errorf("name %q: want up to 64 letters, digits, dots, dashes, underscores and @, "+
 			"with a letter or digit at both ends", id.Name)
 	}
@@ -66,7 +67,7 @@ func (id Identity) validate() error {
 }
 
 // stackPattern and the name default are the rules of spec.CheckTenantName.
-var stackPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]{0,62}$`)
+var stackPattern = lazy.Regexp(`^[A-Za-z_][A-Za-z0-9_-]{0,62}$`)
 
 func (id Identity) validateStack() error {
 	switch {
@@ -75,7 +76,7 @@ func (id Identity) validateStack() error {
 	case id.Role != Viewer && id.Role != Operator:
 		return fmt.Errorf("role %s is for the whole fleet: a certificate of stack %s is a viewer's or an operator's",
 			id.Role, id.Stack)
-	case !stackPattern.MatchString(id.Stack) || id.Stack == "default":
+	case !stackPattern().MatchString(id.Stack) || id.Stack == "default":
 		return fmt.Errorf("stack %q: want the name of a stack without hosts, which is a letter, then letters, digits, "+
 			"- or _, 63 at most, and not \"default\"", id.Stack)
 	}

@@ -13,7 +13,7 @@ func TestIdentityOfAStack(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	// Versions without stacks take all that follows the role for the name.
-	if _, name, _ := strings.Cut(want.uri().Path[1:], "/"); namePattern.MatchString(name) {
+	if _, name, _ := strings.Cut(want.uri().Path[1:], "/"); namePattern().MatchString(name) {
 		t.Errorf("an older member would admit %q to the whole fleet", name)
 	}
 	for _, path := range []string{

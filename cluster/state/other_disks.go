@@ -3,10 +3,10 @@ package state
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/mutant"
 )
 
@@ -83,14 +83,14 @@ func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 
 // ownFileName matches the names of disks and volumes as package disk builds them, and captures UUID, role and
 // attempt.
-var ownFileName = regexp.MustCompile(`^np-(.+?)-(root|ephemeral|swap|rescue|config|volume|data|disk)\d*` +
+var ownFileName = lazy.Regexp(`^np-(.+?)-(root|ephemeral|swap|rescue|config|volume|data|disk)\d*` +
 	`(-\d{1,3}|-g\d+-[a-z2-7]{10})?\.(qcow2|img|raw)$`)
 
 // IsOwnFile reports whether novaplan made a file as a disk of the instance, or as a volume. It never gives two files
 // one name, so a file with the name of a recorded one is somebody else's copy.
 func (in *Instance) IsOwnFile(file string) bool {
 	name := path.Base(file)
-	parts := ownFileName.FindStringSubmatch(name)
+	parts := ownFileName().FindStringSubmatch(name)
 	if parts == nil {
 		return false
 	}

@@ -1,10 +1,10 @@
 package state
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,11 +23,11 @@ func StartAbilities() []Ability { return []Ability{CanStart, CanStartAgain, CanS
 
 // kernelName matches the names that Linux gives to block devices in the order in which it finds them. An array that
 // mdadm.conf doesn't know is numbered from md127 downwards.
-var kernelName = regexp.MustCompile(`^/dev/(` +
+var kernelName = lazy.Regexp(`^/dev/(` +
 	`(sd|vd|xvd|hd|scini)[a-z]+\d*|dm-\d+|(nvme\d+n|rbd|nbd|loop|zd|bcache|mmcblk|md1\d)\d+(p\d+)?)$`)
 
 // IsKernelName reports whether a path is a name such as /dev/sdb, which can pass to another device.
-func IsKernelName(device string) bool { return kernelName.MatchString(device) }
+func IsKernelName(device string) bool { return kernelName().MatchString(device) }
 
 // StartObstacles returns those of an adopted guest's obstacles that concern its next start, the gravest first. A port
 // of Neutron is none if a start plugs the interface into another network.

@@ -6,10 +6,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -101,7 +100,7 @@ func isPath(c *cli.Context, arg string) bool {
 }
 
 // openPattern matches the patterns that may rightly select nothing, unlike web[7], which is meant as one guest.
-var openPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[*?]|\[\^?(.-.)+\]`) })
+var openPattern = lazy.Regexp(`[*?]|\[\^?(.-.)+\]`)
 
 func isOpenPattern(word string) bool {
 	return openPattern().MatchString(strings.TrimSuffix(word, "[*]"))

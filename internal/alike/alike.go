@@ -5,11 +5,10 @@ package alike
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
 
@@ -81,18 +80,12 @@ func isInWord(c byte) bool {
 
 var (
 	// word matches a word, name, address, path or URI, without the punctuation after it.
-	word = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?:[.:+@?=&]*(?:[\w/\x00-]+|\[(?:\d+|"(?:[^"\\]|\\.)*")\]))+`)
-	})
+	word = lazy.Regexp(`(?:[.:+@?=&]*(?:[\w/\x00-]+|\[(?:\d+|"(?:[^"\\]|\\.)*")\]))+`)
 	// particular matches the words that begin with a digit, paths, URIs, elements, UUIDs, MAC and IPv6 addresses, the
 	// names of domains, and the addresses of blocks of which a fleet has many.
-	particular = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^(?:[\d/]|np-|[\da-f]{8}-|[\da-f]+:|(?:[\w-]+/)?` +
-			`(?:instance|volume|snapshot|host|module)[.\[])|://|\x00|^[\w-]+\[`)
-	})
-	maskedList = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`\x00(?:(?:, | and )\x00(?: more)?)+`)
-	})
+	particular = lazy.Regexp(`^(?:[\d/]|np-|[\da-f]{8}-|[\da-f]+:|(?:[\w-]+/)?` +
+		`(?:instance|volume|snapshot|host|module)[.\[])|://|\x00|^[\w-]+\[`)
+	maskedList = lazy.Regexp(`\x00(?:(?:, | and )\x00(?: more)?)+`)
 )
 
 // Blur masks what differs between guests and hosts whatever the cause: addresses, paths, numbers and the given names.

@@ -163,7 +163,7 @@ func (p parsed) editAttribute(n *Element) (string, error) {
 	}
 	switch _, i := n.lookUp(p.attribute); {
 	case i >= 0:
-		at := attributePattern.FindAllStringIndex(n.document[n.start:n.inner], -1)[i]
+		at := attributePattern().FindAllStringIndex(n.document[n.start:n.inner], -1)[i]
 		return n.Document(Splice{n.start + at[0], n.start + at[1], text}), nil
 	case p.Set == "":
 		return "", fmt.Errorf("%s %w", p.Remove, ErrNoMatch)

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // These limits bound the recursion over a tree.
@@ -109,7 +110,7 @@ func (e *Element) resolve(written xml.Name) Name {
 }
 
 // attributePattern finds the attributes in a start tag that the decoder has accepted, which doesn't give positions.
-var attributePattern = regexp.MustCompile(`\s+[^\s=]+\s*=\s*("[^"]*"|'[^']*')`)
+var attributePattern = lazy.Regexp(`\s+[^\s=]+\s*=\s*("[^"]*"|'[^']*')`)
 
 // checkToken refuses declarations, and the malformed attributes that the decoder accepts.
 func checkToken(token xml.Token, written string) error {
@@ -117,7 +118,7 @@ func checkToken(token xml.Token, written string) error {
 	case xml.Directive, xml.ProcInst:
 		return errors.New("declarations such as <?xml?> and <!DOCTYPE> aren't possible")
 	case xml.StartElement:
-		if len(attributePattern.FindAllStringIndex(written, -1)) != len(t.Attr) {
+		if len(attributePattern().FindAllStringIndex(written, -1)) != len(t.Attr) {
 			return fmt.Errorf("the attributes of <%s> need spaces between them", qualified(t.Name))
 		}
 		for i, a := range t.Attr {

@@ -3,10 +3,11 @@ package xmlpatch
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // ErrNoMatch means that a path selects nothing.
@@ -33,21 +34,21 @@ type condition struct {
 const namePattern = `[A-Za-z_][\w.-]*(?::[A-Za-z_][\w.-]*)?`
 
 var (
-	stepPattern     = regexp.MustCompile(`^/(` + namePattern + `)`)
-	lastPattern     = regexp.MustCompile(`^/@(` + namePattern + `)$`)
-	positionPattern = regexp.MustCompile(`^\[([1-9]\d{0,3})\]`)
-	comparePattern  = regexp.MustCompile(`^\[(?:@(` + namePattern + `)|(` + namePattern + `)(?:/@(` + namePattern +
+	stepPattern     = lazy.Regexp(`^/(` + namePattern + `)`)
+	lastPattern     = lazy.Regexp(`^/@(` + namePattern + `)$`)
+	positionPattern = lazy.Regexp(`^\[([1-9]\d{0,3})\]`)
+	comparePattern  = lazy.Regexp(`^\[(?:@(` + namePattern + `)|(` + namePattern + `)(?:/@(` + namePattern +
 		`))?) *= *('[^']*'|"[^"]*")\]`)
 )
 
 func parsePath(path string) (selector, error) {
 	var s selector
 	for rest := path; rest != "" || len(s.steps) == 0; {
-		if m := lastPattern.FindStringSubmatch(rest); m != nil && len(s.steps) > 0 {
+		if m := lastPattern().FindStringSubmatch(rest); m != nil && len(s.steps) > 0 {
 			s.attribute = m[1]
 			break
 		}
-		m := stepPattern.FindStringSubmatch(rest)
+		m := stepPattern().FindStringSubmatch(rest)
 		if m == nil {
 			return s, fmt.Errorf("the path can't be read from %q on: its steps are /name, each maybe with [2], "+
 				"[@attribute='x'], [child='x'] or [child/@attribute='x'], and it may end in /@attribute", rest)
@@ -62,10 +63,10 @@ func parsePath(path string) (selector, error) {
 
 func parseConditions(text string) (all []condition, rest string) {
 	for {
-		if m := positionPattern.FindStringSubmatch(text); m != nil {
+		if m := positionPattern().FindStringSubmatch(text); m != nil {
 			n, _ := strconv.Atoi(m[1]) // The pattern has at most four digits.
 			all, text = append(all, condition{position: n}), text[len(m[0]):]
-		} else if m := comparePattern.FindStringSubmatch(text); m != nil {
+		} else if m := comparePattern().FindStringSubmatch(text); m != nil {
 			all = append(all, condition{child: m[2], attribute: m[1] + m[3], value: m[4][1 : len(m[4])-1]})
 			text = text[len(m[0]):]
 		} else {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/backup/s3"
 )
 
@@ -53,8 +54,8 @@ func (s bucketStore) List(ctx context.Context) (map[string]int64, error) {
 
 // These match the beginning that the files of one guest from one year share, and that of the files of one backup.
 var (
-	yearPrefix   = regexp.MustCompile(`^(.*-\d{4})\d{4}T\d{6}Z-`)
-	backupPrefix = regexp.MustCompile(`^([^.]*\.)`)
+	yearPrefix   = lazy.Regexp(`^(.*-\d{4})\d{4}T\d{6}Z-`)
+	backupPrefix = lazy.Regexp(`^([^.]*\.)`)
 )
 
 // maxOtherObjects is how many objects of others a listing may pass, which is one page.
@@ -64,10 +65,10 @@ const maxOtherObjects = 1000
 // backup instead.
 func (s bucketStore) Stat(ctx context.Context, names []string) (map[string]File, error) {
 	files := map[string]File{}
-	for _, ofYear := range groupByPrefix(names, yearPrefix) {
+	for _, ofYear := range groupByPrefix(names, yearPrefix()) {
 		err := s.statTogether(ctx, ofYear, 2*len(ofYear)+maxOtherObjects, files)
 		if errors.Is(err, s3.ErrTooMany) {
-			for _, ofBackup := range groupByPrefix(ofYear, backupPrefix) {
+			for _, ofBackup := range groupByPrefix(ofYear, backupPrefix()) {
 				if err = s.statTogether(ctx, ofBackup, s3.NoLimit, files); err != nil {
 					break
 				}

@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -49,7 +49,7 @@ type envelope struct {
 	Manifest json.RawMessage `json:"manifest"`
 }
 
-var validID = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,40}-\d{8}T\d{6}Z-[a-z2-7]{10}$`)
+var validID = lazy.Regexp(`^[a-z0-9][a-z0-9-]{0,40}-\d{8}T\d{6}Z-[a-z2-7]{10}$`)
 
 func manifestFile(id string) string { return prefix + id + ".json" }
 
@@ -57,7 +57,7 @@ func manifestFile(id string) string { return prefix + id + ".json" }
 func IDs(files map[string]int64) (all []string) {
 	for name := range files {
 		if id := strings.TrimSuffix(strings.TrimPrefix(name, prefix), ".json"); name == manifestFile(id) &&
-			validID.MatchString(id) {
+			validID().MatchString(id) {
 			all = append(all, id)
 		}
 	}
@@ -138,7 +138,7 @@ func checkEntry(b *state.Backup) error {
 	address, err := spec.ParseAddress(string(b.Instance))
 	entry, _ := json.Marshal(b)
 	switch {
-	case !validID.MatchString(b.ID), b.Parent != "" && !validID.MatchString(b.Parent):
+	case !validID().MatchString(b.ID), b.Parent != "" && !validID().MatchString(b.Parent):
 		return errors.New("it has an invalid ID")
 	case err != nil || address != b.Instance,
 		address.Kind() != "instance" && address.Kind() != "volume" || b.UUID == "":

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -41,7 +41,7 @@ func Files(st state.State) map[string][]byte {
 }
 
 // unsafeInName matches what a file or an instance of a systemd unit shouldn't have in its name.
-var unsafeInName = regexp.MustCompile(`^[.-]|[^A-Za-z0-9_.-]+`)
+var unsafeInName = lazy.Regexp(`^[.-]|[^A-Za-z0-9_.-]+`)
 
 // fileName returns the name of a network's file. That of a VLAN is known before a project makes the network.
 func fileName(n *spec.Network) string {
@@ -50,7 +50,7 @@ func fileName(n *spec.Network) string {
 	}
 	const longest = 100
 	name := strings.TrimPrefix(string(n.Address), "network.")
-	if safe := unsafeInName.ReplaceAllString(name, "_"); safe != name || len(name) > longest {
+	if safe := unsafeInName().ReplaceAllString(name, "_"); safe != name || len(name) > longest {
 		name = fmt.Sprintf("%.*s.%.4x", longest, safe, sha256.Sum256([]byte(name)))
 	}
 	return name + ".conf"

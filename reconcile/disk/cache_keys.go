@@ -5,9 +5,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -18,12 +18,12 @@ import (
 // content can be made to have them, so it only serves to find a file that is known to be right.
 func ShortKey(digest string) string { return digest[:min(len(digest), len("sha256:")+12)] }
 
-var cachedName = regexp.MustCompile(`^np-image-([0-9a-fA-F]+)(_[0-9a-f]+)?(?:-\d+)?\.(?:qcow2|raw|ok)$`)
+var cachedName = lazy.Regexp(`^np-image-([0-9a-fA-F]+)(_[0-9a-f]+)?(?:-\d+)?\.(?:qcow2|raw|ok)$`)
 
 // KeyOf returns the two parts of the key in the name of a cached image or its marker. owner is "" for the host stack,
 // and both are for any other name.
 func KeyOf(volume string) (digest, owner string) {
-	if match := cachedName.FindStringSubmatch(volume); match != nil {
+	if match := cachedName().FindStringSubmatch(volume); match != nil {
 		return "sha256:" + match[1], match[2]
 	}
 	return "", ""
@@ -63,7 +63,7 @@ func checkShare(ctx context.Context, host hypervisor.Storage, pool hypervisor.Po
 	if file.poolQuota == nil {
 		return nil
 	}
-	volumes, err := host.SelectVolumes(ctx, pool, cachedName.MatchString)
+	volumes, err := host.SelectVolumes(ctx, pool, cachedName().MatchString)
 	files, used, own := 0, int64(0), OwnerOf(file.Of)
 	isRaw := !TraitsOf(pool).Files // An image is unpacked there, and counts with its virtual size.
 	if isRaw {

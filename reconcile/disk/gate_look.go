@@ -172,7 +172,7 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 	// Nobody gives a link the name of another of novaplan's files, so most references need no closer look.
 	refs = slices.DeleteFunc(refs, func(r reference) bool {
 		name := path.Base(r.path)
-		return l.byName[name] == nil && (l.configDrivesOnly || ownName.MatchString(name))
+		return l.byName[name] == nil && (l.configDrivesOnly || ownName().MatchString(name))
 	})
 	var infos map[string]hypervisor.FileInfo
 	if len(refs) > 0 && !l.configDrivesOnly && !mutant.ComparePaths {
@@ -198,7 +198,8 @@ func (l *look) noteUsers(v Viewer, refs []reference, infos map[string]hypervisor
 		}
 		if info, exists := infos[r.path]; exists {
 			for _, f := range l.byInfo[info] {
-				if name := path.Base(r.path); name != f.Name && ownName.MatchString(name) && ownName.MatchString(f.Name) {
+				name := path.Base(r.path)
+				if name != f.Name && ownName().MatchString(name) && ownName().MatchString(f.Name) {
 					continue // Two of our files, made within one tick of the kernel's clock.
 				}
 				l.users[f] = append(l.users[f], user{clause + " as " + r.path, r.overlay})
@@ -250,5 +251,5 @@ func (l *look) domainReferences(ctx context.Context, h Host) ([]reference, error
 // pools, where the search for overlays finds them.
 func isPlain(d *hypervisor.Domain, files []string) bool {
 	return d.Stamp != nil && !d.Stamp.Adopted &&
-		!slices.ContainsFunc(files, func(file string) bool { return !ownName.MatchString(path.Base(file)) })
+		!slices.ContainsFunc(files, func(file string) bool { return !ownName().MatchString(path.Base(file)) })
 }

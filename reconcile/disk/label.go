@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -205,7 +205,7 @@ func listLabels(
 // were moved have such names too.
 func MayBeLabelled(name string) bool {
 	return IsSnapshot(name) || RoleOf(name) == "snapshot" || HolderOf(name) != name ||
-		movedName.MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
+		movedName().MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
 }
 
-var movedName = regexp.MustCompile(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.(qcow2|img)$`)
+var movedName = lazy.Regexp(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.(qcow2|img)$`)

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -185,7 +185,7 @@ func inspectDiskOfVMX(d *foreign.Disk, file string) (problems []string) {
 }
 
 // runSuffix matches what VMware adds to a machine's name in the files of its memory.
-var runSuffix = regexp.MustCompile(`-[0-9a-f]{8}$`)
+var runSuffix = lazy.Regexp(`-[0-9a-f]{8}$`)
 
 // signsOfLife reports the files that VMware keeps beside a machine while that runs or is suspended.
 func signsOfLife(file string, disks []foreign.Disk) (problems []string) {
@@ -196,7 +196,7 @@ func signsOfLife(file string, disks []foreign.Disk) (problems []string) {
 		name := strings.ToLower(e.Name())
 		ending := filepath.Ext(name)
 		of := strings.TrimSuffix(name, ending)
-		isOwn := of == own || of == stem || runSuffix.ReplaceAllString(of, "") == stem ||
+		isOwn := of == own || of == stem || runSuffix().ReplaceAllString(of, "") == stem ||
 			slices.ContainsFunc(disks, func(d foreign.Disk) bool { return strings.EqualFold(d.Name, of) })
 		switch {
 		case isOwn && ending == ".vmss":

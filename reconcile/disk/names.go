@@ -1,15 +1,15 @@
 package disk
 
 import (
-	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // ownName matches the names that novaplan gives to disks and images, and captures a disk's role. It doesn't match what
 // other tools derive from them, such as "-clone.qcow2" or the name of an external snapshot.
-var ownName = regexp.MustCompile(`^np-(?:image-[0-9a-f_]+(?:-\d+)?|` +
+var ownName = lazy.Regexp(`^np-(?:image-[0-9a-f_]+(?:-\d+)?|` +
 	`[0-9a-f-]{36}-([a-z]+)\d*(?:-\d+|(?:-g\d+)?-[a-z2-7]{10})?)\.(?:qcow2|img|raw)$`)
 
 // RoleTop is the role in the name of a layer that a move onto a replica lays over a disk.
@@ -17,23 +17,23 @@ const RoleTop hypervisor.DiskRole = "top"
 
 // RoleOf returns the role in the name of a disk that novaplan has made, or "" for any other name.
 func RoleOf(name string) hypervisor.DiskRole {
-	if match := ownName.FindStringSubmatch(name); match != nil {
+	if match := ownName().FindStringSubmatch(name); match != nil {
 		return hypervisor.DiskRole(match[1])
 	}
 	return ""
 }
 
 // auxiliaryName matches labels, the files of backups, and the temporary files of backups, restores and probes.
-var auxiliaryName = regexp.MustCompile(`^np-(?:.*\.(?:label|layer)|backup-.*|[0-9a-f-]{36}-(?:scratch|probe)-.*)$`)
+var auxiliaryName = lazy.Regexp(`^np-(?:.*\.(?:label|layer)|backup-.*|[0-9a-f-]{36}-(?:scratch|probe)-.*)$`)
 
 // IsAuxiliary reports whether name denotes a file of novaplan's other than a disk or image.
-func IsAuxiliary(name string) bool { return auxiliaryName.MatchString(name) }
+func IsAuxiliary(name string) bool { return auxiliaryName().MatchString(name) }
 
 // blankBytes is the length of a new qcow2 file, rounded up to its four clusters. The first write adds two more.
 const blankBytes = 4 * 64 << 10
 
 // IsBlank reports whether a qcow2 file that novaplan has created is known never to have been written to.
 func IsBlank(v hypervisor.Volume) bool {
-	return strings.HasSuffix(v.Name, ".qcow2") && ownName.MatchString(v.Name) &&
+	return strings.HasSuffix(v.Name, ".qcow2") && ownName().MatchString(v.Name) &&
 		max(v.FileBytes, v.Allocated) <= blankBytes
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -168,7 +168,7 @@ type nameservers struct {
 }
 
 // interfaceName matches the names that Linux and netplan accept without quoting.
-var interfaceName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
+var interfaceName = lazy.Regexp(`^[a-z][a-z0-9_-]{0,14}$`)
 
 func (c ConfigDrive) networkConfig() (networkConfig, error) {
 	ethernets := map[string]ethernet{}
@@ -227,7 +227,7 @@ func (c ConfigDrive) interfaceNames() ([]string, error) {
 	var names []string
 	for i, nic := range c.NICs {
 		name := nic.Name
-		if slices.Contains(names, name) || !interfaceName.MatchString(name) {
+		if slices.Contains(names, name) || !interfaceName().MatchString(name) {
 			name = fmt.Sprintf("nic%d", i)
 		}
 		if slices.Contains(names, name) {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -68,10 +69,10 @@ func withFile(path string, read func(*os.File, *io.SectionReader)) {
 }
 
 // snapshotEnding matches the suffixes with which VMware and Hyper-V name a disk's snapshots.
-var snapshotEnding = map[string]*regexp.Regexp{
-	".vmdk": regexp.MustCompile(`^-\d{6}(-delta|-sesparse)?\.vmdk$`),
-	".vhdx": regexp.MustCompile(`^_[-0-9a-f]+\.avhdx$`),
-	".vhd":  regexp.MustCompile(`^_[-0-9a-f]+\.avhd$`),
+var snapshotEnding = map[string]func() *regexp.Regexp{
+	".vmdk": lazy.Regexp(`^-\d{6}(-delta|-sesparse)?\.vmdk$`),
+	".vhdx": lazy.Regexp(`^_[-0-9a-f]+\.avhdx$`),
+	".vhd":  lazy.Regexp(`^_[-0-9a-f]+\.avhd$`),
 }
 
 // maxNeighbours is the most files of a folder that findNewer opens.
@@ -92,7 +93,7 @@ func findNewer(path string, disk *io.SectionReader) (newer []string) {
 		entries, _ := os.ReadDir(filepath.Join(dir, folder))
 		for _, e := range entries[:min(len(entries), maxNeighbours)] {
 			rest, named := strings.CutPrefix(strings.ToLower(e.Name()), stem)
-			is := named && snapshotEnding[ending] != nil && snapshotEnding[ending].MatchString(rest)
+			is := named && snapshotEnding[ending] != nil && snapshotEnding[ending]().MatchString(rest)
 			if other := filepath.Join(dir, folder, e.Name()); !is && other != filepath.Clean(path) {
 				withFile(other, func(_ *os.File, r *io.SectionReader) {
 					parent := strings.ToLower(foreign.ParentName(r)) // It may be a path of another system.

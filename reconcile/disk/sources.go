@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // ErrSource means that a tenant's URL leads to a place that the server doesn't fetch from.
@@ -30,7 +31,7 @@ const (
 	proxySource  = "proxy" // any name that goes through the proxy, which is then trusted to check where it leads
 )
 
-var sourceName = regexp.MustCompile(`^(\*|(\*\.)?([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*)$`)
+var sourceName = lazy.Regexp(`^(\*|(\*\.)?([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*)$`)
 
 // ParseSourceRule reads an entry of image_sources.
 func ParseSourceRule(text string) (rule SourceRule, err error) {
@@ -45,7 +46,7 @@ func ParseSourceRule(text string) (rule SourceRule, err error) {
 		rule.prefix = prefix.Masked()
 	} else {
 		rule.name = plainName(rest)
-		if !sourceName.MatchString(rule.name) {
+		if !sourceName().MatchString(rule.name) {
 			return rule, fmt.Errorf(`%q: want a host name, "*.domain", an address or a CIDR range, with or without a `+
 				`port, or "*", "public" or "proxy"`, text)
 		}

@@ -61,7 +61,7 @@ func (s *Sources) route(r *http.Request) (d destination, proxy *url.URL, err err
 	}
 	// Resolvers and proxies read 2130706433 as an address, and other scripts' letters as those of a denied name.
 	d.name = plainName(r.URL.Hostname())
-	if !sourceName.MatchString(d.name) {
+	if !sourceName().MatchString(d.name) {
 		return d, nil, fmt.Errorf("%q is neither an ASCII host name nor an address, and so %w", d.name, ErrSource)
 	}
 	return d, proxy, nil

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -42,11 +42,11 @@ func MovedName(uuid string, role hypervisor.DiskRole, generation uint64, token, 
 // np-<token>-<n>-<the name that it was found with>.
 func FoundName(name string, n int, token string) string {
 	const longest = 200 // File systems allow 255 bytes.
-	name = foundPrefix.ReplaceAllString(name, "")
+	name = foundPrefix().ReplaceAllString(name, "")
 	return fmt.Sprintf("np-%s-%d-%s", token, n, strings.ToValidUTF8(name[max(0, len(name)-longest):], ""))
 }
 
-var foundPrefix = regexp.MustCompile(`^np-[a-z2-7]{10}-\d+-`)
+var foundPrefix = lazy.Regexp(`^np-[a-z2-7]{10}-\d+-`)
 
 // SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each attempt
 // has its own token.
@@ -74,12 +74,12 @@ func IsSnapshot(name string) bool {
 // WithFormat returns a name with the extension of a format, and with only what every type of pool allows in a name.
 func WithFormat(name, format string) string {
 	const longest = 80 // LVM allows 127 bytes together with the group's name.
-	name = oddCharacters.ReplaceAllString(TrimExtension(name), "-")
+	name = oddCharacters().ReplaceAllString(TrimExtension(name), "-")
 	return name[:min(len(name), longest)] + "." + extension(format)
 }
 
 // oddCharacters includes the underscore, with which the suffixes begin that LVM reserves.
-var oddCharacters = regexp.MustCompile(`[^a-zA-Z0-9.+-]`)
+var oddCharacters = lazy.Regexp(`[^a-zA-Z0-9.+-]`)
 
 func extension(format string) string {
 	if format == "raw" {

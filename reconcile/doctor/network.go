@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -111,10 +111,10 @@ func withSwitch(ctx context.Context, h hypervisor.Storage, n *spec.Network, brid
 }
 
 // neutronBridge matches the bridge that Neutron makes for a network. An empty one of that name would lead nowhere.
-var neutronBridge = regexp.MustCompile(`^brq[0-9a-f]{8}-[0-9a-f]{2}$`)
+var neutronBridge = lazy.Regexp(`^brq[0-9a-f]{8}-[0-9a-f]{2}$`)
 
 func missingBridge(s *spec.Host, name, bridge string) planner.Check {
-	if neutronBridge.MatchString(bridge) {
+	if neutronBridge().MatchString(bridge) {
 		return newCheck(s, name, planner.CheckFailed, "bridge "+bridge+" is missing; it is one of Neutron's, so give "+
 			"the network a bridge of your own", "")
 	}

@@ -1,6 +1,6 @@
 package hypervisor
 
-import "regexp"
+import "github.com/novaplan/novaplan/internal/lazy"
 
 // The faults of Ceph pools.
 const (
@@ -13,8 +13,8 @@ const (
 	PoolCephNoQEMU   PoolFault = "QEMU's block driver for RBD is not installed"
 )
 
-var cloneParent = regexp.MustCompile(`^np-(image|[0-9a-f-]{36}-snapshot)-[^@]*$`)
+var cloneParent = lazy.Regexp(`^np-(image|[0-9a-f-]{36}-snapshot)-[^@]*$`)
 
 // IsCloneParent reports whether a volume's name is that of a cached image or of a snapshot's copy, which never change
 // once they are complete. In a Ceph pool, only these are cloned directly, and deleted with their RBD snapshots.
-func IsCloneParent(name string) bool { return cloneParent.MatchString(name) }
+func IsCloneParent(name string) bool { return cloneParent().MatchString(name) }

@@ -2,8 +2,9 @@ package hypervisor
 
 import (
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // SubfolderFormat is the Volume.Format of a subfolder in the listing of its pool.
@@ -12,7 +13,7 @@ const SubfolderFormat = "dir"
 // BackupPrefix begins the names of all files and subfolders of backups.
 const BackupPrefix = "np-backup-"
 
-var subfolderName = regexp.MustCompile(`^np-backup-[a-z0-9][a-z0-9-]{0,40}-[0-9a-f]{8}$`)
+var subfolderName = lazy.Regexp(`^np-backup-[a-z0-9][a-z0-9-]{0,40}-[0-9a-f]{8}$`)
 
 // IsSubfolder reports whether a name is that of a subfolder with the backups of one guest.
 //
@@ -20,7 +21,7 @@ var subfolderName = regexp.MustCompile(`^np-backup-[a-z0-9][a-z0-9-]{0,40}-[0-9a
 // that its parent is usable. Until then EnsurePool returns the size of the parent, and other calls return ErrNotFound.
 // DeleteVolume of its name in the parent removes it, and fails unless it is empty.
 func IsSubfolder(name string) bool {
-	return strings.HasPrefix(name, BackupPrefix) && subfolderName.MatchString(name)
+	return strings.HasPrefix(name, BackupPrefix) && subfolderName().MatchString(name)
 }
 
 // Parent returns the pool of which p is a subfolder, if it is one; see IsSubfolder.

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
 
@@ -152,13 +152,13 @@ func errorOf[T any](parse func(string) (T, error)) func(string) error {
 
 var (
 	pageWords   = map[string]PageSize{"small": PagesSmall, "large": PagesLarge, "any": PagesAny}
-	pagePattern = regexp.MustCompile(`^(\d{1,9})(?:([KMG])i?B)?$`)
+	pagePattern = lazy.Regexp(`^(\d{1,9})(?:([KMG])i?B)?$`)
 )
 
 // ParsePageSize reads a value of hw:mem_page_size. As in Nova, a bare number counts KiB, and MB means MiB.
 func ParsePageSize(text string) (PageSize, error) {
 	size := pageWords[text]
-	if m := pagePattern.FindStringSubmatch(text); m != nil {
+	if m := pagePattern().FindStringSubmatch(text); m != nil {
 		n, _ := strconv.Atoi(m[1])
 		size = PageSize(n) << (10 * strings.Index("KMG", m[2]))
 	}

@@ -5,16 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
-var addressPattern = regexp.MustCompile(`^(\*:|[0-9a-f]{4,8}:)?((?:\*|[0-9a-f]{2}):(?:\*|[01][0-9a-f])\.[*0-7])$`)
+var addressPattern = lazy.Regexp(`^(\*:|[0-9a-f]{4,8}:)?((?:\*|[0-9a-f]{2}):(?:\*|[01][0-9a-f])\.[*0-7])$`)
 
 // ParseAddress returns the canonical form of a DeviceSpec's address. Without a domain it means domain 0, as for lspci.
 func ParseAddress(text string) (string, error) {
-	m := addressPattern.FindStringSubmatch(strings.ToLower(text))
+	m := addressPattern().FindStringSubmatch(strings.ToLower(text))
 	if m == nil {
 		return "", errors.New(`want a PCI address such as "0000:3b:00.0", in which any part may be *`)
 	}

@@ -6,23 +6,24 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // otherPlaces are the names by which other tools, a shell or our own commands mean something else than a subfolder.
 var otherPlaces = []struct {
-	pattern       *regexp.Regexp
+	pattern       func() *regexp.Regexp
 	pathOnWindows bool
 	advice        string
 }{
-	{regexp.MustCompile(`(?i)^(s3|s3a|b2|gs|https?):|^bucket\.[^/]+$`), false,
+	{lazy.Regexp(`(?i)^(s3|s3a|b2|gs|https?):|^bucket\.[^/]+$`), false,
 		"For S3 storage, declare a bucket block and write bucket = bucket.NAME."},
-	{regexp.MustCompile(`^pool\.[^/]+$`), false, "For a pool, write pool = pool.NAME, without quotes."},
-	{regexp.MustCompile(`^[A-Za-z]:[\\/]`), true, "This machine has no drive letters: write a path such as /mnt/backups."},
-	{regexp.MustCompile(`^(\\\\|//[^/])`), true, mountAdvice},
-	{regexp.MustCompile(`^[^/\\]+:`), false, mountAdvice},
-	{regexp.MustCompile(`^(~|\$|%\w+%)`), false, "No shell expands it: write the whole path."},
-	{regexp.MustCompile(`^\s|\s$`), false, "Remove the space at its beginning or end."},
+	{lazy.Regexp(`^pool\.[^/]+$`), false, "For a pool, write pool = pool.NAME, without quotes."},
+	{lazy.Regexp(`^[A-Za-z]:[\\/]`), true, "This machine has no drive letters: write a path such as /mnt/backups."},
+	{lazy.Regexp(`^(\\\\|//[^/])`), true, mountAdvice},
+	{lazy.Regexp(`^[^/\\]+:`), false, mountAdvice},
+	{lazy.Regexp(`^(~|\$|%\w+%)`), false, "No shell expands it: write the whole path."},
+	{lazy.Regexp(`^\s|\s$`), false, "Remove the space at its beginning or end."},
 }
 
 const mountAdvice = "novaplan mounts nothing: mount the share and name that path, or declare it as a pool."
@@ -44,7 +45,7 @@ func checkBackupFolder(a *arg, b *backupBlock) {
 // CheckFolderMeant returns an error if the name of a folder for backups looks like that of another kind of place.
 func CheckFolderMeant(folder string) error {
 	for _, place := range otherPlaces {
-		if !place.pattern.MatchString(folder) {
+		if !place.pattern().MatchString(folder) {
 			continue
 		}
 		if place.pathOnWindows && runtime.GOOS == "windows" {

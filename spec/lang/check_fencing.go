@@ -3,11 +3,11 @@ package lang
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -75,7 +75,7 @@ func (ev *evaluator) checkFences(s *spec.Spec) {
 }
 
 // fenceTuning matches the options that say how a device is spoken to, and not which.
-var fenceTuning = regexp.MustCompile(`^(username|login|lanplus|cipher|auth|privlvl|retry_on|ssl.*|.*_(timeout|wait))$`)
+var fenceTuning = lazy.Regexp(`^(username|login|lanplus|cipher|auth|privlvl|retry_on|ssl.*|.*_(timeout|wait))$`)
 
 // identifyDevice returns a text that is equal for blocks that differ at most in their logins, tuning and levels.
 func identifyDevice(h *spec.Host, f spec.Fence) string {
@@ -84,7 +84,7 @@ func identifyDevice(h *spec.Host, f spec.Fence) string {
 		parts = append(parts, string(h.Address))
 	}
 	for name, value := range f.Options {
-		if key := spec.FenceOptionKey(name); !fenceTuning.MatchString(key) && !spec.IsFencePassword(key) {
+		if key := spec.FenceOptionKey(name); !fenceTuning().MatchString(key) && !spec.IsFencePassword(key) {
 			key = cmp.Or(map[string]string{"ipaddr": "ip", "port": "plug"}[key], key)
 			plain, _ := value.Plain()
 			parts = append(parts, key+"="+plain+string(value.HMAC))

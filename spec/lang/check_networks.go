@@ -3,11 +3,11 @@ package lang
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -271,14 +271,14 @@ func checkBridgeMappings(a *arg, h *spec.Host) {
 }
 
 // leadingZeros matches the zeros that pad a number in an IPv4 address or subnet.
-var leadingZeros = regexp.MustCompile(`(^|[./])0+([0-9])`)
+var leadingZeros = lazy.Regexp(`(^|[./])0+([0-9])`)
 
 const zerosHint = " Write %q, without leading zeros: some programs read them as octal."
 
 // bareAddressHint suggests the bare address if s has a prefix length, leading zeros or spaces, or returns "".
 func bareAddressHint(s string) string {
 	bare, _, hasLength := strings.Cut(strings.TrimSpace(s), "/")
-	unpadded := leadingZeros.ReplaceAllString(bare, "$1$2")
+	unpadded := leadingZeros().ReplaceAllString(bare, "$1$2")
 	switch a, err := netip.ParseAddr(unpadded); {
 	case err != nil:
 		return ""
@@ -293,7 +293,7 @@ func bareAddressHint(s string) string {
 
 // subnetHint suggests the valid form of a subnet that has leading zeros, or returns "".
 func subnetHint(s string) string {
-	if p, err := netip.ParsePrefix(leadingZeros.ReplaceAllString(s, "$1$2")); err == nil {
+	if p, err := netip.ParsePrefix(leadingZeros().ReplaceAllString(s, "$1$2")); err == nil {
 		return fmt.Sprintf(zerosHint, p.Masked())
 	}
 	return ""

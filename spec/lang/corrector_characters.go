@@ -10,11 +10,12 @@ import (
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // heredocPattern splits the text after <<, including the forms that only a shell accepts.
-var heredocPattern = lazyPattern(
+var heredocPattern = lazy.Regexp(
 	`^([-~]?)([\s\pZ]*)(["'“”‘’\\]?)([\pL_][\pL\pN_-]*)(["'“”‘’]?)([\s\pZ\p{Cf}]*)(.*)$`)
 
 // correctHeredocStart corrects the first << that fails to open a heredoc. Until then the lexer reads the heredoc's text

@@ -3,11 +3,11 @@ package lang
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,7 +33,7 @@ var argumentTypes = sync.OnceValue(func() map[string]string {
 	return types
 })
 
-var argumentNamePattern = lazyPattern(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
+var argumentNamePattern = lazy.Regexp(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
 
 // argumentOf returns the name of the argument being assigned at the end of a line prefix, or "".
 func argumentOf(before []byte) string {
@@ -76,7 +76,7 @@ func unquotedValueHint(argument, text string) string {
 // intendedReference returns the address that text stands for if typ is a reference type, and "" otherwise. For a
 // flavor, both "small" and "flavor small" yield flavor.small.
 func intendedReference(typ, text string) spec.Address {
-	kind := referenceKindPattern.FindStringSubmatch(typ)
+	kind := referenceKindPattern().FindStringSubmatch(typ)
 	if kind == nil {
 		return ""
 	}
@@ -86,11 +86,11 @@ func intendedReference(typ, text string) spec.Address {
 	return spec.NewAddress(kind[1], text)
 }
 
-var conflictMarkerPattern = regexp.MustCompile(`(?m)^(<{7}|>{7}) .*$`)
+var conflictMarkerPattern = lazy.Regexp(`(?m)^(<{7}|>{7}) .*$`)
 
 // hasConflictMarkers reports whether text contains git's merge conflict markers.
 func hasConflictMarkers(text []byte) bool {
-	marks := conflictMarkerPattern.FindAll(text, 2)
+	marks := conflictMarkerPattern().FindAll(text, 2)
 	return len(marks) == 2 && marks[0][0] == '<' && marks[1][0] == '>'
 }
 
@@ -132,10 +132,4 @@ func (cr *corrector) correctCodeFence(line int) bool {
 	}
 	cr.correct(line, 0, len(cr.text[line]), nil, "Not part of the spec", detail)
 	return true
-}
-
-// lazyPattern compiles a pattern when it is first used. Each one with Unicode classes would cost every command a
-// millisecond, and the corrector needs them only after a mistake.
-func lazyPattern(pattern string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

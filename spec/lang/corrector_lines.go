@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // correctParseErrors corrects the parser errors that it recognises, and reports whether it changed anything.
@@ -54,7 +55,7 @@ func findOpenHeredoc(tokens hclsyntax.Tokens) *hclsyntax.Token {
 	return open
 }
 
-var wordCharPattern = lazyPattern(`^[\pL\pN_-]`)
+var wordCharPattern = lazy.Regexp(`^[\pL\pN_-]`)
 
 func markerOf(start *hclsyntax.Token) string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(string(start.Bytes), "<<"), "-"))
@@ -212,7 +213,7 @@ func isTemplate(seq string) bool {
 }
 
 // assignmentPattern splits a line that assigns an argument, in HCL's or another language's syntax.
-var assignmentPattern = lazyPattern(`^(\s*)("?)([\pL_][\pL\pN_-]*)("?)(\s*)(:=|=>|==|=|:)\s*(\S.*?)?\s*$`)
+var assignmentPattern = lazy.Regexp(`^(\s*)("?)([\pL_][\pL\pN_-]*)("?)(\s*)(:=|=>|==|=|:)\s*(\S.*?)?\s*$`)
 
 // correctAssignment corrects an assignment that is written in another language's syntax.
 func (cr *corrector) correctAssignment(line int, d *hcl.Diagnostic) bool {
@@ -249,11 +250,11 @@ func (cr *corrector) correctAssignment(line int, d *hcl.Diagnostic) bool {
 	return cr.correctValue(line, at, name, value, now)
 }
 
-var shellVariablePattern = regexp.MustCompile(`^\$\{?([A-Za-z_][\w.]*)\}?$`)
+var shellVariablePattern = lazy.Regexp(`^\$\{?([A-Za-z_][\w.]*)\}?$`)
 
 // correctValue corrects a value that lacks quotes, has digit separators or is a shell variable.
 func (cr *corrector) correctValue(line, at int, argument, value string, now func(string) []byte) bool {
-	if v := shellVariablePattern.FindStringSubmatch(value); v != nil {
+	if v := shellVariablePattern().FindStringSubmatch(value); v != nil {
 		detail := fmt.Sprintf("Variables of the environment aren't read. Declare variable %q, write var.%s, "+
 			"and give it its value with NOVAPLAN_VAR_%s.", v[1], v[1], v[1])
 		if cr.noVariables {
@@ -281,7 +282,7 @@ func (cr *corrector) correctValue(line, at int, argument, value string, now func
 		return true
 	}
 	first, from := "", 0
-	quoted := wordPattern.ReplaceAllStringFunc(value, func(w string) string {
+	quoted := wordPattern().ReplaceAllStringFunc(value, func(w string) string {
 		if w[0] == '"' || !needsQuotes(w) {
 			return w
 		}
@@ -299,43 +300,42 @@ func (cr *corrector) correctValue(line, at int, argument, value string, now func
 }
 
 var (
-	groupedDigitsPattern = regexp.MustCompile(`^\d{1,3}(?:[ ,'_\x{a0}\x{202f}]\d{3})+$`)
-	decimalCommaPattern  = regexp.MustCompile(`^(\d+),(\d{1,2})$`)
-	nonDigitPattern      = regexp.MustCompile(`\D`)
+	groupedDigitsPattern = lazy.Regexp(`^\d{1,3}(?:[ ,'_\x{a0}\x{202f}]\d{3})+$`)
+	decimalCommaPattern  = lazy.Regexp(`^(\d+),(\d{1,2})$`)
+	nonDigitPattern      = lazy.Regexp(`\D`)
 )
 
 // normalizeNumber converts a number with separators to HCL: 4,096 to 4096, and 1,5 to 1.5. It returns "" for anything
 // else.
 func normalizeNumber(s string) string {
-	if parts := decimalCommaPattern.FindStringSubmatch(s); parts != nil {
+	if parts := decimalCommaPattern().FindStringSubmatch(s); parts != nil {
 		return parts[1] + "." + parts[2]
 	}
-	if groupedDigitsPattern.MatchString(s) {
-		return nonDigitPattern.ReplaceAllString(s, "")
+	if groupedDigitsPattern().MatchString(s) {
+		return nonDigitPattern().ReplaceAllString(s, "")
 	}
 	return ""
 }
 
 // wordPattern matches a quoted string, or a run of characters between brackets, commas and spaces.
-var wordPattern = regexp.MustCompile(`"(?:\\.|[^"\\])*"?|[^\s,\[\](){}"=]+`)
+var wordPattern = lazy.Regexp(`"(?:\\.|[^"\\])*"?|[^\s,\[\](){}"=]+`)
 
 // phrasePattern matches several words without an operator between them.
-var phrasePattern = lazyPattern(`^[\pL][\pL\pN_.-]*( [\pL\pN_.,-]+)+$`)
+var phrasePattern = lazy.Regexp(`^[\pL][\pL\pN_.-]*( [\pL\pN_.,-]+)+$`)
 
-var unquotedStringPattern = regexp.MustCompile(`^(?:` + strings.Join([]string{
-	`\d+(?:\.\d+)? ?[A-Za-zµ]+(?: ?\d+ ?[A-Za-z]+)*`, // 4GiB, 1d12h, 5 minutes
-	`[a-z][a-z0-9+.-]*://\S+`,                        // a URI
-	`(?:~?/|\.\.?/|[A-Za-z]:\\)\S*`,                  // a path
-	`(?:[0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}`,           // a MAC
-	`\d+\.\d+\.\d+\S*`,                               // a version, or a malformed IP address
-	`sha(?:256|512):\S+`,
-	`(?:ssh-|ecdsa-|sk-)\S+ [A-Za-z0-9+/=]+(?: .*)?`,
-	`\d+%`,
-}, "|") + `)$`)
+var unquotedStringPattern = lazy.Regexp(`^(?:` +
+	`\d+(?:\.\d+)? ?[A-Za-zµ]+(?: ?\d+ ?[A-Za-z]+)*|` + // 4GiB, 1d12h, 5 minutes
+	`[a-z][a-z0-9+.-]*://\S+|` + // a URI
+	`(?:~?/|\.\.?/|[A-Za-z]:\\)\S*|` + // a path
+	`(?:[0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}|` + // a MAC
+	`\d+\.\d+\.\d+\S*|` + // a version, or a malformed IP address
+	`sha(?:256|512):\S+|` +
+	`(?:ssh-|ecdsa-|sk-)\S+ [A-Za-z0-9+/=]+(?: .*)?|` +
+	`\d+%)$`)
 
 // needsQuotes reports whether the unquoted text s can only have been meant as a string.
 func needsQuotes(s string) bool {
-	if unquotedStringPattern.MatchString(s) {
+	if unquotedStringPattern().MatchString(s) {
 		return true
 	}
 	_, notAddress := netip.ParseAddr(s)

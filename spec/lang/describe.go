@@ -2,12 +2,13 @@ package lang
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // This file shows the tables of the language to editors and to the command line.
@@ -102,28 +103,28 @@ func describeBlock(info blockInfo) BlockDoc {
 
 // These read the types of arguments, as the constructors in fields.go spell them.
 var (
-	choiceType    = regexp.MustCompile(`^(list of )?"[^"]+"((, | or | and )"[^"]+")*$`)
-	quotedWord    = regexp.MustCompile(`"([^"]+)"`)
-	referenceType = regexp.MustCompile(
+	choiceType    = lazy.Regexp(`^(list of )?"[^"]+"((, | or | and )"[^"]+")*$`)
+	quotedWord    = lazy.Regexp(`"([^"]+)"`)
+	referenceType = lazy.Regexp(
 		`^(?:(?:reference to|address of) an? (\w+)|list of references to (?:remote )?(\w+)s|list of (\w+) addresses)$`)
-	manualLink = regexp.MustCompile(`\[([^\]]+)\]\([^)]*\)`)
+	manualLink = lazy.Regexp(`\[([^\]]+)\]\([^)]*\)`)
 )
 
 func describeArgument(f fieldInfo) ArgumentDoc {
 	a := ArgumentDoc{
 		Name: f.name, Description: asSentence(f.doc), Type: f.typ, Required: f.required,
-		Default: manualLink.ReplaceAllString(f.def, "$1"), Values: strings.Fields(f.values), Unevaluated: f.address,
+		Default: manualLink().ReplaceAllString(f.def, "$1"), Values: strings.Fields(f.values), Unevaluated: f.address,
 		Keys: describeKeys(f.name),
 	}
-	if choiceType.MatchString(f.typ) {
-		for _, m := range quotedWord.FindAllStringSubmatch(f.typ, -1) {
+	if choiceType().MatchString(f.typ) {
+		for _, m := range quotedWord().FindAllStringSubmatch(f.typ, -1) {
 			a.Values = append(a.Values, m[1])
 		}
 	}
 	if first, _, _ := strings.Cut(f.doc, " "); slices.Contains(a.Values, strings.TrimRight(first, ":,")) {
 		a.Description = first + a.Description[len(first):] // A value keeps its spelling.
 	}
-	if m := referenceType.FindStringSubmatch(f.typ); m != nil {
+	if m := referenceType().FindStringSubmatch(f.typ); m != nil {
 		if name := m[1] + m[2] + m[3]; tableOf(name) != nil {
 			a.RefersTo = name
 		}
@@ -133,7 +134,7 @@ func describeArgument(f fieldInfo) ArgumentDoc {
 
 // asSentence turns a cell of the reference into a sentence, without its links to other pages.
 func asSentence(doc string) string {
-	doc = manualLink.ReplaceAllString(doc, "$1")
+	doc = manualLink().ReplaceAllString(doc, "$1")
 	first, _, _ := strings.Cut(doc, " ")
 	if doc != "" && !strings.ContainsAny(first, "_-") && !strings.HasPrefix(first, "libvirt") &&
 		first == strings.ToLower(first) { // Names keep their spelling.

@@ -211,7 +211,7 @@ func valuesOf(d *hcl.Diagnostic) []ValueJSON {
 	seen := map[string]bool{}
 	for _, t := range d.Expression.Variables() {
 		name := traversalText(t)
-		if seen[name] || secretReference.MatchString(name) {
+		if seen[name] || secretReference().MatchString(name) {
 			continue
 		}
 		seen[name] = true

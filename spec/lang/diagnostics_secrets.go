@@ -2,10 +2,11 @@ package lang
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // A diagnostic quotes its line, and its advice may repeat a part of that line. This file keeps secrets out of both. A
@@ -17,23 +18,23 @@ const secretName = `(?i:(?:\b|_)(?:pass|pw)|passw(?:or)?d|passphrase|secret|toke
 var (
 	// secretValue matches where a secret is written: after its name, in a call of sensitive, or as the path of a
 	// webhook's URL. Unless it is a well-formed string in a list, the secret may reach to the end of the line.
-	secretValue = regexp.MustCompile(`(?:` + secretName + `(?:"?[ \t]*[=:][ \t]*|[ \t]+["'])|\bsensitive\(|` +
+	secretValue = lazy.Regexp(`(?:` + secretName + `(?:"?[ \t]*[=:][ \t]*|[ \t]+["'])|\bsensitive\(|` +
 		`\b(?:url|webhook)[ \t]*[=:]?[ \t]*["']?https?://[^/\s]*/)("(?:[^"\\]|\\.)*"[ \t]*[,})]|.*)`)
 	// computedValue matches the values that only say where a secret comes from.
-	computedValue = regexp.MustCompile(`^(?:"\$\{)?(?:(?:var|local|each|module)\.[\w.\[\]-]*(?:\}")?[ \t]*(?:[,})]|$)|` +
+	computedValue = lazy.Regexp(`^(?:"\$\{)?(?:(?:var|local|each|module)\.[\w.\[\]-]*(?:\}")?[ \t]*(?:[,})]|$)|` +
 		`(?:trimspace\()?file\()`)
-	secretReference = regexp.MustCompile(secretName + `"?\]?$`)
+	secretReference = lazy.Regexp(secretName + `"?\]?$`)
 
-	topLevelBlock = regexp.MustCompile(`(?m)^[ \t]*variable[ \t]+\S+[ \t]*\{|^\w+(?:[ \t]+"[^"\n]*")*[ \t]*\{`)
-	isSensitive   = regexp.MustCompile(`\bsensitive"?[ \t]*[=:][ \t]*"?(?i:true)`)
-	defaultValue  = regexp.MustCompile(`\bdefault"?[ \t]*[=:]?[ \t]*`)
-	afterDefault  = regexp.MustCompile(`(?m)^[ \t]*"?(?:type|description|sensitive|nullable|validation)"?[ \t]*[=:{]`)
+	topLevelBlock = lazy.Regexp(`(?m)^[ \t]*variable[ \t]+\S+[ \t]*\{|^\w+(?:[ \t]+"[^"\n]*")*[ \t]*\{`)
+	isSensitive   = lazy.Regexp(`\bsensitive"?[ \t]*[=:][ \t]*"?(?i:true)`)
+	defaultValue  = lazy.Regexp(`\bdefault"?[ \t]*[=:]?[ \t]*`)
+	afterDefault  = lazy.Regexp(`(?m)^[ \t]*"?(?:type|description|sensitive|nullable|validation)"?[ \t]*[=:{]`)
 
 	// assignedName matches what precedes the value in a line of a variables file.
-	assignedName = regexp.MustCompile(`^[\s{]*"?[\w-]+"?[ \t]*[=:][ \t]*`)
+	assignedName = lazy.Regexp(`^[\s{]*"?[\w-]+"?[ \t]*[=:][ \t]*`)
 
-	lettersAndDigits = regexp.MustCompile(`[\pL\pN]+`)
-	quotationPattern = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	lettersAndDigits = lazy.Regexp(`[\pL\pN]+`)
+	quotationPattern = lazy.Regexp(`"(?:[^"\\]|\\.)*"`)
 )
 
 // lineAround returns the limits of the line that has an offset. Of a very long line it returns the nearer parts.
@@ -52,12 +53,12 @@ func secretSpans(file []byte, offset int) (spans [][2]int) {
 	start, end := lineAround(file, offset)
 	line := bytes.TrimRight(file[start:end], " \t\r")
 	for from := 0; from < len(line); {
-		at := secretValue.FindSubmatchIndex(line[from:])
+		at := secretValue().FindSubmatchIndex(line[from:])
 		if at == nil {
 			break
 		}
 		first, last := from+at[2], from+at[3]
-		if from = first; !computedValue.Match(line[first:]) {
+		if from = first; !computedValue().Match(line[first:]) {
 			spans, from = append(spans, [2]int{start + first, start + last}), last
 		}
 	}
@@ -76,19 +77,19 @@ func sensitiveDefault(file []byte, offset int) (from, to int) {
 		return 0, 0
 	}
 	base := from
-	for _, at := range topLevelBlock.FindAllIndex(file[from:to], -1) {
+	for _, at := range topLevelBlock().FindAllIndex(file[from:to], -1) {
 		if base+at[0] > offset {
 			to = base + at[0]
 			break
 		}
 		from = base + at[0]
 	}
-	if !isSensitive.Match(file[from:to]) {
+	if !isSensitive().Match(file[from:to]) {
 		return 0, 0
 	}
 	start, end := lineAround(file, offset)
 	value := -1
-	for _, at := range defaultValue.FindAllIndex(file[from:min(to, end)], -1) {
+	for _, at := range defaultValue().FindAllIndex(file[from:min(to, end)], -1) {
 		if value < start {
 			value = from + at[1]
 		}
@@ -97,7 +98,7 @@ func sensitiveDefault(file []byte, offset int) (from, to int) {
 		return 0, 0
 	}
 	if _, next := lineAround(file, value); next < to {
-		if at := afterDefault.FindIndex(file[next:to]); at != nil {
+		if at := afterDefault().FindIndex(file[next:to]); at != nil {
 			to = next + at[0]
 		}
 	}
@@ -143,16 +144,17 @@ func sourceOfSubject(d *hcl.Diagnostic, files map[string]*hcl.File) []byte {
 // withoutWordsOf replaces the quotations in a text that have a word of a secret, and its longer words anywhere else.
 func withoutWordsOf(text string, secret []byte) string {
 	words := map[string]bool{}
-	for _, one := range lettersAndDigits.FindAll(secret, -1) {
+	for _, one := range lettersAndDigits().FindAll(secret, -1) {
 		words[string(one)] = true
 	}
-	text = quotationPattern.ReplaceAllStringFunc(text, func(quoted string) string {
-		if slices.ContainsFunc(lettersAndDigits.FindAllString(quoted, -1), func(one string) bool { return words[one] }) {
+	text = quotationPattern().ReplaceAllStringFunc(text, func(quoted string) string {
+		parts := lettersAndDigits().FindAllString(quoted, -1)
+		if slices.ContainsFunc(parts, func(one string) bool { return words[one] }) {
 			return `"***"`
 		}
 		return quoted
 	})
-	return lettersAndDigits.ReplaceAllStringFunc(text, func(one string) string {
+	return lettersAndDigits().ReplaceAllStringFunc(text, func(one string) string {
 		if len(one) > len("the") && words[one] {
 			return "***"
 		}
@@ -194,5 +196,5 @@ func hideLine(d *hcl.Diagnostic, file []byte) {
 	}
 	start, end := lineAround(file, d.Subject.Start.Byte)
 	line := file[start:max(end, min(d.Subject.End.Byte, len(file)))]
-	d.Detail, d.Extra = withoutWordsOf(d.Detail, line[len(assignedName.Find(line)):]), withoutSnippet{}
+	d.Detail, d.Extra = withoutWordsOf(d.Detail, line[len(assignedName().Find(line)):]), withoutSnippet{}
 }

@@ -3,7 +3,6 @@ package lang
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 	"github.com/zclconf/go-cty/cty/function"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // decodeYAML is the decoder of yamldecode. Terraform's library decides what is valid and what scalars mean. But it
@@ -33,11 +34,11 @@ func decodeYAML(library function.Function, text string) (cty.Value, []writtenKey
 }
 
 // oddSpacingPattern matches a tab or a no-break space where YAML wants a space.
-var oddSpacingPattern = regexp.MustCompile(`(?m)^[ -]*[\t\x{a0}]|:\x{a0}`)
+var oddSpacingPattern = lazy.Regexp(`(?m)^[ -]*[\t\x{a0}]|:\x{a0}`)
 
 // withSpacingHint adds the invisible character to a syntax error that it may have caused.
 func withSpacingHint(err error, text string) error {
-	at := oddSpacingPattern.FindStringIndex(text)
+	at := oddSpacingPattern().FindStringIndex(text)
 	if at == nil {
 		return err
 	}
@@ -128,12 +129,12 @@ func mergedAttributes(v cty.Value) map[string]cty.Value {
 }
 
 // typedScalarPattern matches the scalars that may be a number, a bool, null or a time.
-var typedScalarPattern = regexp.MustCompile(`^(?:[-+.0-9][ -~]*|[a-zA-Z~]{0,5})$`)
+var typedScalarPattern = lazy.Regexp(`^(?:[-+.0-9][ -~]*|[a-zA-Z~]{0,5})$`)
 
 // readScalar has the library interpret a scalar. It passes a plain one as a block, which needs no escapes.
 func (r *yamlReader) readScalar(n *yaml.Node) cty.Value {
 	isQuoted := n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
-	isText := isQuoted || !typedScalarPattern.MatchString(n.Value)
+	isText := isQuoted || !typedScalarPattern().MatchString(n.Value)
 	src := "|-\n " + n.Value
 	switch isTagged := n.Style&yaml.TaggedStyle != 0; {
 	case isText && !isQuoted && n.Tag == "!!null":

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,7 +18,7 @@ var boolWords = map[string]string{"yes": "true", "on": "true", "y": "true", "ena
 	"no": "false", "off": "false", "n": "false", "disabled": "false", "disable": "false"}
 
 // referenceKindPattern extracts the kind of block from the documented type of a reference attribute.
-var referenceKindPattern = regexp.MustCompile(`^(?:list of )?references? to (?:an? )?(\w+?)s?$`)
+var referenceKindPattern = lazy.Regexp(`^(?:list of )?references? to (?:an? )?(\w+?)s?$`)
 
 // unknownNameHint suggests what the user meant by an undeclared name, based on the type that the attribute expects.
 func (ev *evaluator) unknownNameHint(t hcl.Traversal) string {
@@ -57,7 +58,7 @@ func (ev *evaluator) unknownNameHint(t hcl.Traversal) string {
 // valueHint suggests a value of ev.currentField's type for a bare word, or returns "" if the intent is unclear.
 func (ev *evaluator) valueHint(word string) string {
 	typ := ev.currentField.typ
-	if kind := referenceKindPattern.FindStringSubmatch(typ); kind != nil {
+	if kind := referenceKindPattern().FindStringSubmatch(typ); kind != nil {
 		if k := ev.kinds[kind[1]]; k != nil {
 			return ev.blockHint(k, word)
 		}

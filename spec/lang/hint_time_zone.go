@@ -3,10 +3,10 @@ package lang
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -14,7 +14,7 @@ import (
 // Time zones that are spelt alike may be hours apart, so didYouMean is of no use for them.
 
 // offsetPattern matches an offset from UTC as people write it: GMT+8, UTC-05:00, +0530.
-var offsetPattern = regexp.MustCompile(`^(?i:UTC|GMT)? *([+-])(\d\d?)(?::?(\d\d))?$`)
+var offsetPattern = lazy.Regexp(`^(?i:UTC|GMT)? *([+-])(\d\d?)(?::?(\d\d))?$`)
 
 // zonesByAbbreviation has the zones that the commonest abbreviations may stand for.
 var zonesByAbbreviation = map[string][]string{
@@ -28,7 +28,7 @@ var zonesByAbbreviation = map[string][]string{
 // timeZoneHint advises on a text that names no time zone.
 func timeZoneHint(given string) string {
 	given = strings.TrimSpace(given)
-	if offset := offsetPattern.FindStringSubmatch(given); offset != nil {
+	if offset := offsetPattern().FindStringSubmatch(given); offset != nil {
 		return offsetHint(offset[1], offset[2], offset[3])
 	}
 	if zones := zonesByAbbreviation[strings.ToUpper(given)]; zones != nil {

@@ -2,11 +2,11 @@ package lang
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -57,7 +57,7 @@ func suggestWord(given string, words []string) string {
 }
 
 // machineTypePattern matches the machine types of QEMU and its distributors: an alias, or a family with a release.
-var machineTypePattern = regexp.MustCompile(
+var machineTypePattern = lazy.Regexp(
 	`^(q35|pc|virt|sbsa-ref|pseries|s390-ccw-virtio|ubuntu|ubuntu-q35|` +
 		`(pc-q35|pc-i440fx|virt|pseries|s390-ccw-virtio)-[a-z0-9][a-z0-9.+_-]*|pc-[01]\.[0-9]+)$`)
 
@@ -68,13 +68,13 @@ var machineSynonyms = map[string]string{
 }
 
 func machineTypeProblem(value string) string {
-	if machineTypePattern.MatchString(value) {
+	if machineTypePattern().MatchString(value) {
 		return ""
 	}
 	lower := strings.ToLower(strings.TrimSpace(value))
 	hint := ""
 	switch release := strings.TrimPrefix(strings.TrimPrefix(lower, "pc-"), "q35-"); {
-	case machineTypePattern.MatchString(lower):
+	case machineTypePattern().MatchString(lower):
 		hint = " Did you mean " + lower + "?"
 	case machineSynonyms[lower] != "":
 		hint = " Did you mean " + machineSynonyms[lower] + "?"

@@ -3,10 +3,10 @@ package lang
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,11 +28,11 @@ var ignoreObstaclesField = newField("ignore_obstacles", "list of strings", func(
 }).withDoc("lets an adopted guest be shut down despite these " +
 	"[obstacles to its next start](../moving-in/adoption.md#will-it-start-again)")
 
-var uuidParts = regexp.MustCompile(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
+var uuidParts = lazy.Regexp(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
 
 // parseUUID accepts the spellings that libvirt and Windows use, and returns the one that libvirt prints.
 func parseUUID(text string) (string, bool) {
-	parts := uuidParts.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	parts := uuidParts().FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if parts == nil {
 		return "", false
 	}

@@ -2,12 +2,12 @@ package lang
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
 
 	"filippo.io/age"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -94,7 +94,7 @@ func backupKeyProblem(text string) string {
 }
 
 // writtenBackupSecret matches a private key of age, or the literal secret of a bucket. Its last group is the secret.
-var writtenBackupSecret = regexp.MustCompile(`(AGE-SECRET-KEY-|secret_key"?[ \t]*[=:][ \t]*")([\w+/=-]+)`)
+var writtenBackupSecret = lazy.Regexp(`(AGE-SECRET-KEY-|secret_key"?[ \t]*[=:][ \t]*")([\w+/=-]+)`)
 
 // maskBackupSecrets overwrites those with as many stars.
 func maskBackupSecrets(text []byte) []byte {
@@ -102,7 +102,7 @@ func maskBackupSecrets(text []byte) []byte {
 		return text
 	}
 	text = bytes.Clone(text)
-	for _, at := range writtenBackupSecret.FindAllSubmatchIndex(text, -1) {
+	for _, at := range writtenBackupSecret().FindAllSubmatchIndex(text, -1) {
 		copy(text[at[4]:], strings.Repeat("*", at[5]-at[4]))
 	}
 	return text

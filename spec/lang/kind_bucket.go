@@ -5,21 +5,21 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var bucketType = cty.Object(map[string]cty.Type{"address": cty.String, "name": cty.String, "bucket": cty.String})
 
 var (
-	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][\w.-]+[A-Za-z0-9]$`)
-	bucketPrefix = regexp.MustCompile(`^[\w./-]+$`)
-	bucketRegion = regexp.MustCompile(`^[\w.-]+$`)
+	bucketName   = lazy.Regexp(`^[A-Za-z0-9][\w.-]+[A-Za-z0-9]$`)
+	bucketPrefix = lazy.Regexp(`^[\w./-]+$`)
+	bucketRegion = lazy.Regexp(`^[\w.-]+$`)
 )
 
 var bucketTable = (&table[spec.Bucket]{
@@ -32,7 +32,7 @@ var bucketTable = (&table[spec.Bucket]{
 		textField("bucket", func(b *spec.Bucket) *string { return &b.Bucket }).
 			mandatory().withDoc("the name of an existing bucket").
 			withCheck(func(a *arg, b *spec.Bucket) {
-				if len(b.Bucket) > 63 || !bucketName.MatchString(b.Bucket) || strings.Contains(b.Bucket, "..") {
+				if len(b.Bucket) > 63 || !bucketName().MatchString(b.Bucket) || strings.Contains(b.Bucket, "..") {
 					a.invalid("The name of a bucket has 3 to 63 letters, digits, dots and hyphens; this is %q. "+
 						"A folder in it goes into prefix.", b.Bucket)
 				}
@@ -42,7 +42,7 @@ var bucketTable = (&table[spec.Bucket]{
 			withCheck(func(a *arg, b *spec.Bucket) {
 				p := strings.Trim(b.Prefix, "/")
 				b.Prefix = p
-				if p != "" && (len(p) > 512 || p == "." || !fs.ValidPath(p) || !bucketPrefix.MatchString(p)) {
+				if p != "" && (len(p) > 512 || p == "." || !fs.ValidPath(p) || !bucketPrefix().MatchString(p)) {
 					a.invalid("A prefix is a path such as \"site-a/nightly\", of letters, digits, \".\", \"-\" and "+
 						"\"_\"; this is %q.", p)
 				}
@@ -50,7 +50,7 @@ var bucketTable = (&table[spec.Bucket]{
 		textField("region", func(b *spec.Bucket) *string { return &b.Region }).
 			withDefaultDoc(`that of an AWS endpoint, else "us-east-1"`).withDoc("the region that requests are signed for").
 			withCheck(func(a *arg, b *spec.Bucket) {
-				if !bucketRegion.MatchString(b.Region) {
+				if !bucketRegion().MatchString(b.Region) {
 					a.invalid("A region is a name such as \"eu-central-1\"; this is %q.", b.Region)
 				}
 			}),

@@ -3,10 +3,10 @@ package lang
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -102,13 +102,13 @@ func setPoolPath(a *arg, p *spec.Pool) {
 }
 
 // volumeGroupName matches the names that LVM accepts.
-var volumeGroupName = regexp.MustCompile(`^[\w+.][\w+.-]*$`)
+var volumeGroupName = lazy.Regexp(`^[\w+.][\w+.-]*$`)
 
 func setVolumeGroup(a *arg, p *spec.Pool) {
 	written, ok := a.text()
 	switch name := strings.TrimPrefix(written, "/dev/"); {
 	case !ok:
-	case len(name) > 127 || !volumeGroupName.MatchString(name) || spec.PoolTypeAt("/dev/"+name) != spec.PoolLogical:
+	case len(name) > 127 || !volumeGroupName().MatchString(name) || spec.PoolTypeAt("/dev/"+name) != spec.PoolLogical:
 		a.invalid("volume_group is the name of a volume group as `vgs` lists it, such as \"vg0\"; this is %q.", written)
 	default:
 		a.locatePool(p, "/dev/"+name)

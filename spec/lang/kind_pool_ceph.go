@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -34,9 +34,9 @@ func writtenCephOf(p *spec.Pool) *writtenCeph {
 }
 
 // cephName matches the names of pools, users and hosts that mean nothing special to libvirt, QEMU or librados.
-var cephName = regexp.MustCompile(`^\w[\w.-]*$`)
+var cephName = lazy.Regexp(`^\w[\w.-]*$`)
 
-func isCephName(name string) bool { return len(name) <= 253 && cephName.MatchString(name) }
+func isCephName(name string) bool { return len(name) <= 253 && cephName().MatchString(name) }
 
 var cephTable = newBodyTable("ceph block",
 	textField("pool", func(c *writtenCeph) *string { return &c.Pool }).
@@ -125,7 +125,7 @@ func setMonitors(a *arg, c *writtenCeph) {
 		return
 	}
 	c.Monitors = nil
-	for _, written := range monitorEntry.FindAllString(strings.Join(texts, " "), -1) {
+	for _, written := range monitorEntry().FindAllString(strings.Join(texts, " "), -1) {
 		monitor, ok := parseMonitor(written)
 		if !ok {
 			a.invalid("A monitor is a name or an address, with or without a port: \"mon1\", \"10.0.0.1:6789\", "+
@@ -142,7 +142,7 @@ func setMonitors(a *arg, c *writtenCeph) {
 }
 
 // monitorEntry matches one monitor in mon_host. That may be a vector, as in "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]".
-var monitorEntry = regexp.MustCompile(`\[v[12]:(?:[^\[\]]|\[[^\[\]]*\])*\]|[^\s,;]+`)
+var monitorEntry = lazy.Regexp(`\[v[12]:(?:[^\[\]]|\[[^\[\]]*\])*\]|[^\s,;]+`)
 
 // parseMonitor returns a monitor as a host, or as a host and a port. libvirt can't pass on the version of the protocol,
 // so a vector yields its address for version 2, which librados assumes on every port but 6789.
@@ -170,7 +170,7 @@ func parseMonitor(s string) (monitor string, ok bool) {
 }
 
 // writtenCephKey matches a key as Ceph generates it.
-var writtenCephKey = regexp.MustCompile(`\bAQ[A-D][A-Za-z0-9+/]{35}==`)
+var writtenCephKey = lazy.Regexp(`\bAQ[A-D][A-Za-z0-9+/]{35}==`)
 
 // maskSecrets is maskLogins, also for the keys of Ceph, of buckets and of backups.
 func maskSecrets(text []byte) []byte {
@@ -178,5 +178,5 @@ func maskSecrets(text []byte) []byte {
 	if !bytes.Contains(text, []byte("AQ")) { // The pattern is slow, and each diagnostic brings 16 KiB here.
 		return maskLogins(text)
 	}
-	return writtenCephKey.ReplaceAll(maskLogins(text), []byte(strings.Repeat("*", 40)))
+	return writtenCephKey().ReplaceAll(maskLogins(text), []byte(strings.Repeat("*", 40)))
 }

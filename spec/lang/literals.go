@@ -3,12 +3,13 @@ package lang
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // checkLiterals reports number literals under node that were almost certainly not meant as numbers. src is the source
@@ -101,12 +102,12 @@ func findInterpolatedNumber(expr hclsyntax.Expression) *hclsyntax.LiteralValueEx
 }
 
 // jsonShellArgumentPattern matches an interpolation such as ${1} that isn't the whole string.
-var jsonShellArgumentPattern = regexp.MustCompile(`(?:^|[^"$])\$\{ *(\d+) *\}|(?:^|[^$])\$\{ *(\d+) *\}[^"]`)
+var jsonShellArgumentPattern = lazy.Regexp(`(?:^|[^"$])\$\{ *(\d+) *\}|(?:^|[^$])\$\{ *(\d+) *\}[^"]`)
 
 // checkJSONShellArguments is checkShellArguments for the JSON syntax, whose strings aren't parsed until they are
 // evaluated.
 func (ev *evaluator) checkJSONShellArguments(name string, src []byte) {
-	at := jsonShellArgumentPattern.FindIndex(src)
+	at := jsonShellArgumentPattern().FindIndex(src)
 	if at == nil {
 		return
 	}

@@ -3,13 +3,13 @@ package lang
 import (
 	"bytes"
 	neturl "net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -84,9 +84,9 @@ func hasLogin(v cty.Value) bool {
 var (
 	// writtenLogin matches the login of a URL. It also matches passwords whose characters make the URL invalid, because
 	// that is when a diagnostic quotes it.
-	writtenLogin = regexp.MustCompile(`(?i)://([^/:\s"\[]*:[^"\n]*)@|https?://([^/?#\s"]+)@`)
+	writtenLogin = lazy.Regexp(`(?i)://([^/:\s"\[]*:[^"\n]*)@|https?://([^/?#\s"]+)@`)
 	// noLogin matches the false positives of writtenLogin: a host with a port and path, or an interpolated login.
-	noLogin = regexp.MustCompile(`^[^:]*:\d+[/?]|^([^:]*:)?\$\{[^}]*\}$`)
+	noLogin = lazy.Regexp(`^[^:]*:\d+[/?]|^([^:]*:)?\$\{[^}]*\}$`)
 )
 
 // maskLogins replaces each byte of a login by an asterisk, which preserves offsets.
@@ -95,8 +95,8 @@ func maskLogins(text []byte) []byte {
 		return text
 	}
 	masked := bytes.Clone(text)
-	for _, match := range writtenLogin.FindAllSubmatchIndex(text, -1) {
-		if login := masked[max(match[2], match[4]):max(match[3], match[5])]; !noLogin.Match(login) {
+	for _, match := range writtenLogin().FindAllSubmatchIndex(text, -1) {
+		if login := masked[max(match[2], match[4]):max(match[3], match[5])]; !noLogin().Match(login) {
 			copy(login, bytes.Repeat([]byte("*"), len(login)))
 		}
 	}

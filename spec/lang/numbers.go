@@ -2,13 +2,14 @@ package lang
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // HCL reads unquoted dates, versions and telephone numbers as numbers or arithmetic: 2026-12-24 is 1990, and 1.10 is
@@ -99,7 +100,7 @@ func (ev *evaluator) findOrigin(t hcl.Traversal) hcl.Expression {
 }
 
 // numberLikeTextPattern matches numbers, and runs of numbers such as dates that are unlikely to be arithmetic.
-var numberLikeTextPattern = regexp.MustCompile(`^[0-9][0-9eE.]*(?:[-/][0-9.]+)*$|^[0-9]+(?: [-/] [0-9]+){2,}$`)
+var numberLikeTextPattern = lazy.Regexp(`^[0-9][0-9eE.]*(?:[-/][0-9.]+)*$|^[0-9]+(?: [-/] [0-9]+){2,}$`)
 
 func (ev *evaluator) warnNumber(expr hcl.Expression) {
 	rng := expr.Range()
@@ -108,7 +109,7 @@ func (ev *evaluator) warnNumber(expr hcl.Expression) {
 		return
 	}
 	written := string(rng.SliceBytes(f.Bytes))
-	if !numberLikeTextPattern.MatchString(written) {
+	if !numberLikeTextPattern().MatchString(written) {
 		return
 	}
 	v, diags := expr.Value(nil)

@@ -7,15 +7,14 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/json"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -71,9 +70,7 @@ func isServerAddress(text string) bool {
 		u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
 }
 
-var serversAssignment = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`servers("\s*:|\s*=|\s*/\*)`)
-})
+var serversAssignment = lazy.Regexp(`servers("\s*:|\s*=|\s*/\*)`)
 
 // Servers returns the addresses that the novaplan block in dir names, or nil. It evaluates nothing, and leaves
 // mistakes elsewhere in the folder to Load.

@@ -226,7 +226,7 @@ func (t *table[T]) checkRequired(ev *evaluator, c *content, block string) {
 		if c.attr(t.sch, f.name) == nil {
 			ev.reportMissing(c.header, "Missing argument", fmt.Sprintf(
 				"The argument %q is required in %s. Add it.\n%[1]s: %[3]s",
-				f.name, block, manualLink.ReplaceAllString(f.doc, "$1")))
+				f.name, block, manualLink().ReplaceAllString(f.doc, "$1")))
 		}
 	}
 }

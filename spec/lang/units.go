@@ -3,11 +3,11 @@ package lang
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,14 +22,14 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 	s = strings.TrimSpace(s)
 	i := strings.IndexFunc(s, func(r rune) bool { return (r < '0' || r > '9') && r != '.' && r != '-' })
 	number, unit := s, ""
-	if i >= 0 && !scientificPattern.MatchString(s) {
+	if i >= 0 && !scientificPattern().MatchString(s) {
 		number, unit = s[:i], strings.TrimSpace(s[i:])
 	}
 	f, _, err := big.ParseFloat(number, 10, 128, big.ToNearestEven)
 	if right := suggestSize(s); strings.Contains(s, ",") && right != "" {
 		return 0, fmt.Errorf("%q isn't a size: a point separates decimals, write %s", s, right)
 	}
-	if grouped := groupedPattern.FindStringSubmatch(s); grouped != nil {
+	if grouped := groupedPattern().FindStringSubmatch(s); grouped != nil {
 		digits := strings.Join(strings.FieldsFunc(grouped[1], func(r rune) bool { return r < '0' || r > '9' }), "")
 		return 0, fmt.Errorf("%q has a separator of thousands: write %s%s. In imported data, remove it with "+
 			"replace(VALUE, %q, \"\")", s, digits, grouped[3], grouped[2])
@@ -54,18 +54,18 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 
 // groupedPattern matches a size whose digits are grouped, as spreadsheets export them: 16,384. Its groups are the
 // number, the separator and the unit.
-var groupedPattern = regexp.MustCompile(`^([1-9]\d{0,2}(?:([,' _’\x{a0}\x{202f}])\d{3})+) *([A-Za-z]*)$`)
+var groupedPattern = lazy.Regexp(`^([1-9]\d{0,2}(?:([,' _’\x{a0}\x{202f}])\d{3})+) *([A-Za-z]*)$`)
 
 // scientificPattern matches a number in the scientific format of spreadsheets: 1.00E+02.
-var scientificPattern = regexp.MustCompile(`^\d(?:\.\d+)?E\+\d\d$`)
+var scientificPattern = lazy.Regexp(`^\d(?:\.\d+)?E\+\d\d$`)
 
 // informalSizePattern are sizes as people write them: 4 GB, 4G, 4gb, 4Gi, 4 gigabytes, and 4 Go in French.
-var informalSizePattern = regexp.MustCompile(
+var informalSizePattern = lazy.Regexp(
 	`(?i)^\s*(\d+)(?:[.,](\d{1,2}))?\s*([mgtp])(?:i?b?|i?o|igs?|(?:eg|ig|er|et)a(?:byte|octet)s?|i?bytes?)\s*$`)
 
 // suggestSize returns the correct spelling of an informally written size, or "" if the intent is unclear.
 func suggestSize(s string) string {
-	parts := informalSizePattern.FindStringSubmatch(s)
+	parts := informalSizePattern().FindStringSubmatch(s)
 	if parts == nil {
 		return ""
 	}
@@ -96,7 +96,7 @@ const maxDuration = 10 * 365 * 24 * time.Hour
 // longUnits are the units of durations that package time doesn't have.
 var longUnits = map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour}
 
-var durationPart = regexp.MustCompile(`^(\d+(?:\.\d+)?)(ms|us|µs|ns|w|d|h|m|s)`)
+var durationPart = lazy.Regexp(`^(\d+(?:\.\d+)?)(ms|us|µs|ns|w|d|h|m|s)`)
 
 // parseDuration reads "10s", "5m", "1h30m", "7d", "1d12h" or "2w".
 func parseDuration(s string) (time.Duration, error) {
@@ -116,7 +116,7 @@ func parseDuration(s string) (time.Duration, error) {
 func parseLongDuration(s string) (time.Duration, error) {
 	total := 0.0
 	for rest := s; rest != "" || s == ""; {
-		part := durationPart.FindStringSubmatch(rest)
+		part := durationPart().FindStringSubmatch(rest)
 		if part == nil {
 			return 0, durationError(s)
 		}
@@ -134,7 +134,7 @@ func parseLongDuration(s string) (time.Duration, error) {
 }
 
 func durationError(s string) error {
-	switch months := monthPattern.FindStringSubmatch(s); {
+	switch months := monthPattern().FindStringSubmatch(s); {
 	case months != nil:
 		n, _ := strconv.Atoi(months[1])
 		return fmt.Errorf("%q isn't a duration: write \"%dd\" for months, or \"%dm\" for minutes", s, 30*n, n)
@@ -142,20 +142,20 @@ func durationError(s string) error {
 		return fmt.Errorf("%q isn't a duration: write %q", s, suggestDuration(s))
 	case strings.HasPrefix(s, "-"):
 		return fmt.Errorf("a duration is from 0 to ten years, this is %q: for ever is \"3650d\"", s)
-	case plainNumber.MatchString(s):
+	case plainNumber().MatchString(s):
 		return fmt.Errorf("%q has no unit: write \"%ss\" for seconds, or m, h or d", s, s)
 	}
 	return fmt.Errorf("%q isn't a duration: write a number and ms, s, m, h, d or w, such as \"10s\" or \"24h\"", s)
 }
 
 var (
-	plainNumber  = regexp.MustCompile(`^\d+(\.\d+)?$`)
-	monthPattern = regexp.MustCompile(`^\s*(\d{1,2})\s*M\s*$`) // ambiguous: in ISO 8601, M is a month or a minute
+	plainNumber  = lazy.Regexp(`^\d+(\.\d+)?$`)
+	monthPattern = lazy.Regexp(`^\s*(\d{1,2})\s*M\s*$`) // ambiguous: in ISO 8601, M is a month or a minute
 )
 
 // informalDurationPattern are the parts of a duration as people write them: 1 day, 90 min., 2 Weeks. Longer words come
 // first.
-var informalDurationPattern = regexp.MustCompile(`(?i)^[\s,]*(?:and )?(\d+(?:\.\d+)?)\s*` +
+var informalDurationPattern = lazy.Regexp(`(?i)^[\s,]*(?:and )?(\d+(?:\.\d+)?)\s*` +
 	`(milliseconds?|msecs?|ms|months?|minutes?|mins?|m|seconds?|secs?|s|` +
 	`hours?|hrs?|h|days?|d|weeks?|wks?|w|years?|yrs?|y)\.?\s*`)
 
@@ -164,7 +164,7 @@ var informalDurationPattern = regexp.MustCompile(`(?i)^[\s,]*(?:and )?(\d+(?:\.\
 func suggestDuration(s string) string {
 	right := ""
 	for rest := s; rest != ""; {
-		part := informalDurationPattern.FindStringSubmatch(rest)
+		part := informalDurationPattern().FindStringSubmatch(rest)
 		if part == nil {
 			return ""
 		}

@@ -3,12 +3,12 @@ package lang
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,7 +21,7 @@ const likelyBytes = 64 << 20
 var smallUnits = map[string]float64{"b": 1, "bytes": 1, "k": 1 << 10, "kb": 1 << 10, "ki": 1 << 10, "kib": 1 << 10}
 
 // thousandsPattern matches a number whose point may separate thousands.
-var thousandsPattern = regexp.MustCompile(`^[1-9]\d{0,2}\.\d{3}$`)
+var thousandsPattern = lazy.Regexp(`^[1-9]\d{0,2}\.\d{3}$`)
 
 // spellBytes returns the size to write for a number of bytes, rounded up to MiB.
 func spellBytes(bytes float64) string {
@@ -43,7 +43,7 @@ func doubtPlainSize(v cty.Value, plain string) string {
 	case n >= likelyBytes && n <= float64(maxSize<<20):
 		return fmt.Sprintf("Plain numbers are %s here, as in Nova, not bytes. For %.0f bytes, write %q.",
 			plain, n, spellBytes(n))
-	case thousandsPattern.MatchString(text):
+	case thousandsPattern().MatchString(text):
 		return fmt.Sprintf("%q is %v %s, because a point separates decimals. Write \"%.0f%[3]s\" if it separates "+
 			"thousands, or else \"%[2]v%[3]s\".", text, n, plain, n*1000)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/json"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
@@ -163,14 +163,14 @@ func (ld *loader) listBlocks(name string, src []byte) (held []spec.Address, whol
 		whole = !diags.HasErrors()
 	}
 	if !whole { // More blocks may follow a syntax error, or hide in a word processor's markup.
-		for _, parts := range blockHeaderPattern.FindAllSubmatch(src, -1) {
+		for _, parts := range blockHeaderPattern().FindAllSubmatch(src, -1) {
 			add(string(parts[1]), string(parts[2]))
 		}
 	}
 	return held, whole
 }
 
-var blockHeaderPattern = regexp.MustCompile(`\b([a-z_]+)[ \t]+"([^"\n\\]+)"[^\n]*\{`)
+var blockHeaderPattern = lazy.Regexp(`\b([a-z_]+)[ \t]+"([^"\n\\]+)"[^\n]*\{`)
 
 // parseUnread parses a file in either syntax. It returns nil if the file exceeds a limit.
 func parseUnread(name string, src []byte, lim Limits) (*hcl.File, hcl.Diagnostics) {

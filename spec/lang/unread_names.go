@@ -1,10 +1,11 @@
 package lang
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // misnamedFile is a file whose name resembles that of a spec or variable file.
@@ -31,7 +32,7 @@ func classifyMisnamed(name string) *misnamedFile {
 		}
 	}
 	plain := cleanFileName(name)
-	if parts := varsNamePattern.FindStringSubmatch(plain); parts != nil && !isExcludedName(parts[1]) {
+	if parts := varsNamePattern().FindStringSubmatch(plain); parts != nil && !isExcludedName(parts[1]) {
 		return &misnamedFile{
 			name:       name,
 			rename:     parts[1] + VarsSuffix,
@@ -39,7 +40,7 @@ func classifyMisnamed(name string) *misnamedFile {
 			forVarFile: strings.EqualFold(plain, parts[1]+".npvars"),
 		}
 	}
-	if parts := specNamePattern.FindStringSubmatch(plain); parts != nil && !isExcludedName(parts[1]) {
+	if parts := specNamePattern().FindStringSubmatch(plain); parts != nil && !isExcludedName(parts[1]) {
 		return &misnamedFile{name: name, rename: parts[1] + SpecSuffix}
 	}
 	return nil
@@ -47,8 +48,8 @@ func classifyMisnamed(name string) *misnamedFile {
 
 // These patterns match wrong suffixes of spec and variable files: typing errors, and Terraform's suffixes.
 var (
-	specNamePattern = regexp.MustCompile(`(?i)^(.+?)(?:[._ -]+(?:np|pn|nphcl|hcl\w?|hlc|hc|tf|json))+$`)
-	varsNamePattern = regexp.MustCompile(`(?i)^(.+?)(?:[._ -]+auto)?[._ -]+(?:np|pn|tf)vars?(?:\.(?:hcl|json))?$`)
+	specNamePattern = lazy.Regexp(`(?i)^(.+?)(?:[._ -]+(?:np|pn|nphcl|hcl\w?|hlc|hc|tf|json))+$`)
+	varsNamePattern = lazy.Regexp(`(?i)^(.+?)(?:[._ -]+auto)?[._ -]+(?:np|pn|tf)vars?(?:\.(?:hcl|json))?$`)
 )
 
 // excludingWords are the words with which people name files and folders that aren't meant to be read.
@@ -67,7 +68,7 @@ func isExcludedName(stem string) bool {
 
 // copyMarkPattern matches the text that file managers and browsers add to the name of a duplicate, before or after its
 // extension: "web.np (1).hcl".
-var copyMarkPattern = regexp.MustCompile(
+var copyMarkPattern = lazy.Regexp(
 	`(?i)(\s*\(\d+\)|\s*\([^()]*(?:copy|kopie|copie|copia|kopia|kopi|cópia)[^()]*\)|` +
 		`\s+-\s+(?:copy|kopie|copie|copia|kopia|kopi|cópia)(?:\s*\(\d+\))?|\s+copy(?:\s+\d+)?|\s+\d+)(\.\w+)?$`)
 
@@ -84,7 +85,7 @@ func cleanFileName(name string) string {
 			plain = plain[:len(plain)-len(ending)]
 		}
 	}
-	return copyMarkPattern.ReplaceAllString(plain, "$2")
+	return copyMarkPattern().ReplaceAllString(plain, "$2")
 }
 
 // intendedFileName returns the correct name of a spec or variable file whose name a program has altered, and "" for any

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,12 +81,12 @@ var cloudInitHeaders = []string{
 }
 
 // windowsHeaders matches the additional headers of cloudbase-init and EC2.
-var windowsHeaders = regexp.MustCompile(`(?i)^(rem\s+cmd\s|#ps1(_sysnative|_x86)?\s|</?(script|powershell)>)`)
+var windowsHeaders = lazy.Regexp(`(?i)^(rem\s+cmd\s|#ps1(_sysnative|_x86)?\s|</?(script|powershell)>)`)
 
 // These match YAML for the systems that read Ignition, with or without the quotes that yamlencode writes.
 var (
-	butaneVariant = regexp.MustCompile(`"?variant"?: *["']?(fcos|flatcar|openshift|rhcos|r4e|fiot)\b`)
-	ignitionKey   = regexp.MustCompile(`(?m)^"?ignition"?:`)
+	butaneVariant = lazy.Regexp(`"?variant"?: *["']?(fcos|flatcar|openshift|rhcos|r4e|fiot)\b`)
+	ignitionKey   = lazy.Regexp(`(?m)^"?ignition"?:`)
 )
 
 // userDataProblem explains why a guest would silently ignore its user data, or returns "" if the data is usable. It
@@ -117,11 +117,11 @@ func userDataProblem(text string) string {
 			"Remove the first line."
 	case strings.HasPrefix(lower, "#cloud-config"):
 		return cloudConfigProblem(text)
-	case known || windowsHeaders.MatchString(start) || isMIME(text, lower) || spec.ProvisionerOf(start) != "":
+	case known || windowsHeaders().MatchString(start) || isMIME(text, lower) || spec.ProvisionerOf(start) != "":
 		return ""
-	case butaneVariant.MatchString(start):
+	case butaneVariant().MatchString(start):
 		return "It is a Butane file: the guest reads the JSON that butane makes of it."
-	case start[0] == '{' && strings.Contains(start, `"ignition"`), ignitionKey.MatchString(start):
+	case start[0] == '{' && strings.Contains(start, `"ignition"`), ignitionKey().MatchString(start):
 		return "It is meant for Ignition, and isn't JSON: the guest won't boot with it."
 	}
 	return "cloud-init knows user data by its first line, and ignores it with this one. " + headerHint(start, lower)
@@ -138,11 +138,11 @@ func jinjaTemplateProblem(start string) string {
 		"and this one says nothing to cloud-init."
 }
 
-var mimeHeader = regexp.MustCompile(`^(From |[A-Za-z][A-Za-z0-9-]*:)`)
+var mimeHeader = lazy.Regexp(`^(From |[A-Za-z][A-Za-z0-9-]*:)`)
 
 // isMIME reports whether cloud-init finds a message with MIME headers.
 func isMIME(text, lower string) bool {
-	return strings.Contains(lower, "mime-version:") && mimeHeader.MatchString(text)
+	return strings.Contains(lower, "mime-version:") && mimeHeader().MatchString(text)
 }
 
 // cloudConfigProblem explains why a cloud-config is invalid, or returns "". cloud-init would only log the error inside

@@ -7,18 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Released servers have no code for a route or field that they don't know, so their words are all there is to go by.
 var (
-	unknownRoute = regexp.MustCompile(`^there is no \S+ \S+; see /openapi\.json$`)
-	unknownField = regexp.MustCompile(
+	unknownRoute = lazy.Regexp(`^there is no \S+ \S+; see /openapi\.json$`)
+	unknownField = lazy.Regexp(
 		`^(?:body|query)\.(?:(\S+): there is no such (?:field|parameter)|spec: there is no field "([^"]+)")`)
 )
 
@@ -31,12 +31,12 @@ func (c *Client) explainOlderServer(ctx context.Context, base, method, path stri
 	}
 	var unknown []string
 	switch {
-	case e.Code == wire.CodeWrongMethod, e.Code == wire.CodeNotFound && unknownRoute.MatchString(e.Message):
+	case e.Code == wire.CodeWrongMethod, e.Code == wire.CodeNotFound && unknownRoute().MatchString(e.Message):
 		route, _, _ := strings.Cut(path, "?")
 		unknown = []string{method + " " + route}
 	case e.Code == wire.CodeInvalid:
 		for _, line := range e.Detail {
-			if m := unknownField.FindStringSubmatch(line); m != nil {
+			if m := unknownField().FindStringSubmatch(line); m != nil {
 				unknown = append(unknown, cmp.Or(m[1], m[2]))
 			}
 		}

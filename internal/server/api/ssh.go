@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 func (h *Handler) registerSSHRoutes() {
@@ -45,11 +45,11 @@ func (h *Handler) describeSSHAccess(context.Context, *struct{}) (*out[wire.SSHAc
 }
 
 // knownHost matches one host in a known_hosts file, but no pattern, list or marker.
-var knownHost = regexp.MustCompile(`^([a-z0-9_.:%-]+|\[[a-z0-9_.:%-]+\]:[0-9]{1,5})$`)
+var knownHost = lazy.Regexp(`^([a-z0-9_.:%-]+|\[[a-z0-9_.:%-]+\]:[0-9]{1,5})$`)
 
 func (h *Handler) trustHost(ctx context.Context, req *in[wire.HostKeys]) (*out[struct{}], error) {
 	trusted := &state.HostKeys{Host: strings.ToLower(req.Body.Host)}
-	if !knownHost.MatchString(trusted.Host) {
+	if !knownHost().MatchString(trusted.Host) {
 		return nil, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%q is not one host", req.Body.Host)}
 	}
 	for _, text := range req.Body.Keys {

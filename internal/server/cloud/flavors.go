@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -31,12 +31,12 @@ const (
 )
 
 var (
-	flavorID    = regexp.MustCompile(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]*[a-zA-Z0-9._-])?$`)
-	metadataKey = regexp.MustCompile(`^[a-zA-Z0-9:. _-]+$`)
+	flavorID    = lazy.Regexp(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]*[a-zA-Z0-9._-])?$`)
+	metadataKey = lazy.Regexp(`^[a-zA-Z0-9:. _-]+$`)
 )
 
 // IsMetadataKey reports whether Nova accepts a text as a key of metadata.
-func IsMetadataKey(key string) bool { return len(key) <= MaxText && metadataKey.MatchString(key) }
+func IsMetadataKey(key string) bool { return len(key) <= MaxText && metadataKey().MatchString(key) }
 
 // Flavors returns the flavors that the project may use: its own, the public ones, and those it has been given access
 // to. Shared is set for the public ones.
@@ -118,7 +118,7 @@ func (v *View) CreateFlavor(ctx context.Context, n NewFlavor) (Item[spec.Flavor]
 
 func (n *NewFlavor) check() error {
 	switch b := &n.Block; {
-	case len(n.ID) > MaxText || !flavorID.MatchString(n.ID) || n.ID == "detail" || strings.Trim(n.ID, ".") == "" ||
+	case len(n.ID) > MaxText || !flavorID().MatchString(n.ID) || n.ID == "detail" || strings.Trim(n.ID, ".") == "" ||
 		strings.HasSuffix(n.ID, ".json"): // No request could name these.
 		return Errorf(Invalid, "Invalid input for field/attribute id: it has letters, digits, periods, dashes, "+
 			"underscores and inner spaces, and is usable in a path.")

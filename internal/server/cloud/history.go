@@ -2,11 +2,11 @@ package cloud
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Action is one request about a server, with its outcome: Nova's instance action.
@@ -31,7 +31,7 @@ var migrationNames = map[state.Kind]string{
 }
 
 // tokenInHistory finds the token in the name that the history has for a caller.
-var tokenInHistory = regexp.MustCompile(`\((np_[0-9a-f]+)\)$`)
+var tokenInHistory = lazy.Regexp(`\((np_[0-9a-f]+)\)$`)
 
 // ActionsOn returns the actions of clients, commands and drains on a server, the newest first. The record keeps
 // operations for a day, and requests for as long as the history reaches.
@@ -72,7 +72,7 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 	for _, e := range v.State.History.All() {
 		a := byRequest[e.Request]
 		if a != nil && a.User == "" && (e.Owner() == "" || e.Owner() == s.Address.Tenant()) {
-			if found := tokenInHistory.FindStringSubmatch(e.By); found != nil {
+			if found := tokenInHistory().FindStringSubmatch(e.By); found != nil {
 				a.User = found[1]
 			}
 		}

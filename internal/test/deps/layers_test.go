@@ -47,6 +47,7 @@ var layers = []string{
 	"spec cluster/api/wire",
 	"internal/{advise,alike,durable,escape,mutant,qcow2,task,textdiff,textfile,throughput,xmlpatch}",
 	"internal/{loop,phrase,platform}",
+	"internal/lazy",
 }
 
 // importers lists the only folders of layers that may import certain libraries.
@@ -107,7 +108,7 @@ func checkImport(dir, imported string) error {
 	switch targetFolder, targetLine := layerOf(target); {
 	case targetFolder != folder && targetLine <= line:
 		return fmt.Errorf("%s is in no layer below %s", target, folder)
-	case isPure(dir) && !isPure(target) && target != "internal/mutant":
+	case isPure(dir) && !isPure(target) && target != "internal/mutant" && target != "internal/lazy":
 		return fmt.Errorf("%s is pure, and %s is not", dir, target)
 	case under(dir, "internal/server") && under(target, "reconcile") && target != "reconcile/disk",
 		under(dir, "reconcile") && under(target, "internal/server"):

@@ -3,9 +3,9 @@ package port
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
@@ -34,7 +34,7 @@ type user struct {
 }
 
 // uriHost matches a URI up to its host, which is the first group if it is in brackets, and else the second.
-var uriHost = regexp.MustCompile(`^[^/]*//(?:[^/?]*@)?(?:\[([^]]*)]|([^:/?]*))`)
+var uriHost = lazy.Regexp(`^[^/]*//(?:[^/?]*@)?(?:\[([^]]*)]|([^:/?]*))`)
 
 func newWires(hosts []spec.Host, seen *observed.Fleet) *wires {
 	w := &wires{
@@ -45,7 +45,7 @@ func newWires(hosts []spec.Host, seen *observed.Fleet) *wires {
 		h := &hosts[i]
 		w.reachedAt[canonical(h.InboundAddress)] = true
 		for _, uri := range [...]string{h.URI, h.PeerURI} {
-			if m := uriHost.FindStringSubmatch(uri); m != nil {
+			if m := uriHost().FindStringSubmatch(uri); m != nil {
 				w.reachedAt[canonical(m[1]+m[2])] = true
 			}
 		}

@@ -12,15 +12,16 @@ import (
 	"io/fs"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
-var segmentSuffix = regexp.MustCompile(`\.\d{4}$`)
+var segmentSuffix = lazy.Regexp(`\.\d{4}$`)
 
 // segmentKey returns the key of a file's n-th segment, counted from 0.
 func (b *Bucket) segmentKey(name string, n int) string {
@@ -69,7 +70,7 @@ func (b *Bucket) listFiles(ctx context.Context, start string, limit int) (map[st
 	files := map[string][]segment{}
 	for _, key := range slices.Sorted(maps.Keys(found)) {
 		if !strings.HasSuffix(key, "/") {
-			name := segmentSuffix.ReplaceAllString(strings.TrimPrefix(key, b.prefix), "")
+			name := segmentSuffix().ReplaceAllString(strings.TrimPrefix(key, b.prefix), "")
 			files[name] = append(files[name], found[key])
 		}
 	}

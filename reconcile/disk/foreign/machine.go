@@ -4,10 +4,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
 
@@ -119,8 +119,8 @@ func (m *Machine) placeCards() {
 }
 
 var (
-	windowsName = regexp.MustCompile(`(?i)windows|^win|^longhorn`)
-	armName     = regexp.MustCompile(`(?i)^arm|[-_]arm(64)?\b|aarch64`)
+	windowsName = lazy.Regexp(`(?i)windows|^win|^longhorn`)
+	armName     = lazy.Regexp(`(?i)^arm|[-_]arm(64)?\b|aarch64`)
 )
 
 // setSystem records the guest's system, given its names in any product's spelling. The first that is stated counts.
@@ -129,8 +129,8 @@ func (m *Machine) setSystem(names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	m.System, m.Windows = phrase.Truncate(names[0], 80), slices.ContainsFunc(names, windowsName.MatchString)
-	if armName.MatchString(m.System) {
+	m.System, m.Windows = phrase.Truncate(names[0], 80), slices.ContainsFunc(names, windowsName().MatchString)
+	if armName().MatchString(m.System) {
 		m.Refusals = append(m.Refusals, "it is an ARM machine, for which no hardware is chosen: "+
 			"make its disks the sources of volumes, and write the instance yourself")
 	}
@@ -158,13 +158,13 @@ func (m *Machine) setVMwareUUID(text string, version int64, smbios27 string) {
 	m.setUUID(text, m.Windows || isNew)
 }
 
-var cloudInitKey = regexp.MustCompile(`(?i)^(guestinfo\.)?(user-?data|metadata|public-keys)$`)
+var cloudInitKey = lazy.Regexp(`(?i)^(guestinfo\.)?(user-?data|metadata|public-keys)$`)
 
 // setProperties records the settings that the guest has read from VMware. Their values may be secrets, and are never
 // shown. A guest that cloud-init has set up already would take a config drive for the start of a new life. An
 // export may lack the values, but only a machine that was in use has MACs, so the cards must have been read.
 func (m *Machine) setProperties(keys []string, valueOf func(key string) string) {
-	forCloudInit := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !cloudInitKey.MatchString(k) })
+	forCloudInit := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !cloudInitKey().MatchString(k) })
 	hasMACs := slices.ContainsFunc(m.Cards, func(c Card) bool { return c.MAC != "" })
 	m.WantsCloudInit = len(forCloudInit) > 0 && !hasMACs &&
 		!slices.ContainsFunc(forCloudInit, func(key string) bool { return valueOf(key) != "" })

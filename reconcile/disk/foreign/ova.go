@@ -7,10 +7,10 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -131,21 +131,21 @@ func (ar *archive) readSmall(ending string) ([]byte, error) {
 	return nil, nil
 }
 
-var chunkName = regexp.MustCompile(`\.\d{9}$`)
+var chunkName = lazy.Regexp(`\.\d{9}$`)
 
 // withSoleDisk returns a, which may be nil, with the only file that is named like a disk as its disk.
 func (ar *archive) withSoleDisk(a *Appliance) (*Appliance, error) {
 	var names []string
 	for _, m := range ar.members {
 		format, _ := spec.FormatOfName(m.Name)
-		if chunkName.MatchString(m.Name) || !slices.Contains([]string{"", "ova", "ovf", spec.FormatISO}, format) {
+		if chunkName().MatchString(m.Name) || !slices.Contains([]string{"", "ova", "ovf", spec.FormatISO}, format) {
 			names = append(names, m.Name)
 		}
 	}
 	switch {
 	case len(names) == 0:
 		return nil, errors.New("the OVA holds no file that is named like a disk; tar -tf lists what it holds")
-	case len(names) > 1 || chunkName.MatchString(names[0]):
+	case len(names) > 1 || chunkName().MatchString(names[0]):
 		return nil, fmt.Errorf("the OVA has no OVF that says which disk boots: unpack it (tar -xf), "+
 			"and make one of %.80q the source", names[:min(len(names), 8)])
 	}

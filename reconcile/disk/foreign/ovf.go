@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -139,12 +139,12 @@ func formatOf(n *node) string {
 	return ""
 }
 
-var unitPattern = regexp.MustCompile(`^byte\s*\*\s*(2|10)\s*\^\s*(\d{1,2})$`)
+var unitPattern = lazy.Regexp(`^byte\s*\*\s*(2|10)\s*\^\s*(\d{1,2})$`)
 
 // capacityOf returns the size of a disk in bytes, or 0.
 func capacityOf(n *node) int64 {
 	unit := 1.0
-	if m := unitPattern.FindStringSubmatch(n.attr("capacityAllocationUnits")); m != nil {
+	if m := unitPattern().FindStringSubmatch(n.attr("capacityAllocationUnits")); m != nil {
 		unit = math.Pow(float64(number(m[1])), float64(number(m[2])))
 	}
 	if bytes := float64(number(n.attr("capacity"))) * unit; bytes <= MaxVirtual {

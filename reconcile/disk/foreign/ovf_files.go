@@ -10,8 +10,9 @@ import (
 	"io/fs"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Member is a file of an appliance: a range of an OVA, or a whole file in the folder of an OVF.
@@ -40,12 +41,12 @@ func (c Checksum) NewHash() hash.Hash {
 	return nil
 }
 
-var manifestLine = regexp.MustCompile(`(?im)^SHA(?:2?-)?(1|256|512)\s*\((.+)\)\s*=\s*([0-9a-f]+)\s*$`)
+var manifestLine = lazy.Regexp(`(?im)^SHA(?:2?-)?(1|256|512)\s*\((.+)\)\s*=\s*([0-9a-f]+)\s*$`)
 
 // parseManifest returns the checksums of a .mf file by name.
 func parseManifest(text []byte) map[string]Checksum {
 	sums := map[string]Checksum{}
-	for _, m := range manifestLine.FindAllStringSubmatch(decodeText(text), -1) {
+	for _, m := range manifestLine().FindAllStringSubmatch(decodeText(text), -1) {
 		sums[path.Clean(m[2])] = Checksum{m[1], strings.ToLower(m[3])}
 	}
 	return sums

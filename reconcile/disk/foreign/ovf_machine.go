@@ -116,7 +116,7 @@ func (a *Appliance) readItem(item *node) {
 // memoryUnit returns the bytes in a unit, which is a mebibyte unless it is stated.
 func memoryUnit(text string) float64 {
 	text = strings.ToLower(text)
-	if m := unitPattern.FindStringSubmatch(text); m != nil {
+	if m := unitPattern().FindStringSubmatch(text); m != nil {
 		return math.Pow(float64(number(m[1])), float64(number(m[2])))
 	}
 	named := map[string]float64{"byte": 1, "kilobyte": 1 << 10, "kb": 1 << 10, "gigabyte": 1 << 30, "gb": 1 << 30}

@@ -3,8 +3,8 @@ package foreign
 import (
 	"bytes"
 	"io"
-	"regexp"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
@@ -14,7 +14,7 @@ const (
 	vdiParentUUID = 424
 )
 
-var parentHint = regexp.MustCompile(`parentFileNameHint\s*=\s*"([^"]*)"`)
+var parentHint = lazy.Regexp(`parentFileNameHint\s*=\s*"([^"]*)"`)
 
 // ParentName returns the path under which a qcow2 file or a vmdk names its parent, or "". It is only for comparing.
 func ParentName(r *io.SectionReader) string {
@@ -25,7 +25,7 @@ func ParentName(r *io.SectionReader) string {
 		name, _ := read(r, h.BackingOffset, uint64(min(h.BackingLength, qcow2.MaxPath)), "")
 		return string(name)
 	case bytes.HasPrefix(head, []byte("KDMV")), head[0] == '#':
-		if m := parentHint.FindSubmatch(head); m != nil {
+		if m := parentHint().FindSubmatch(head); m != nil {
 			return string(m[1])
 		}
 	}

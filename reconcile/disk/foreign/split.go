@@ -7,19 +7,20 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // This file reads a vmdk whose descriptor names pieces, as VMware Workstation makes it by default. It passes for an
 // appliance with one raw disk, so QEMU never sees the descriptor or a piece.
 
-var firstPiece = regexp.MustCompile(`(?m)^RW\s+\d+\s+(SPARSE|FLAT)\s+"[^"]*-[sf]001\.vmdk"`)
+var firstPiece = lazy.Regexp(`(?m)^RW\s+\d+\s+(SPARSE|FLAT)\s+"[^"]*-[sf]001\.vmdk"`)
 
 // IsSplit reports whether a text is the descriptor of a vmdk whose data is in pieces.
 func IsSplit(descriptor string) bool {
-	return strings.HasPrefix(descriptor, "#") && firstPiece.MatchString(descriptor)
+	return strings.HasPrefix(descriptor, "#") && firstPiece().MatchString(descriptor)
 }
 
 // SplitVMDK returns the disk that a descriptor with a file name describes. The names of its pieces follow from that

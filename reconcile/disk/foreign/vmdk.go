@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // These are offsets, flags and limits of a sparse extent's little-endian header, whose sizes count sectors; see
@@ -129,8 +130,8 @@ func checkGrains(r *io.SectionReader, head []byte) error {
 type extent struct{ sectors, kind, file, offset string }
 
 var (
-	extentLine = regexp.MustCompile(`^(?:RW|RDONLY|NOACCESS)\s+(\S*)\s*(\S*)\s*(?:"([^"]*)")?\s*(\S*)`)
-	parentLine = regexp.MustCompile(`^parentCID\s*=\s*"?(\w*)`)
+	extentLine = lazy.Regexp(`^(?:RW|RDONLY|NOACCESS)\s+(\S*)\s*(\S*)\s*(?:"([^"]*)")?\s*(\S*)`)
+	parentLine = lazy.Regexp(`^parentCID\s*=\s*"?(\w*)`)
 )
 
 // parseDescriptor returns the extents of a disk that has no parent.
@@ -138,11 +139,11 @@ func parseDescriptor(text string) (extents []extent, err error) {
 	text, _, _ = strings.Cut(text, "\x00")
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		parent := parentLine.FindStringSubmatch(line)
+		parent := parentLine().FindStringSubmatch(line)
 		if parent != nil && !strings.EqualFold(parent[1], "ffffffff") || strings.Contains(line, "parentFileNameHint") {
 			return nil, hasParent(mergeSnapshots)
 		}
-		if m := extentLine.FindStringSubmatch(line); m != nil {
+		if m := extentLine().FindStringSubmatch(line); m != nil {
 			extents = append(extents, extent{m[1], m[2], m[3], m[4]})
 		}
 	}

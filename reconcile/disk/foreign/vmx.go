@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,8 +20,8 @@ import (
 type vmx map[string]string
 
 var (
-	vmxEscape = regexp.MustCompile(`\|[0-9a-fA-F]{2}`)
-	vmxDevice = regexp.MustCompile(`^([a-z_]+?)(\d{0,3})(?::(\d{1,3}))?$`)
+	vmxEscape = lazy.Regexp(`\|[0-9a-fA-F]{2}`)
+	vmxDevice = lazy.Regexp(`^([a-z_]+?)(\d{0,3})(?::(\d{1,3}))?$`)
 )
 
 // parseSettings reads lines of the form key = "value". Of two with the same key, the last counts.
@@ -49,7 +49,7 @@ func parseSettings(document []byte) (vmx, error) {
 		if !found || quoted && !ended {
 			return nil, fmt.Errorf(`line %d is not of the form key = "value"; is it a whole VMX file?`, number)
 		}
-		value = vmxEscape.ReplaceAllStringFunc(strings.TrimSpace(value), func(escape string) string {
+		value = vmxEscape().ReplaceAllStringFunc(strings.TrimSpace(value), func(escape string) string {
 			b, _ := hex.DecodeString(escape[1:]) // The pattern has checked it.
 			return string(b)
 		})
@@ -97,7 +97,7 @@ func ParseVMX(document []byte) (*Appliance, error) {
 		if isGuestInfo(key) {
 			properties = append(properties, key)
 		} else if device, is := strings.CutSuffix(key, ".present"); is && v.is(key, "true") {
-			parts := vmxDevice.FindStringSubmatch(device)
+			parts := vmxDevice().FindStringSubmatch(device)
 			if parts == nil {
 				parts = []string{device, device, "", ""}
 			}
@@ -187,7 +187,7 @@ func (a *Appliance) readDrive(v vmx, device, bus, index, unit string) {
 	}
 }
 
-var rawDevice = regexp.MustCompile(`(?i)createType\s*=\s*"(vmfs(Passthrough)?RawDeviceMap|vmfsRaw|\w+Device)"`)
+var rawDevice = lazy.Regexp(`(?i)createType\s*=\s*"(vmfs(Passthrough)?RawDeviceMap|vmfsRaw|\w+Device)"`)
 
 // IsRawDevice reports whether the descriptor of a vmdk stands for a LUN or a disk of the host, such as an RDM.
-func IsRawDevice(descriptor string) bool { return rawDevice.MatchString(descriptor) }
+func IsRawDevice(descriptor string) bool { return rawDevice().MatchString(descriptor) }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -44,13 +44,13 @@ func (r result) explain(options map[string]string) error {
 }
 
 // noise matches the time of a log line, and an address in Python's memory. They would make a lasting failure look new.
-var noise = regexp.MustCompile(`^.*? (ERROR|WARNING): (Failed: )?| at 0x[0-9a-f]+`)
+var noise = lazy.Regexp(`^.*? (ERROR|WARNING): (Failed: )?| at 0x[0-9a-f]+`)
 
 // lastLine returns the last line that says something.
 func lastLine(text string) (last string) {
 	for line := range strings.Lines(text) {
 		if !strings.Contains(line, "Please use '-h'") {
-			last = cmp.Or(strings.TrimSpace(noise.ReplaceAllString(line, "")), last)
+			last = cmp.Or(strings.TrimSpace(noise().ReplaceAllString(line, "")), last)
 		}
 	}
 	return last

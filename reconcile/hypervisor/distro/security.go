@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -77,7 +78,7 @@ var systemPrefixes = []string{
 
 // privateFolder matches the folders that virt-aa-helper's own profile denies it. Everywhere else it may read files that
 // end in .qcow2, .img or .raw, as all of novaplan's disks do.
-var privateFolder = regexp.MustCompile(`^(/root|/home/[^/]+)/(\.|bin/)`)
+var privateFolder = lazy.Regexp(`^(/root|/home/[^/]+)/(\.|bin/)`)
 
 func findAppArmorObstacle(dir string) *Obstacle {
 	const move = "no local rule overrides this: give the pool another path, such as one below /srv or /var/lib/libvirt"
@@ -91,7 +92,7 @@ func findAppArmorObstacle(dir string) *Obstacle {
 	switch {
 	case strings.ContainsAny(dir, `"[]{}\`):
 		return &Obstacle{Problem: `AppArmor misreads paths that contain any of "[]{}\`, Fix: move}
-	case privateFolder.MatchString(dir):
+	case privateFolder().MatchString(dir):
 		return &Obstacle{
 			Problem: "AppArmor's virt-aa-helper may not look for backing images in a home's hidden folders or its bin",
 			Fix:     move,

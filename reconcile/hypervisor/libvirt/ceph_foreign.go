@@ -5,17 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
 // cloneSnapshot matches the snapshots that libvirt takes of an image to clone it.
-var cloneSnapshot = regexp.MustCompile(`^libvirt-\d+$`)
+var cloneSnapshot = lazy.Regexp(`^libvirt-\d+$`)
 
 // findForeignSnapshot returns the name of a snapshot that somebody else has taken of a clone parent, or "".
 func (v cephView) findForeignSnapshot(ctx context.Context, name string) (string, error) {
@@ -33,7 +33,7 @@ func (v cephView) findForeignSnapshot(ctx context.Context, name string) (string,
 		return "", fmt.Errorf("%w: QEMU doesn't list %s", hypervisor.ErrRefused, name)
 	}
 	for _, s := range node.Image.Snapshots {
-		if !cloneSnapshot.MatchString(s.Name) {
+		if !cloneSnapshot().MatchString(s.Name) {
 			return s.Name, nil
 		}
 	}

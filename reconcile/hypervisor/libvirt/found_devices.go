@@ -5,28 +5,28 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path"
-	"regexp"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // worldWideName matches the paths that udev and multipath derive from a device's identity, or from its iSCSI target.
-var worldWideName = regexp.MustCompile(`^/dev/(` +
+var worldWideName = lazy.Regexp(`^/dev/(` +
 	`disk/by-id/(wwn-|scsi-[23]|nvme-(eui|uuid)\.|dm-uuid-(part\d+-)?(mpath|LVM)-)|` +
 	`disk/by-path/ip-.+-iscsi-.+-lun-|mapper/[23][0-9a-f]{16})[^/]+$`)
 
 // sampleDevice returns the hypervisor.FoundDisk.Sample of a block device. It returns ErrNotFound if the host can't read
 // or identify the device. An identity alone isn't enough: cloned hosts and software targets repeat them.
 func (h *host) sampleDevice(ctx context.Context, device string) (string, error) {
-	if !worldWideName.MatchString(device) {
+	if !worldWideName().MatchString(device) {
 		ctx = forSearch(ctx)
 	}
 	sample, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		identity := device
-		if !worldWideName.MatchString(device) {
+		if !worldWideName().MatchString(device) {
 			// The key is the UUID of a logical volume or the serial number of a LUN, and otherwise a path.
 			ref, err := rpc.StorageVolLookupByPath(device)
 			if identity = ref.Key; err != nil || path.IsAbs(identity) {

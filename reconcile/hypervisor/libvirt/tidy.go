@@ -3,7 +3,6 @@ package libvirt
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
@@ -151,7 +151,7 @@ func (t *tidying) removeKeys(ctx context.Context) error {
 }
 
 // ownFilter matches the result of domainxml.FilterName.
-var ownFilter = regexp.MustCompile(`^np-[0-9a-f-]{36}-[0-9a-f]{12}$`)
+var ownFilter = lazy.Regexp(`^np-[0-9a-f-]{36}-[0-9a-f]{12}$`)
 
 func (t *tidying) removeFilters(ctx context.Context) error {
 	filters, err := query(ctx, t.h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Nwfilter, error) {
@@ -163,7 +163,7 @@ func (t *tidying) removeFilters(ctx context.Context) error {
 		return nil
 	}
 	for _, f := range filters {
-		if !ownFilter.MatchString(f.Name) ||
+		if !ownFilter().MatchString(f.Name) ||
 			t.isUsed("The network filter "+f.Name, f.Name, "virsh nwfilter-undefine "+f.Name) {
 			continue
 		}

@@ -6,23 +6,23 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // copyFile matches the files that a snapshot or backup of a running guest is written to, and captures its UUID.
-var copyFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-(?:snapshot\d*|scratch)-.+\.(?:qcow2|img)$`)
+var copyFile = lazy.Regexp(`^np-([0-9a-f-]{36})-(?:snapshot\d*|scratch)-.+\.(?:qcow2|img)$`)
 
 // mirrorFile matches the files that a move between pools mirrors into. It captures the UUID of the guest or volume, or
 // the stem of the name of an adopted disk.
-var mirrorFile = regexp.MustCompile(`^np-(?:([0-9a-f-]{36})-[a-z0-9]+-g\d+-|[a-z2-7]{10}-\d+-([^.]*))`)
+var mirrorFile = lazy.Regexp(`^np-(?:([0-9a-f-]{36})-[a-z0-9]+-g\d+-|[a-z2-7]{10}-\d+-([^.]*))`)
 
 func mirrorOwner(name string) string {
-	if m := mirrorFile.FindStringSubmatch(name); m != nil {
+	if m := mirrorFile().FindStringSubmatch(name); m != nil {
 		return m[1] + m[2]
 	}
 	return ""
@@ -68,7 +68,7 @@ func (t *takeover) endAbandonedCopies(ctx context.Context) {
 			if owner := mirrorOwner(name); owner != "" && t.fileUsers[file.Path] == "" && !trashed[file.Path] {
 				mirrored[owner] = true
 			}
-			if m := copyFile.FindStringSubmatch(name); m != nil && !labelled[name] {
+			if m := copyFile().FindStringSubmatch(name); m != nil && !labelled[name] {
 				abandoned[m[1]] = true
 			}
 		}

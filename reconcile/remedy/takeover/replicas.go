@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -19,7 +19,7 @@ import (
 
 // replicaFile matches the names that the bases, layers and temporary files of a replica can have, and captures the UUID
 // of the guest or volume.
-var replicaFile = regexp.MustCompile(`^np-([0-9a-f-]{36})-` +
+var replicaFile = lazy.Regexp(`^np-([0-9a-f-]{36})-` +
 	`(?:(?:root|ephemeral|data|volume|scratch|top)\d*(?:-.+)?\.qcow2|.+\.layer)$`)
 
 // replicatedInstances returns the instances whose blocks ask for a replica.
@@ -120,7 +120,7 @@ func (t *takeover) collectReplicaLeftovers(found *state.Restore) {
 			delete(used, name)
 		}
 		for _, name := range slices.Sorted(maps.Keys(p.files)) {
-			file, match := p.files[name].Path, replicaFile.FindStringSubmatch(name)
+			file, match := p.files[name].Path, replicaFile().FindStringSubmatch(name)
 			if match == nil || p.pool.Shared || used[name] || p.explained[name] || t.fileUsers[file] != "" {
 				continue
 			}
@@ -164,7 +164,7 @@ func (t *takeover) noteFormerFiles(p *foundPool, used map[string]bool, owners ma
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
 		v := p.files[name]
 		if image, _ := disk.KeyOf(name); sizes[v.Bytes] && v.Format == disk.CopyFormat && image == "" &&
-			!used[name] && !p.explained[name] && !instanceFile.MatchString(name) && t.fileUsers[v.Path] == "" {
+			!used[name] && !p.explained[name] && !instanceFile().MatchString(name) && t.fileUsers[v.Path] == "" {
 			names = append(names, name)
 		}
 	}

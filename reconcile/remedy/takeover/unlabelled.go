@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -17,7 +17,7 @@ import (
 
 // instanceFile matches the names of our disks, snapshots and shelved images. It leaves out cached images and config
 // drives, which can be recreated.
-var instanceFile = regexp.MustCompile(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.(qcow2|img)$`)
+var instanceFile = lazy.Regexp(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.(qcow2|img)$`)
 
 // maxNamedFiles is the largest number of files that a note lists for one pool.
 const maxNamedFiles = 5
@@ -29,7 +29,8 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 		used := t.usedFiles(key, found)
 		var names []string
 		for _, name := range slices.Sorted(maps.Keys(p.files)) {
-			if instanceFile.MatchString(name) && !strings.Contains(name, "-config-") && !used[name] && !p.explained[name] {
+			if instanceFile().MatchString(name) && !strings.Contains(name, "-config-") &&
+				!used[name] && !p.explained[name] {
 				names = append(names, name)
 			}
 		}

@@ -6,10 +6,11 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // DefaultBranch is the branch that is followed if none is named.
@@ -33,10 +34,10 @@ const protocols = "https:ssh:http:git:file"
 const maxNameLength = 300
 
 var (
-	schemePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
+	schemePattern = lazy.Regexp(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 	// colonPathPattern matches SCHEME://[USER@]HOST:PATH, which mixes a URL with the form of scp.
-	colonPathPattern = regexp.MustCompile(`^\w+://([\w.-]+@)?[\w.-]+:\d*[^\d/@][^@]*$`)
-	scpPattern       = regexp.MustCompile(`^(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9A-Fa-f:.]+\]):[^:@-]`)
+	colonPathPattern = lazy.Regexp(`^\w+://([\w.-]+@)?[\w.-]+:\d*[^\d/@][^@]*$`)
+	scpPattern       = lazy.Regexp(`^(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9A-Fa-f:.]+\]):[^:@-]`)
 )
 
 // SetURL accepts a URL, [USER@]HOST:PATH, or a path that is taken from base. Errors don't quote it, since it may have
@@ -46,13 +47,13 @@ func (b *Branch) SetURL(text, base string) (err error) {
 	switch {
 	case text == "", text[0] == '-', strings.ContainsFunc(text, unicode.IsControl):
 		err = errNoURL
-	case schemePattern.MatchString(text):
+	case schemePattern().MatchString(text):
 		err = checkURL(text)
 	case !hasColon, filepath.IsAbs(text), strings.ContainsAny(before, `/\`):
 		if !filepath.IsAbs(text) {
 			text, err = filepath.Abs(filepath.Join(base, text))
 		}
-	case !scpPattern.MatchString(text), strings.Contains(text[len(before):], "@"):
+	case !scpPattern().MatchString(text), strings.Contains(text[len(before):], "@"):
 		err = errNoURL
 	}
 	b.url = text
@@ -72,7 +73,7 @@ func checkURL(text string) error {
 	u, err := url.Parse(text)
 	isMalformed := err != nil || strings.ContainsAny(text, "?#") || u.Scheme != "file" && strings.Contains(u.Path, "@")
 	switch {
-	case err != nil && colonPathPattern.MatchString(text):
+	case err != nil && colonPathPattern().MatchString(text):
 		return errors.New("in a URL, only a port can follow the colon after the host. Write a slash in its place, " +
 			"as in ssh://git@git.example.org/ops/fleet.git, or leave ssh:// out")
 	case isMalformed && strings.Contains(text, " "):
@@ -118,7 +119,7 @@ func (b *Branch) SetPath(folder string) error {
 // URL returns the URL without its login, or "" if none is set.
 func (b Branch) URL() string {
 	u, err := url.Parse(b.url)
-	if err != nil || !schemePattern.MatchString(b.url) || u.User == nil {
+	if err != nil || !schemePattern().MatchString(b.url) || u.User == nil {
 		return b.url
 	}
 	u.User = nil
@@ -133,11 +134,11 @@ func (b Branch) String() string {
 	return fmt.Sprintf("%s/ on branch %s of %s", b.Path, b.Name, b.URL())
 }
 
-var describedPattern = regexp.MustCompile(`^(?:(.+)/ on )?branch (\S+) of (.+)$`)
+var describedPattern = lazy.Regexp(`^(?:(.+)/ on )?branch (\S+) of (.+)$`)
 
 // ParseBranch reads a result of Branch.String. ok is false for any other text.
 func ParseBranch(text string) (_ Branch, ok bool) {
-	m := describedPattern.FindStringSubmatch(text)
+	m := describedPattern().FindStringSubmatch(text)
 	if m == nil {
 		return Branch{}, false
 	}

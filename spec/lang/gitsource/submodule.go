@@ -101,11 +101,11 @@ func (b Branch) resolve(written string) (remote Branch, _ error) {
 
 // splitURL cuts the URL before its path.
 func (b Branch) splitURL() (before, folder string) {
-	if scheme := schemePattern.FindString(b.url); scheme != "" {
+	if scheme := schemePattern().FindString(b.url); scheme != "" {
 		host, folder, _ := strings.Cut(b.url[len(scheme):], "/")
 		return scheme + host, "/" + folder
 	}
-	if host := scpPattern.FindString(b.url); host != "" && !filepath.IsAbs(b.url) {
+	if host := scpPattern().FindString(b.url); host != "" && !filepath.IsAbs(b.url) {
 		at := strings.LastIndexByte(host, ':') + 1
 		return b.url[:at], b.url[at:]
 	}
@@ -115,7 +115,7 @@ func (b Branch) splitURL() (before, folder string) {
 // server identifies the protocol, host and port of the URL. It is "" for a repository on this machine.
 func (b Branch) server() string {
 	before, _ := b.splitURL()
-	if u, err := url.Parse(before); err == nil && schemePattern.MatchString(before) {
+	if u, err := url.Parse(before); err == nil && schemePattern().MatchString(before) {
 		if u.Scheme == "file" {
 			return ""
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,12 +14,13 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 )
 
 // keptInTrash matches the promise in the details of a change that deletes something.
-var keptInTrash = regexp.MustCompile(`kept in the trash for [\w.]+`)
+var keptInTrash = lazy.Regexp(`kept in the trash for [\w.]+`)
 
 // asPurge returns the plan without what it says about keeping trash and snapshots, since a purge deletes these next.
 func asPurge(p *wire.Plan) *wire.Plan {
@@ -33,7 +33,7 @@ func asPurge(p *wire.Plan) *wire.Plan {
 		c := &shown.Changes[i]
 		c.Details = slices.Clone(c.Details)
 		for n, detail := range c.Details {
-			c.Details[n] = keptInTrash.ReplaceAllString(detail, "deleted for good")
+			c.Details[n] = keptInTrash().ReplaceAllString(detail, "deleted for good")
 		}
 	}
 	return &shown

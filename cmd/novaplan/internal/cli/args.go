@@ -1,14 +1,14 @@
 package cli
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // TakesCommand is an annotation of a command whose second argument begins a command line of another program.
@@ -114,9 +114,7 @@ func RequoteKey(text string) string {
 	}
 }
 
-var moduleStep = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^((?:[\w-]+/)?module\.[\w-]+(?:\[(?:"(?:[^"\\]|\\.)*"|[^"\]]*)\])?)\.`)
-})
+var moduleStep = lazy.Regexp(`^((?:[\w-]+/)?module\.[\w-]+(?:\[(?:"(?:[^"\\]|\\.)*"|[^"\]]*)\])?)\.`)
 
 func requoteLastKey(text string) string {
 	open := strings.LastIndexByte(text, '[')

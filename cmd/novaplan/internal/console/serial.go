@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"time"
 
 	"github.com/charmbracelet/x/term"
@@ -16,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -62,13 +62,13 @@ func Attach(c *cli.Context, address string, port io.ReadWriteCloser) error {
 }
 
 // failureLine matches the line with which the controller ends the stream of a console that has failed.
-var failureLine = regexp.MustCompile(`\r\nnovaplan: ([^\r]+)\r\n$`)
+var failureLine = lazy.Regexp(`\r\nnovaplan: ([^\r]+)\r\n$`)
 
 // copyOutput copies the port's output until it ends. If it ends with a failureLine, that is the error.
 func copyOutput(out io.Writer, port io.Reader) (int64, error) {
 	var last tail
 	written, err := io.Copy(io.MultiWriter(out, &last), port)
-	if match := failureLine.FindSubmatch(last); err == nil && match != nil {
+	if match := failureLine().FindSubmatch(last); err == nil && match != nil {
 		err = errors.New(render.Printable(string(match[1])))
 	}
 	return written, err

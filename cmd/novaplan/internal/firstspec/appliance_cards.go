@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
@@ -53,11 +53,11 @@ func (w *writer) mapNetworks(appliances Appliances) (map[string]spec.Network, er
 	return chosen, errors.Join(problems...)
 }
 
-var vlanInName = regexp.MustCompile(`(?i)vlan[-_ .]?0*(\d{1,4})\b`)
+var vlanInName = lazy.Regexp(`(?i)vlan[-_ .]?0*(\d{1,4})\b`)
 
 // vlanOf returns the VLAN that a name mentions, or 0. Exports state the VLAN of a port group nowhere else.
 func vlanOf(name string) (vlan int) {
-	if m := vlanInName.FindStringSubmatch(strings.ReplaceAll(name, "_", "-")); m != nil {
+	if m := vlanInName().FindStringSubmatch(strings.ReplaceAll(name, "_", "-")); m != nil {
 		vlan, _ = strconv.Atoi(m[1]) // These are four digits.
 	}
 	return vlan

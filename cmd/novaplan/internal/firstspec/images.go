@@ -4,33 +4,33 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	cloudImage  = regexp.MustCompile(`(?i)(cloudimg|genericcloud|cloud-base|-generic-|cloudinit).*\.(qcow2|img|raw)$`)
-	debianImage = regexp.MustCompile(`^debian-(\d+)-generic(cloud)?-(amd64|arm64)\.(qcow2|raw)$`)
-	ubuntuImage = regexp.MustCompile(`^([a-z]+)-server-cloudimg-(amd64|arm64)\.img$`)
+	cloudImage  = lazy.Regexp(`(?i)(cloudimg|genericcloud|cloud-base|-generic-|cloudinit).*\.(qcow2|img|raw)$`)
+	debianImage = lazy.Regexp(`^debian-(\d+)-generic(cloud)?-(amd64|arm64)\.(qcow2|raw)$`)
+	ubuntuImage = lazy.Regexp(`^([a-z]+)-server-cloudimg-(amd64|arm64)\.img$`)
 
 	debianReleases = map[string]string{"11": "bullseye", "12": "bookworm", "13": "trixie"}
 )
 
 // IsCloudImage reports whether a file is named as distributions name their cloud images.
-func IsCloudImage(name string) bool { return cloudImage.MatchString(name) }
+func IsCloudImage(name string) bool { return cloudImage().MatchString(name) }
 
 // publisher returns the URLs of a cloud image and of its checksums, or "" if the file's name doesn't tell them.
 func publisher(name string) (source, checksums string) {
-	if m := debianImage.FindStringSubmatch(name); m != nil && debianReleases[m[1]] != "" {
+	if m := debianImage().FindStringSubmatch(name); m != nil && debianReleases[m[1]] != "" {
 		dir := "https://cloud.debian.org/images/cloud/" + debianReleases[m[1]] + "/latest/"
 		return dir + name, dir + "SHA512SUMS"
 	}
-	if m := ubuntuImage.FindStringSubmatch(name); m != nil {
+	if m := ubuntuImage().FindStringSubmatch(name); m != nil {
 		dir := "https://cloud-images.ubuntu.com/" + m[1] + "/current/"
 		return dir + name, dir + "SHA256SUMS"
 	}

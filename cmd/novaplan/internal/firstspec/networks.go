@@ -2,9 +2,9 @@ package firstspec
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
@@ -101,13 +101,13 @@ func (w *writer) network(p plug, h *discover.Host) *spec.Network {
 }
 
 // privateBridge matches the bridges that libvirt and container engines make for themselves.
-var privateBridge = regexp.MustCompile(`^(virbr|docker|podman|cni|lx[cd]br|incusbr|br-[0-9a-f]{12}$)`)
+var privateBridge = lazy.Regexp(`^(virbr|docker|podman|cni|lx[cd]br|incusbr|br-[0-9a-f]{12}$)`)
 
 // writeCommonNetworks writes the networks that no guest is on, if every host has them.
 func (w *writer) writeCommonNetworks() {
 	first := w.fleet.Hosts[0]
 	for _, n := range first.Networks.Networks {
-		private := n.Kind == hypervisor.NetworkBridge && privateBridge.MatchString(n.Name)
+		private := n.Kind == hypervisor.NetworkBridge && privateBridge().MatchString(n.Name)
 		if p := listedPlug(n); !private && len(w.hostsWith(p, true)) == len(w.fleet.Hosts) {
 			w.network(p, first)
 		}

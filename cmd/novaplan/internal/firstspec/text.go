@@ -3,13 +3,13 @@ package firstspec
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
@@ -68,7 +68,7 @@ func file(name string, parts ...*text) (File, error) {
 // labels holds the addresses that are in use.
 type labels map[spec.Address]bool
 
-var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+var notInLabel = lazy.Regexp(`[^a-z0-9]+`)
 
 // slug turns any name into one that is both an identifier and a host name, and leaves room for a suffix.
 func slug(name, fallback string) string {
@@ -78,7 +78,7 @@ func slug(name, fallback string) string {
 		}
 		return unicode.ToLower(r)
 	}, norm.NFD.String(name))
-	name = notInLabel.ReplaceAllString(name, "-")
+	name = notInLabel().ReplaceAllString(name, "-")
 	name = cmp.Or(strings.Trim(name[:min(len(name), 48)], "-"), fallback)
 	if name[0] <= '9' {
 		return fallback + "-" + name

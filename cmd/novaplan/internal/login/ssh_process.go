@@ -9,13 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -23,19 +23,19 @@ import (
 // a touch for each login. Instead ssh writes its own messages to a file, apart from the command's. They tell whether it
 // has logged in, so a command never runs twice. OpenSSH has no translations.
 var (
-	loggedIn   = regexp.MustCompile(`(?m)^Authenticated to `)
-	chatter    = regexp.MustCompile(`(?m)^(Authenticated (to|using)|Transferred:|Bytes per second:) .*\n`)
-	denied     = regexp.MustCompile(`Permission denied \(|Too many authentication failures`)
-	keyChanged = regexp.MustCompile(`REMOTE HOST IDENTIFICATION HAS CHANGED`)
-	noGreeting = regexp.MustCompile(
+	loggedIn   = lazy.Regexp(`(?m)^Authenticated to `)
+	chatter    = lazy.Regexp(`(?m)^(Authenticated (to|using)|Transferred:|Bytes per second:) .*\n`)
+	denied     = lazy.Regexp(`Permission denied \(|Too many authentication failures`)
+	keyChanged = lazy.Regexp(`REMOTE HOST IDENTIFICATION HAS CHANGED`)
+	noGreeting = lazy.Regexp(
 		`ssh: connect to host|_exchange_identification|banner exchange|Connection (closed|reset) by|port \d+ timed out`)
 	// These are about the connection that a jump host makes.
-	notForwarded = regexp.MustCompile(`open failed: connect failed: (.*)`)
-	jumpFailed   = regexp.MustCompile(`(?m)^.*(Permission denied \(|Host key verification failed|Could not resolve|` +
+	notForwarded = lazy.Regexp(`open failed: connect failed: (.*)`)
+	jumpFailed   = lazy.Regexp(`(?m)^.*(Permission denied \(|Host key verification failed|Could not resolve|` +
 		`ssh: connect to host|administratively prohibited|Too many authentication|Unable to negotiate|` +
 		`_exchange_identification).*`)
 
-	plainJump = regexp.MustCompile(`^\w[\w.@:,\[\]-]*$|^\[[\w.@:,\[\]-]*$`)
+	plainJump = lazy.Regexp(`^\w[\w.@:,\[\]-]*$|^\[[\w.@:,\[\]-]*$`)
 )
 
 // exitSSH is the exit status of ssh's own failures.
@@ -48,7 +48,7 @@ func (c closedJump) Error() string { return string(c) }
 
 // try runs ssh once. If that didn't get as far as the guest, it prints nothing and returns a silence or a closedJump.
 func (s *SSH) try(ctx context.Context, c *cli.Context, g *Guest, jump string, timeout time.Duration) error {
-	if jump != direct && !plainJump.MatchString(jump) {
+	if jump != direct && !plainJump().MatchString(jump) {
 		return closedJump("that is no name of a host")
 	}
 	dir, err := os.MkdirTemp("", "novaplan-ssh-")
@@ -87,13 +87,13 @@ func (s *SSH) try(ctx context.Context, c *cli.Context, g *Guest, jump string, ti
 
 // findSilence returns a silence or a closedJump if the logs of ssh show that it hasn't reached the guest, or else nil.
 func findSilence(ip, log, jumpLog string) error {
-	if loggedIn.MatchString(log) || denied.MatchString(log) || !noGreeting.MatchString(log) {
+	if loggedIn().MatchString(log) || denied().MatchString(log) || !noGreeting().MatchString(log) {
 		return nil
 	}
-	if m := notForwarded.FindStringSubmatch(jumpLog); m != nil {
+	if m := notForwarded().FindStringSubmatch(jumpLog); m != nil {
 		return silence(ip + ": " + strings.TrimSpace(m[1]))
 	}
-	if line := jumpFailed.FindString(jumpLog); line != "" {
+	if line := jumpFailed().FindString(jumpLog); line != "" {
 		return closedJump(strings.TrimSpace(line))
 	}
 	log = strings.TrimSpace(log)
@@ -107,11 +107,11 @@ func findSilence(ip, log, jumpLog string) error {
 // adviseAfter says what novaplan knows about a login that the guest or ssh has refused.
 func (s *SSH) adviseAfter(c *cli.Context, g *Guest, log string) {
 	switch {
-	case loggedIn.MatchString(log):
-	case keyChanged.MatchString(log):
+	case loggedIn().MatchString(log):
+	case keyChanged().MatchString(log):
 		c.Notef("%s has another host key than before. If you know why, as after a reinstallation or a restore, "+
 			"run: ssh-keygen -R %s", g.Address, g.keyAlias())
-	case denied.MatchString(log):
+	case denied().MatchString(log):
 		c.Notef("To log in as another user, write USER@%s; to use another key, add -i FILE. "+
 			"A guest takes its keypair only at its first boot. See docs/guests/logins.md.", g.Name)
 	}
@@ -189,7 +189,7 @@ func (l *sshLog) follow(cmd *exec.Cmd) error {
 		case err := <-ended:
 			return err
 		case <-tick:
-			if l.copied > 0 || loggedIn.MatchString(l.read()) {
+			if l.copied > 0 || loggedIn().MatchString(l.read()) {
 				l.copyTo(cmd.Stderr)
 			}
 		}
@@ -200,7 +200,7 @@ func (l *sshLog) follow(cmd *exec.Cmd) error {
 func (l *sshLog) copyTo(w io.Writer) {
 	text := l.read()
 	if end := strings.LastIndexByte(text, '\n') + 1; end > l.copied {
-		_, _ = io.WriteString(w, chatter.ReplaceAllString(text[l.copied:end], ""))
+		_, _ = io.WriteString(w, chatter().ReplaceAllString(text[l.copied:end], ""))
 		l.copied = end
 	}
 }

@@ -2,10 +2,10 @@ package login
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,10 +29,10 @@ var (
 	noNameServer = flaw{CodeNoNameServer, "gets no name server, but its user_data fetches something by name",
 		"Set dns in its network. A guest runs its user data only at the first boot."}
 
-	fetchesByName = regexp.MustCompile(`(?m)^["\s]*(packages|package_up(date|grade)|snap)"?:|ssh[-_]import[-_]id|` +
+	fetchesByName = lazy.Regexp(`(?m)^["\s]*(packages|package_up(date|grade)|snap)"?:|ssh[-_]import[-_]id|` +
 		`\b(apt(-get)?|dnf|yum|zypper|apk) +(-\S+ +)*(install|update|add)\b|` +
 		`\b(curl|wget)\b.*https?://[a-z][\w-]*\.[a-z]`)
-	setsNameServers = regexp.MustCompile(`resolv|nameserver`)
+	setsNameServers = lazy.Regexp(`resolv|nameserver`)
 )
 
 // network holds a spec's networks and security groups. Those of other stacks are missing, and taken to be fine.

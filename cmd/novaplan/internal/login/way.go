@@ -2,13 +2,13 @@ package login
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -114,7 +114,7 @@ func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool
 	// A disk that was a machine before has that machine's accounts, and not those of a cloud image.
 	wasMachine := address.Kind() != "image" || image.IsConverted() && image.Format != "raw"
 	lower := strings.ToLower(userData)
-	keyInText, passwordInText := keyPattern.MatchString(lower), mentionsPassword(lower)
+	keyInText, passwordInText := keyPattern().MatchString(lower), mentionsPassword(lower)
 	config := readCloudConfig(userData)
 	way := Way{
 		SSH:     hasKey || keyInText || wasMachine || passwordInText && config.passwordsBySSH(),
@@ -122,23 +122,23 @@ func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool
 		Unseen:  !strings.Contains(lower, "qemu-guest-agent"),
 
 		keyOnly:    !passwordInText && !wasMachine && !isOpaque(lower),
-		needsNames: fetchesByName.MatchString(lower) && !setsNameServers.MatchString(lower),
+		needsNames: fetchesByName().MatchString(lower) && !setsNameServers().MatchString(lower),
 	}
 	way.Locked = way.keyOnly && !way.SSH
 	usual := image.Properties[adminUser]
 	if usual == "" && !wasMachine {
 		usual = usualUser(image.Properties["os_distro"], image.FileName(), image.Name, address.Label())
 	}
-	if user := config.user(usual); len(user) <= 64 && userPattern.MatchString(user) {
+	if user := config.user(usual); len(user) <= 64 && userPattern().MatchString(user) {
 		way.User, way.OwnUser = user, user != usual
 	}
 	return way
 }
 
 var (
-	keyPattern = regexp.MustCompile(`authorized_?keys|ssh[-_]import[-_]id|trustedusercakeys`)
+	keyPattern = lazy.Regexp(`authorized_?keys|ssh[-_]import[-_]id|trustedusercakeys`)
 	// userPattern matches the names that are safe in a command that people paste into a shell.
-	userPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
+	userPattern = lazy.Regexp(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 )
 
 func mentionsPassword(lower string) bool {
@@ -206,7 +206,7 @@ func (c cloudConfig) user(usual string) string {
 		fields, _ := entry.(map[string]any)
 		for field := range fields {
 			switch {
-			case keyPattern.MatchString(strings.ReplaceAll(field, "-", "_")):
+			case keyPattern().MatchString(strings.ReplaceAll(field, "-", "_")):
 				return nameOf(entry)
 			case mentionsPassword(field):
 				withPassword = cmp.Or(withPassword, nameOf(entry))

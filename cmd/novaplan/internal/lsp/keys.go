@@ -1,7 +1,6 @@
 package lsp
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec/hcltext"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -22,8 +22,8 @@ type entry struct {
 }
 
 var (
-	beginningOfWord = regexp.MustCompile(`^"?[\w:.-]*$`)
-	restOfWord      = regexp.MustCompile(`^[\w:.-]*"?`)
+	beginningOfWord = lazy.Regexp(`^"?[\w:.-]*$`)
+	restOfWord      = lazy.Regexp(`^[\w:.-]*"?`)
 )
 
 // entryAtCursor returns nil outside such a map. It reads tokens, since a map with an unfinished entry doesn't parse.
@@ -52,7 +52,7 @@ func (c *cursor) entryAtCursor() *entry {
 		}
 	}
 	e.typed = strings.TrimLeft(string(text[from:at]), " \t")
-	if depth != 2 || argument == nil || len(argument.Keys) == 0 || !beginningOfWord.MatchString(e.typed) {
+	if depth != 2 || argument == nil || len(argument.Keys) == 0 || !beginningOfWord().MatchString(e.typed) {
 		return nil
 	}
 	e.keys = argument.Keys
@@ -60,7 +60,7 @@ func (c *cursor) entryAtCursor() *entry {
 	if e.typed == "" && at < len(text) && text[at] == '"' {
 		e.rng.End.Byte++
 	}
-	e.rng.End.Byte += len(restOfWord.Find(c.edited.text[e.rng.End.Byte:]))
+	e.rng.End.Byte += len(restOfWord().Find(c.edited.text[e.rng.End.Byte:]))
 	return &e
 }
 

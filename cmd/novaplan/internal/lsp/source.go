@@ -2,7 +2,6 @@ package lsp
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/hcl/v2/json"
 	"go.lsp.dev/protocol"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -142,10 +142,10 @@ func (s *source) parseBlocks(text []byte) (blocks hclsyntax.Blocks) {
 	return blocks
 }
 
-var blockHeader = regexp.MustCompile(`^([a-z_]+)( +"[^"]*")* *\{`)
+var blockHeader = lazy.Regexp(`^([a-z_]+)( +"[^"]*")* *\{`)
 
 func (s *source) isHeader(line int) bool {
-	m := blockHeader.FindSubmatch(s.line(line))
+	m := blockHeader().FindSubmatch(s.line(line))
 	return m != nil && language().blocks[string(m[1])] != nil
 }
 

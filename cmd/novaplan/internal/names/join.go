@@ -3,10 +3,9 @@ package names
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
-	"sync"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -66,7 +65,7 @@ func (d *Directory) addFiles(files *Directory) {
 	}
 }
 
-var numbered = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\[\d+\]`) })
+var numbered = lazy.Regexp(`\[\d+\]`)
 
 func textIf(ok bool, text string) string {
 	if !ok {

@@ -1,15 +1,13 @@
 package render
 
 import (
-	"regexp"
 	"strings"
-	"sync"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // moduleSteps matches the stack and the modules at the beginning of an address in a module.
-var moduleSteps = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^([\w-]+/)?(module\.[\w-]+(\[(\d+|"([^"\\]|\\.)*")\])?\.)+`)
-})
+var moduleSteps = lazy.Regexp(`^([\w-]+/)?(module\.[\w-]+(\[(\d+|"([^"\\]|\\.)*")\])?\.)+`)
 
 // withoutModules returns the address as its module writes it.
 func withoutModules(address string) string {

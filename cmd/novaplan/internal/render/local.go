@@ -1,21 +1,18 @@
 package render
 
 import (
-	"regexp"
 	"strings"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // A tenant reads addresses as its folder writes them. They are changed before anything is laid out, so that columns
 // stay aligned.
 
 // prefixedAddress matches the beginning of an address with a prefix. An escape sequence of JSON may precede it.
-var prefixedAddress = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(^|\\[nt]|\\u[0-9a-f]{4}|[^\w/.-])([\w-]+)/` +
-		`((?:instance|volume|snapshot|flavor|image|network|server_group|keypair|security_group|module|check)[.\[])`)
-})
+var prefixedAddress = lazy.Regexp(`(^|\\[nt]|\\u[0-9a-f]{4}|[^\w/.-])([\w-]+)/` +
+	`((?:instance|volume|snapshot|flavor|image|network|server_group|keypair|security_group|module|check)[.\[])`)
 
 // LocalText returns text without the prefix of a tenant's addresses. tenant may be "".
 func LocalText(tenant, text string) string {

@@ -2,11 +2,10 @@ package render
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
-	"sync"
 
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
 
@@ -68,9 +67,7 @@ func withoutMiddle(lines []string, room int) []string {
 }
 
 // plainWord matches a word that means nothing to Markdown or to a forge.
-var plainWord = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\(?([A-Za-z0-9][A-Za-z0-9'-]*|[0-9]+\.[0-9]+|-[a-z]+)\)?[.,;:]?$`)
-})
+var plainWord = lazy.Regexp(`^\(?([A-Za-z0-9][A-Za-z0-9'-]*|[0-9]+\.[0-9]+|-[a-z]+)\)?[.,;:]?$`)
 
 // prose returns a sentence in which all but plain words are code.
 func prose(text string) string {

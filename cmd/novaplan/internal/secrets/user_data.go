@@ -2,13 +2,13 @@ package secrets
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/textdiff"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -63,10 +63,10 @@ func compareTexts(key *seal.Key, old, now spec.Secret) []string {
 
 // Users also write secrets into their files without declaring them sensitive. These patterns find the usual ones.
 var (
-	secretWord = regexp.MustCompile(`(?i)pass|pwd|secret|token|credential|private|bearer|psk|key\b|auth(\b|_|orization)`)
-	secretText = regexp.MustCompile(`[A-Za-z0-9+=]{24}|^\s*[A-Za-z0-9+/=]{40,}\s*$|://[^/\s]*@|\$\w{1,2}\$`)
-	publicKey  = regexp.MustCompile(`^[\s"'-]*(ssh|ecdsa|sk)-\S+ AAAA`)
-	assignment = regexp.MustCompile(`^[\s-]*"?[\w.-]+"?(: |=)`)
+	secretWord = lazy.Regexp(`(?i)pass|pwd|secret|token|credential|private|bearer|psk|key\b|auth(\b|_|orization)`)
+	secretText = lazy.Regexp(`[A-Za-z0-9+=]{24}|^\s*[A-Za-z0-9+/=]{40,}\s*$|://[^/\s]*@|\$\w{1,2}\$`)
+	publicKey  = lazy.Regexp(`^[\s"'-]*(ssh|ecdsa|sk)-\S+ AAAA`)
+	assignment = lazy.Regexp(`^[\s-]*"?[\w.-]+"?(: |=)`)
 )
 
 // maskLines returns the lines of a text as a plan may show them.
@@ -82,14 +82,14 @@ func maskLines(text string, s spec.Secret) []string {
 			secretIndent = -1
 		}
 		nested := secretIndent >= 0 || inPEM
-		if !nested && secretWord.MatchString(line) {
+		if !nested && secretWord().MatchString(line) {
 			secretIndent = indent
 		}
 		inPEM = strings.Contains(line, "-----BEGIN") || inPEM && !strings.Contains(line, "-----END")
 		if nested || secretIndent >= 0 || !s.IsPublic(i) ||
-			secretText.MatchString(line) && !publicKey.MatchString(line) {
+			secretText().MatchString(line) && !publicKey().MatchString(line) {
 			lines[i] = "(sensitive)"
-			if name := assignment.FindString(line); !nested && s.IsPublic(i) && secretWord.MatchString(name) {
+			if name := assignment().FindString(line); !nested && s.IsPublic(i) && secretWord().MatchString(name) {
 				lines[i] = name + lines[i]
 			}
 		}

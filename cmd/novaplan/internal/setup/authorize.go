@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/url"
 	"os/exec"
-	"regexp"
 	"strings"
 	"time"
 
@@ -16,18 +15,19 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // SSHLogin is an account on a host.
 type SSHLogin struct{ User, Host, Port string }
 
-var sshUser = regexp.MustCompile(`^(\w[\w.-]*)?$`)
+var sshUser = lazy.Regexp(`^(\w[\w.-]*)?$`)
 
 // ParseSSHLogin reads [USER@]HOST[:PORT], or a host's qemu+ssh URI.
 func ParseSSHLogin(text string) (SSHLogin, error) {
 	rest := strings.TrimPrefix(text, "qemu+ssh://")
 	u, err := url.Parse("ssh://" + rest)
-	if err != nil || config.CheckHost(u.Hostname()) != nil || !sshUser.MatchString(u.User.Username()) ||
+	if err != nil || config.CheckHost(u.Hostname()) != nil || !sshUser().MatchString(u.User.Username()) ||
 		rest == text && u.Path != "" {
 		return SSHLogin{}, fmt.Errorf("%q: want USER@HOST, USER@HOST:PORT or a qemu+ssh URI", text)
 	}

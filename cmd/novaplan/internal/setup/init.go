@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -20,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // InitOptions describe the first server of a cluster.
@@ -134,7 +134,7 @@ func (m *Machine) readAttempt() (*attempt, error) {
 	return nil, nil
 }
 
-var fleetName = regexp.MustCompile(`^[\w.-]{1,63}$`)
+var fleetName = lazy.Regexp(`^[\w.-]{1,63}$`)
 
 // describeAttempt settles the fleet's name and mode, and checks that an earlier attempt had the same aim.
 func (m *Machine) describeAttempt(opts InitOptions, from *source, earlier *attempt) (attempt, error) {
@@ -150,7 +150,7 @@ func (m *Machine) describeAttempt(opts InitOptions, from *source, earlier *attem
 		return now, fmt.Errorf("%s has fleet %s on %s hosts: leave out -fleet and -simulate, and such settings in %s",
 			opts.From, now.Fleet, now.Mode, m.ConfigFile)
 	}
-	if from.id == "" && !fleetName.MatchString(now.Fleet) { // No folder could name it, and it can't be renamed.
+	if from.id == "" && !fleetName().MatchString(now.Fleet) { // No folder could name it, and it can't be renamed.
 		return now, fmt.Errorf("fleet %q: want at most 63 letters, digits, dots, dashes and underscores", now.Fleet)
 	}
 	if earlier == nil {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // Checkout is the provenance of a spec's files, with the place where git can be asked about their history.
@@ -78,11 +78,11 @@ func shorten(text string) string {
 
 func abbreviate(hash string) string { return hash[:min(len(hash), abbreviation)] }
 
-var hashPattern = regexp.MustCompile(`^[0-9a-f]{40,64}$`)
+var hashPattern = lazy.Regexp(`^[0-9a-f]{40,64}$`)
 
 // hashOf returns the hash in a result of Commit. It returns "" for anything else, since API clients may record any text.
 func hashOf(commit string) string {
-	return hashPattern.FindString(strings.TrimSuffix(commit, editedSuffix))
+	return hashPattern().FindString(strings.TrimSuffix(commit, editedSuffix))
 }
 
 // git asks git about the history. A partial clone must not fetch what it lacks.

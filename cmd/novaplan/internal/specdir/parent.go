@@ -10,11 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
@@ -164,7 +164,7 @@ func (r *request) runChild(ctx context.Context) (*Result, error) {
 }
 
 // userEnvironment matches the variables that lead to the user's home and cache folders, and to git and its settings.
-var userEnvironment = regexp.MustCompile(
+var userEnvironment = lazy.Regexp(
 	`^(?i:HOME|USERPROFILE|LocalAppData|XDG_\w+|PATH|PATHEXT|GIT_CONFIG\w*|SUDO_UID)=`)
 
 // command returns the child process: this binary with an almost empty environment. It ends with its parent.
@@ -174,7 +174,7 @@ func (r *request) command(ctx context.Context) *exec.Cmd {
 	child.Env = []string{"GOTRACEBACK=none", "PATH=/nonexistent"}
 	if r.Unconfined { // A later entry wins.
 		child.Env = append(child.Env, slices.DeleteFunc(os.Environ(), func(e string) bool {
-			return !userEnvironment.MatchString(e)
+			return !userEnvironment().MatchString(e)
 		})...)
 	}
 	child.Dir = "/"

@@ -2,19 +2,19 @@ package scope
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	uriPattern     = regexp.MustCompile(`[a-z][a-z0-9+]*://[^\s"',;()]*[^\s"',;():.]`)
-	machinePattern = regexp.MustCompile(`\[[0-9a-fA-F]*:[0-9a-fA-F:.]*\]|[\w-]+(\.[\w-]+)*`)
-	guestPattern   = regexp.MustCompile(`[\w-]+/(instance|volume|snapshot)(\.[\w-]+|\["[^"]*"\])(\[[^\]]*\])?`)
+	uriPattern     = lazy.Regexp(`[a-z][a-z0-9+]*://[^\s"',;()]*[^\s"',;():.]`)
+	machinePattern = lazy.Regexp(`\[[0-9a-fA-F]*:[0-9a-fA-F:.]*\]|[\w-]+(\.[\w-]+)*`)
+	guestPattern   = lazy.Regexp(`[\w-]+/(instance|volume|snapshot)(\.[\w-]+|\["[^"]*"\])(\[[^\]]*\])?`)
 )
 
 // Redactor returns a function for texts that may quote a host's error. For a confined caller it puts the names of hosts
@@ -35,13 +35,13 @@ func (s Scope) Redactor(st state.State) func(string) string {
 		if text == "" {
 			return ""
 		}
-		text = machinePattern.ReplaceAllStringFunc(uriPattern.ReplaceAllStringFunc(text, func(uri string) string {
+		text = machinePattern().ReplaceAllStringFunc(uriPattern().ReplaceAllStringFunc(text, func(uri string) string {
 			if name := rename(uri); name != uri || strings.HasPrefix(uri, "http") {
 				return name
 			}
 			return "a host"
 		}), rename)
-		return guestPattern.ReplaceAllStringFunc(text, func(a string) string {
+		return guestPattern().ReplaceAllStringFunc(text, func(a string) string {
 			if s.Owns(spec.Address(a)) {
 				return a
 			}

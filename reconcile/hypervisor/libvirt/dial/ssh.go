@@ -9,13 +9,13 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -67,18 +67,18 @@ func IsAccepted(conn net.Conn) bool {
 		}
 	default:
 	}
-	return sshAnswers.MatchString(ssh.stderr.String())
+	return sshAnswers().MatchString(ssh.stderr.String())
 }
 
 var (
 	// sshAnswers matches what ssh prints only after it has heard from the other end.
-	sshAnswers = regexp.MustCompile(
+	sshAnswers = lazy.Regexp(
 		`Authenticated to |Permission denied \(|Host key verification failed|Connection refused|Too many authentication` +
 			`|Connection to [0-9a-f.:]+ port \d+ timed out`) // accepted, but not greeted; through a proxy it names no address
 	// sshSilence matches what ssh prints when nothing answers.
-	sshSilence = regexp.MustCompile(`No route to host|Host is down|(Connection|Operation|port \d+) timed out`)
+	sshSilence = lazy.Regexp(`No route to host|Host is down|(Connection|Operation|port \d+) timed out`)
 	// sshChatter matches the lines that LogLevel=VERBOSE adds.
-	sshChatter = regexp.MustCompile(`(?m)^(Authenticated to|Transferred:|Bytes per second:) .*\n?`)
+	sshChatter = lazy.Regexp(`(?m)^(Authenticated to|Transferred:|Bytes per second:) .*\n?`)
 )
 
 func sshLoginArguments(e Endpoint) []string {
@@ -238,9 +238,9 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 	case exitSSH:
 		advice = adviseOnLogin(e, login, stderr)
 	}
-	last := lastLine(sshChatter.ReplaceAllString(stderr, ""))
+	last := lastLine(sshChatter().ReplaceAllString(stderr, ""))
 	switch {
-	case exitCode(err) == exitSSH && sshSilence.MatchString(stderr):
+	case exitCode(err) == exitSSH && sshSilence().MatchString(stderr):
 		return &Error{fmt.Sprintf("ssh %s: %s (%s)", login, advice, last), errSilent}
 	case advice != "" && last != "":
 		return fmt.Errorf("ssh %s: %s (%s)", login, advice, last)

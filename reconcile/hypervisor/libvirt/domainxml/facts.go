@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 )
 
@@ -37,7 +37,7 @@ var identifiers = map[string][]string{
 	"cell": {"@id"}, "memnode": {"@cellid"},
 }
 
-var plainIdentifier = regexp.MustCompile(`^[\w.:/-]+$`)
+var plainIdentifier = lazy.Regexp(`^[\w.:/-]+$`)
 
 // newNode returns the node of an element, or nil if the element is never compared.
 func newNode(e, parent *xmlpatch.Element) *node {
@@ -92,14 +92,14 @@ func isBookkeeping(e, parent *xmlpatch.Element) bool {
 	case "memory":
 		return strings.HasPrefix(e.Child("alias").Attr("name"), "ua-np-")
 	case "target": // libvirt names the host's end of a NIC, unless somebody else has.
-		return parent.Is("interface") && generatedTap.MatchString(e.Attr("dev"))
+		return parent.Is("interface") && generatedTap().MatchString(e.Attr("dev"))
 	case "backingStore", "mirror", "nvram", "profile":
 		return true
 	}
 	return false
 }
 
-var generatedTap = regexp.MustCompile(`^(vnet|macvtap)\d+$`)
+var generatedTap = lazy.Regexp(`^(vnet|macvtap)\d+$`)
 
 // isFilledIn reports whether an attribute is no part of what somebody has defined.
 func isFilledIn(e *xmlpatch.Element, a xmlpatch.Attribute) bool {
@@ -159,7 +159,7 @@ func (n *node) step() string {
 		if value = e.Text(); isAttribute {
 			value = e.Attr(attribute)
 		}
-		if plainIdentifier.MatchString(value) {
+		if plainIdentifier().MatchString(value) {
 			return n.Qualified() + "[" + by + "='" + value + "']"
 		}
 	}

@@ -3,10 +3,10 @@ package domainxml
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -160,7 +160,7 @@ func (o outline) editsSince(wanted facts, isNoEdit func(at string) bool) (edits 
 		}
 		e := hypervisor.HandEdit{Path: at, Found: o.describe(at, o.facts[at]), Wanted: describeFact(at, wanted[at])}
 		e.Patch = o.patchFor(e, wanted)
-		e.Tied = namesHost.MatchString(e.Path + " " + e.Found)
+		e.Tied = namesHost().MatchString(e.Path + " " + e.Found)
 		edits = append(edits, e)
 	}
 	unpatchDependents(edits)
@@ -168,7 +168,7 @@ func (o outline) editsSince(wanted facts, isNoEdit func(at string) bool) (edits 
 }
 
 // namesHost matches the edits that may not work on another host.
-var namesHost = regexp.MustCompile(`source|path|file|cpuset|nodeset|listen|hugepages|emulator\b|seclabel|qemu:|` +
+var namesHost = lazy.Regexp(`source|path|file|cpuset|nodeset|listen|hugepages|emulator\b|seclabel|qemu:|` +
 	`/domain/(cpu\b|os/(loader|kernel|initrd))|<target dev`)
 
 func isBelow(at string, paths map[string]bool) bool {
@@ -201,13 +201,13 @@ func describeFact(at, fact string) string {
 }
 
 // addedByLibvirt matches the devices that a patch can't select, since they come after it.
-var addedByLibvirt = regexp.MustCompile(`^/domain/devices/(emulator|controller\[@type='(virtio-serial|sata|ide)'\])$`)
+var addedByLibvirt = lazy.Regexp(`^/domain/devices/(emulator|controller\[@type='(virtio-serial|sata|ide)'\])$`)
 
 // patchFor returns the patch that makes an edit in the XML of Encode, or the zero value if none may.
 func (o outline) patchFor(e hypervisor.HandEdit, wanted facts) spec.XMLEdit {
 	var p xmlpatch.Edit
 	switch device := deviceOf(e.Path); {
-	case addedByLibvirt.MatchString(device) && o.facts[device] != "":
+	case addedByLibvirt().MatchString(device) && o.facts[device] != "":
 		p = xmlpatch.Edit{Add: devicesPath, XML: o.nodes[device].xml("")}
 	case e.Found == "":
 		p = xmlpatch.Edit{Remove: unambiguous(e.Path, wanted)}

@@ -3,10 +3,10 @@ package domainxml
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 )
 
@@ -67,10 +67,10 @@ func (o outline) mayBeOurWatchdog(at string) bool {
 
 var (
 	// rewrittenParts matches what versions of libvirt spell differently, or a migration leaves out.
-	rewrittenParts = regexp.MustCompile(`^(os/(@firmware|firmware|loader)|features/smm|cpu/@(check|migratable)|` +
+	rewrittenParts = lazy.Regexp(`^(os/(@firmware|firmware|loader)|features/smm|cpu/@(check|migratable)|` +
 		`seclabel|resource|devices/(emulator|controller|audio|hub|iommu)$|devices/disk/driver/@type$)`)
 	// chosenParts matches what no libvirt is known to add or remove by itself.
-	chosenParts = regexp.MustCompile(`^([^/]+$|devices/[^/]+$|(metadata|cputune|numatune|memtune|blkiotune|perf|pm|` +
+	chosenParts = lazy.Regexp(`^([^/]+$|devices/[^/]+$|(metadata|cputune|numatune|memtune|blkiotune|perf|pm|` +
 		`iothreadids|memoryBacking|clock)/|vcpu/|features/(acpi|apic|hyperv|kvm|vmport|pmu)$|` +
 		`features/(hyperv|kvm)/[^@]|cpu/(topology|model)$|os/(boot|bootmenu|kernel|initrd|cmdline)$|` +
 		`devices/[^/]+/(iotune|link|bandwidth|filterref|boot|mtu|vlan|readonly|shareable|stats|alias|@passwd|` +
@@ -82,5 +82,5 @@ var (
 // and remove defaults, also in places that can't be known today, but keep the values that are stated.
 func mayBeLibvirts(at string, isOtherValue bool) bool {
 	shape := shapeOf(at)
-	return rewrittenParts.MatchString(shape) || !isOtherValue && !chosenParts.MatchString(shape)
+	return rewrittenParts().MatchString(shape) || !isOtherValue && !chosenParts().MatchString(shape)
 }

@@ -2,10 +2,10 @@ package domainxml
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -40,10 +40,10 @@ func (d *decodedDomain) isNovas() bool {
 }
 
 // neutronBridge matches the bridges that Neutron makes: that of Open vSwitch, one for a port, and one for a network.
-var neutronBridge = regexp.MustCompile(`^(br-int|(qbr|brq)[0-9a-f]{8}-[0-9a-f]{2})$`)
+var neutronBridge = lazy.Regexp(`^(br-int|(qbr|brq)[0-9a-f]{8}-[0-9a-f]{2})$`)
 
 func isNeutronSource(kind, bridge string) bool {
-	return kind == "ethernet" || kind == "bridge" && neutronBridge.MatchString(bridge)
+	return kind == "ethernet" || kind == "bridge" && neutronBridge().MatchString(bridge)
 }
 
 // IsNeutronPort reports whether an interface of one of Nova's domains has a network only where Neutron has wired it.

@@ -3,9 +3,9 @@ package domainxml
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec/hardware"
@@ -27,7 +27,7 @@ func guestCellsXML(p hypervisor.Pinning) (text string) {
 	return "<numa>" + text + "</numa>"
 }
 
-var pciAddress = regexp.MustCompile(`^([0-9a-f]{4,8}):([0-9a-f]{2}):([0-9a-f]{2})\.([0-7])$`)
+var pciAddress = lazy.Regexp(`^([0-9a-f]{4,8}):([0-9a-f]{2}):([0-9a-f]{2})\.([0-7])$`)
 
 // pin gives a new domain its part of the host's hardware.
 func pin(text string, p hypervisor.Pinning) (string, error) {
@@ -40,10 +40,10 @@ func pin(text string, p hypervisor.Pinning) (string, error) {
 	}
 	edits := append(pinEdits(root, p), root.Append(hugePagesXML(p.Assignment)))
 	for _, address := range p.Devices() {
-		if !pciAddress.MatchString(address) {
+		if !pciAddress().MatchString(address) {
 			return "", fmt.Errorf("%q is no PCI address", address)
 		}
-		edits = append(edits, root.Child("devices").Append(pciAddress.ReplaceAllString(address,
+		edits = append(edits, root.Child("devices").Append(pciAddress().ReplaceAllString(address,
 			`<hostdev mode="subsystem" type="pci" managed="yes"><source>`+
 				`<address domain="0x$1" bus="0x$2" slot="0x$3" function="0x$4"/></source></hostdev>`)))
 	}

@@ -3,10 +3,10 @@ package domainxml
 import (
 	"encoding/xml"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
@@ -53,13 +53,14 @@ func isOurCommandLine(element *xmlpatch.Element, record string) bool {
 		if id, ok := strings.CutPrefix(value, smbiosValue); ok {
 			return !strings.Contains(record, `"smbios_uuid":"`+id+`"`)
 		}
-		return value != "-smbios" && value != "-global" && (value != nativeHotplugValue || !nicSlot.MatchString(record))
+		return value != "-smbios" && value != "-global" &&
+			(value != nativeHotplugValue || !nicSlot().MatchString(record))
 	}
 	return !slices.ContainsFunc(element.All("*:arg"), isForeign) && !element.Has("*:env")
 }
 
 // nicSlot matches the slot of a NIC in a record. Volumes and drives have slots too, but no MAC address.
-var nicSlot = regexp.MustCompile(`"mac":[^{}]*"slot":`)
+var nicSlot = lazy.Regexp(`"mac":[^{}]*"slot":`)
 
 // checkSlots refuses numbered slots where the guest wouldn't see them.
 func checkSlots(def hypervisor.Definition, host capsxml.Platform) error {

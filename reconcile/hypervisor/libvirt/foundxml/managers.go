@@ -2,10 +2,10 @@ package foundxml
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -43,7 +43,7 @@ var terraform = hypervisor.Manager{
 }
 
 // CloudStack leaves no mark but its names.
-var cloudStackName = regexp.MustCompile(`^(i-\d+|[rsv])-\d+-VM$`)
+var cloudStackName = lazy.Regexp(`^(i-\d+|[rsv])-\d+-VM$`)
 
 func findManagers(root *xmlpatch.Element) []hypervisor.Manager {
 	var found []hypervisor.Manager
@@ -56,7 +56,7 @@ func findManagers(root *xmlpatch.Element) []hypervisor.Manager {
 		add(managerOf(mark))
 	}
 	switch name := root.Child("name").Text(); {
-	case cloudStackName.MatchString(name):
+	case cloudStackName().MatchString(name):
 		add(platform("CloudStack"))
 	case hypervisor.IsNovaName(name):
 		add(nova)

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -180,11 +180,11 @@ func firmwareFiles(os *xmlpatch.Element) []string {
 }
 
 // madeByLibvirt matches the paths whose folders libvirt creates by itself.
-var madeByLibvirt = regexp.MustCompile(`/libvirt/qemu/(nvram/[^/]+$|channel/|domain-)|^/var/log/libvirt/qemu/[^/]+$`)
+var madeByLibvirt = lazy.Regexp(`/libvirt/qemu/(nvram/[^/]+$|channel/|domain-)|^/var/log/libvirt/qemu/[^/]+$`)
 
 // needFolderOf notes a file or socket that the host creates for the guest.
 func (t *ties) needFolderOf(file string) {
-	if path.IsAbs(file) && !IsDevice(file) && !madeByLibvirt.MatchString(file) {
+	if path.IsAbs(file) && !IsDevice(file) && !madeByLibvirt().MatchString(file) {
 		t.need(NeedFolder, path.Dir(file))
 	}
 }

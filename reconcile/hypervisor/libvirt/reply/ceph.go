@@ -2,10 +2,10 @@ package reply
 
 import (
 	"fmt"
-	"regexp"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -15,8 +15,8 @@ var (
 	errNoImage     = fmt.Errorf("%w", hypervisor.ErrRefused)
 	errCephTimeout = fmt.Errorf("%w", hypervisor.ErrRefused)
 
-	missingImage = regexp.MustCompile(`error reading header from [^:]+: No such file or directory`)
-	cephTimeout  = regexp.MustCompile(`error (connecting|reading header from [^:]+): Connection timed out`)
+	missingImage = lazy.Regexp(`error reading header from [^:]+: No such file or directory`)
+	cephTimeout  = lazy.Regexp(`error (connecting|reading header from [^:]+): Connection timed out`)
 )
 
 // IsAboutRBDDriver reports whether QEMU lacks its module for Ceph.
@@ -29,11 +29,11 @@ func IsAboutMissingImage(err error) bool { return isRefusal(err, errNoImage) }
 func IsAboutCephTimeout(err error) bool { return isRefusal(err, errCephTimeout) }
 
 // monitorList matches the end of libvirt's list of monitors, which has a comma after each.
-var monitorList = regexp.MustCompile(`\w,(:|$)`)
+var monitorList = lazy.Regexp(`\w,(:|$)`)
 
 // IsAboutMonitors reports whether libvirt has failed to log in to Ceph. Its later failures have the same code and no
 // true errno, but don't list the monitors.
 func IsAboutMonitors(err error) bool {
 	e, ok := From(err)
-	return ok && e.Code == golibvirt.ErrSystemError && monitorList.MatchString(e.Message)
+	return ok && e.Code == golibvirt.ErrSystemError && monitorList().MatchString(e.Message)
 }

@@ -24,9 +24,9 @@ func refusalByQEMU(message string) error {
 		return errBitmap
 	case strings.Contains(message, "Unknown driver 'rbd'"):
 		return errNoRBD
-	case missingImage.MatchString(message):
+	case missingImage().MatchString(message):
 		return errNoImage
-	case cephTimeout.MatchString(message):
+	case cephTimeout().MatchString(message):
 		return errCephTimeout
 	}
 	return hypervisor.ErrRefused

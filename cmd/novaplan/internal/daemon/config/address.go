@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // listenProblem returns why HOST:PORT is invalid for listening, or "". An empty host means all interfaces, and port 0
@@ -69,8 +70,8 @@ func portProblem(port string, least uint64) string {
 }
 
 var (
-	hostName   = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.?)+$`)
-	onlyDigits = regexp.MustCompile(`^[0-9.]+$`)
+	hostName   = lazy.Regexp(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.?)+$`)
+	onlyDigits = lazy.Regexp(`^[0-9.]+$`)
 )
 
 // hostProblem returns why host is neither an IP address nor a name, as with 10.0.0.256, or "".
@@ -78,7 +79,7 @@ func hostProblem(host string) string {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return ""
 	}
-	if onlyDigits.MatchString(host) || len(host) > 253 || !hostName.MatchString(host) {
+	if onlyDigits().MatchString(host) || len(host) > 253 || !hostName().MatchString(host) {
 		return fmt.Sprintf("%q is neither an address nor a host name", host)
 	}
 	return ""

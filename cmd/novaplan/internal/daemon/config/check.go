@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -18,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
@@ -164,13 +164,13 @@ func (c *checker) checkCertificate() {
 	}
 }
 
-var memberName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$`)
+var memberName = lazy.Regexp(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$`)
 
 // maxMembers limits the size of a cluster, since each write waits for a majority.
 const maxMembers = 9
 
 func (c *checker) checkMembers() {
-	if c.Name != "" && !memberName.MatchString(c.Name) {
+	if c.Name != "" && !memberName().MatchString(c.Name) {
 		c.errorf("name", "Not a name", "%q: want letters, digits, dots, dashes and underscores.", c.Name)
 	}
 	switch {

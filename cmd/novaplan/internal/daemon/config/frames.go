@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 func setConsoleFrameOrigins(r *reader, v cty.Value) error {
@@ -23,7 +24,7 @@ func setConsoleFrameOrigins(r *reader, v cty.Value) error {
 }
 
 // policyHost matches the hosts that a Content-Security-Policy can name, apart from wildcards.
-var policyHost = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*$`)
+var policyHost = lazy.Regexp(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*$`)
 
 // parseFrameOrigin returns an origin as browsers write it. The result is safe to put into a header's list.
 func parseFrameOrigin(text string) (string, error) {
@@ -35,7 +36,7 @@ func parseFrameOrigin(text string) (string, error) {
 	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil:
 		return "", fmt.Errorf("%q: want the beginning of the dashboard's address, such as https://horizon.example.org",
 			text)
-	case strings.HasPrefix(u.Host, "[") || !policyHost.MatchString(u.Hostname()):
+	case strings.HasPrefix(u.Host, "[") || !policyHost().MatchString(u.Hostname()):
 		return "", fmt.Errorf("%q: browsers take only an IPv4 address or a name of ASCII letters, digits, dots and "+
 			"hyphens here", text)
 	}

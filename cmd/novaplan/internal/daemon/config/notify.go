@@ -31,7 +31,7 @@ func (c *Config) Sender() notify.Sender {
 func (r *reader) readNotify(block *hcl.Block) {
 	n := notify.Receiver{Name: block.Labels[0], Kinds: notify.Kinds(), Timeout: defaultNotifyTimeout}
 	switch {
-	case !memberName.MatchString(n.Name):
+	case !memberName().MatchString(n.Name):
 		r.errorf(block.LabelRanges[0], "Not a name", "%q: want letters, digits, dots, dashes and underscores.", n.Name)
 	case slices.ContainsFunc(r.c.Notify, func(other notify.Receiver) bool { return other.Name == n.Name }):
 		r.errorf(block.LabelRanges[0], "A second notify block of this name", "Give each its own name.")

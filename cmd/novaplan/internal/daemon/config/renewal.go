@@ -87,7 +87,7 @@ func CheckAddress(address string) error {
 
 // CheckName returns an error unless a member can have a name.
 func CheckName(name string) error {
-	if !memberName.MatchString(name) {
+	if !memberName().MatchString(name) {
 		return fmt.Errorf("%q: want at most 64 letters, digits, dots, dashes and underscores", name)
 	}
 	return nil

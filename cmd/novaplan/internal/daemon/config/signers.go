@@ -1,8 +1,9 @@
 package config
 
 import (
-	"regexp"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // signersGrace is how long allowed_signers may be missing, as while an editor saves it, before its keys stop counting.
@@ -41,9 +42,9 @@ func (c *Config) SignersError() error {
 	return c.signers.lost
 }
 
-var signersLine = regexp.MustCompile(`(?m)^allowed_signers = .*$`)
+var signersLine = lazy.Regexp(`(?m)^allowed_signers = .*$`)
 
 // EqualButForSigners reports whether two texts of repository blocks differ at most in the value of allowed_signers.
 func EqualButForSigners(a, b string) bool {
-	return signersLine.ReplaceAllString(a, "signed") == signersLine.ReplaceAllString(b, "signed")
+	return signersLine().ReplaceAllString(a, "signed") == signersLine().ReplaceAllString(b, "signed")
 }

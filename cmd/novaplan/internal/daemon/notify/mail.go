@@ -22,6 +22,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // The values of Mail.Security.
@@ -89,13 +91,13 @@ func (s *Mail) advise(err error) error {
 	return err
 }
 
-var fullName = regexp.MustCompile(`^([a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?\.)+[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$`)
+var fullName = lazy.Regexp(`^([a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?\.)+[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$`)
 
 // heloName returns how a machine introduces itself. RFC 5321 wants its full name, or else its address in brackets.
 func heloName(hostname string, local net.Addr) string {
 	at, err := netip.ParseAddrPort(local.String())
 	switch ip := at.Addr().Unmap().WithZone(""); {
-	case err != nil, fullName.MatchString(hostname) && !strings.HasSuffix(hostname, ".localdomain"):
+	case err != nil, fullName().MatchString(hostname) && !strings.HasSuffix(hostname, ".localdomain"):
 		return cmp.Or(hostname, "localhost")
 	case ip.Is4():
 		return "[" + ip.String() + "]"

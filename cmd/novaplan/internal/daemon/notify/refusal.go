@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // refusal is a webhook's answer other than success.
@@ -71,21 +73,21 @@ func retryAfter(value string) time.Duration {
 
 // usualURLs match the host and path of each service's webhooks.
 var usualURLs = []struct {
-	format string
-	*regexp.Regexp
+	format  string
+	pattern func() *regexp.Regexp
 }{
-	{"slack", regexp.MustCompile(`^hooks\.slack\.com/|/slack$`)},
-	{"discord", regexp.MustCompile(`/api/(v\d+/)?webhooks/`)},
-	{"teams", regexp.MustCompile(`\.(logic\.azure|api\.powerplatform)\.com/`)},
-	{"google_chat", regexp.MustCompile(`^chat\.googleapis\.com/`)},
-	{"telegram", regexp.MustCompile(`^api\.telegram\.org/`)},
-	{"mattermost", regexp.MustCompile(`/hooks/[a-z0-9]+$`)},
+	{"slack", lazy.Regexp(`^hooks\.slack\.com/|/slack$`)},
+	{"discord", lazy.Regexp(`/api/(v\d+/)?webhooks/`)},
+	{"teams", lazy.Regexp(`\.(logic\.azure|api\.powerplatform)\.com/`)},
+	{"google_chat", lazy.Regexp(`^chat\.googleapis\.com/`)},
+	{"telegram", lazy.Regexp(`^api\.telegram\.org/`)},
+	{"mattermost", lazy.Regexp(`/hooks/[a-z0-9]+$`)},
 }
 
 // guessFormat returns the format of the service whose webhooks have such URLs, or "".
 func guessFormat(at *url.URL) string {
 	for _, usual := range usualURLs {
-		if usual.MatchString(at.Hostname() + at.Path) {
+		if usual.pattern().MatchString(at.Hostname() + at.Path) {
 			return usual.format
 		}
 	}

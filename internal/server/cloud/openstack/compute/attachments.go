@@ -2,9 +2,9 @@ package compute
 
 import (
 	"cmp"
-	"regexp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/volume"
@@ -61,7 +61,7 @@ type volumeAttachment struct {
 	ServerID string `json:"serverId"`
 }
 
-var devicePath = regexp.MustCompile(`^(/dev/[a-z]+[0-9]*)?$`)
+var devicePath = lazy.Regexp(`^(/dev/[a-z]+[0-9]*)?$`)
 
 func decodeAttachment(r *rest.Request, deletionSince int) (a volumeAttachment, err error) {
 	err = r.Decode(&struct {
@@ -72,7 +72,7 @@ func decodeAttachment(r *rest.Request, deletionSince int) (a volumeAttachment, e
 		return a, err
 	case a.VolumeID == "":
 		return a, rest.Required("volumeId")
-	case !devicePath.MatchString(a.Device):
+	case !devicePath().MatchString(a.Device):
 		return a, cloud.Errorf(cloud.Invalid, "The supplied device path (%.80s) is invalid.", a.Device)
 	}
 	return a, cmp.Or(checkDeviceTag(r, a.Tag, 49),

@@ -3,9 +3,9 @@ package compute
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 	"github.com/novaplan/novaplan/spec"
@@ -84,15 +84,15 @@ type keypairRequest struct {
 
 // The names of key pairs before microversion 2.92, and from then on.
 var (
-	oldKeypairName = regexp.MustCompile(`^[a-zA-Z0-9 _-]+$`)
-	keypairName    = regexp.MustCompile(`^[a-zA-Z0-9 _@.-]+$`)
+	oldKeypairName = lazy.Regexp(`^[a-zA-Z0-9 _-]+$`)
+	keypairName    = lazy.Regexp(`^[a-zA-Z0-9 _@.-]+$`)
 )
 
 func (k *keypairRequest) check(r *rest.Request) error {
 	switch version := r.Version; {
 	case k.Name == "":
 		return rest.Required("name")
-	case !keypairName.MatchString(k.Name) || version < 92 && !oldKeypairName.MatchString(k.Name):
+	case !keypairName().MatchString(k.Name) || version < 92 && !oldKeypairName().MatchString(k.Name):
 		return cloud.Errorf(cloud.Invalid, "Keypair data is invalid: Keypair name contains unsafe characters.")
 	case k.Type != "" && version < 2:
 		return requireVersion(r, "type", 2, true)

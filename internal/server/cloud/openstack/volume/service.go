@@ -4,10 +4,10 @@ package volume
 
 import (
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 )
@@ -62,20 +62,20 @@ func listExtensions(r *rest.Request) error {
 const versionHeader = "OpenStack-API-Version"
 
 var (
-	projectInPath  = regexp.MustCompile(`^/volume/v3/[0-9a-f]{32}(/|$)`)
-	versionOfUs    = regexp.MustCompile(`(?i)(?:^|,)\s*volume\s+([^,\s]+)`)
-	versionPattern = regexp.MustCompile(`^(\d{1,4})\.(\d{1,4})$`)
+	projectInPath  = lazy.Regexp(`^/volume/v3/[0-9a-f]{32}(/|$)`)
+	versionOfUs    = lazy.Regexp(`(?i)(?:^|,)\s*volume\s+([^,\s]+)`)
+	versionPattern = lazy.Regexp(`^(\d{1,4})\.(\d{1,4})$`)
 )
 
 // prepare settles the microversion, and drops the project's id from the path: the token says which project is meant.
 func prepare(r *rest.Request) error {
-	if prefix := projectInPath.FindString(r.URL.Path); prefix != "" {
+	if prefix := projectInPath().FindString(r.URL.Path); prefix != "" {
 		r.URL.Path, r.URL.RawPath = "/volume/v3/"+r.URL.Path[len(prefix):], ""
 	}
 	r.W.Header().Set("Vary", versionHeader)
-	if asked := versionOfUs.FindStringSubmatch(strings.Join(r.Header.Values(versionHeader), ",")); asked != nil {
+	if asked := versionOfUs().FindStringSubmatch(strings.Join(r.Header.Values(versionHeader), ",")); asked != nil {
 		text := strings.Replace(asked[1], "latest", "3."+strconv.Itoa(maxVersion), 1)
-		parts := versionPattern.FindStringSubmatch(text)
+		parts := versionPattern().FindStringSubmatch(text)
 		if parts == nil {
 			return cloud.Errorf(cloud.Invalid, "API Version String %.40q is of invalid format.", asked[1])
 		}
