@@ -43,18 +43,20 @@ func (h *Handler) registerMemberRoutes() {
 			return h.Members.TransferLeadership(ctx, req.ID)
 		})
 	})
-	archive := map[string]*huma.MediaType{
-		"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}},
+	archive := func() map[string]*huma.MediaType { // Routes share nothing, because requests build them.
+		return map[string]*huma.MediaType{
+			"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}},
+		}
 	}
 	register(h, admins(), huma.Operation{
 		OperationID: "save-snapshot", Method: http.MethodGet, Path: "/v1/snapshot", Tags: []string{"members"},
 		Summary:   "A checksummed archive of the record",
-		Responses: map[string]*huma.Response{"200": {Description: "The archive", Content: archive}},
+		Responses: map[string]*huma.Response{"200": {Description: "The archive", Content: archive()}},
 	}, h.saveSnapshot)
 	register(h, admins(), huma.Operation{
 		OperationID: "restore-snapshot", Method: http.MethodPut, Path: "/v1/snapshot", Tags: []string{"members"},
 		Summary:     "Replace the record by an archive's",
-		RequestBody: &huma.RequestBody{Required: true, Content: archive}, MaxBodyBytes: streamedBody,
+		RequestBody: &huma.RequestBody{Required: true, Content: archive()}, MaxBodyBytes: streamedBody,
 	}, h.restoreSnapshot)
 	h.registerJoinRoutes()
 }
