@@ -1,4 +1,4 @@
-package hypervisor
+package hypervisor_test
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // TestSummer spells out the format, because its checksums are stored.
@@ -22,7 +24,7 @@ func TestSummer(t *testing.T) {
 		for _, piece := range pieces {
 			lines = fmt.Appendf(lines, "%x\n", sha256.Sum256(piece))
 		}
-		sum := NewSummer()
+		sum := hypervisor.NewSummer()
 		for part := range slices.Chunk(data[:length], 99991) {
 			_, _ = sum.Write(part)
 		}

@@ -1,4 +1,4 @@
-package hcltext
+package hcltext_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
 func TestThePasswordIsNeverWritten(t *testing.T) {
@@ -23,12 +24,12 @@ func TestThePasswordIsNeverWritten(t *testing.T) {
 		{sealed("1"), sealed("2"), "(sensitive), changed"},
 		{plain("hunter1"), sealed("1"), "(sensitive), sealed"},
 	} {
-		want := []Edit{{Name: "metadata.admin_pass", Old: "(sensitive)", New: c.want}}
-		if got := Diff(c.old, c.now); !slices.Equal(got, want) || Diff(c.old, c.old) != nil {
+		want := []hcltext.Edit{{Name: "metadata.admin_pass", Old: "(sensitive)", New: c.want}}
+		if got := hcltext.Diff(c.old, c.now); !slices.Equal(got, want) || hcltext.Diff(c.old, c.old) != nil {
 			t.Errorf("got %v, want %v", got, want)
 		}
 		var text string
-		Write(&spec.Spec{Instances: []spec.Instance{*c.old}}, "", func(line string) { text += line })
+		hcltext.Write(&spec.Spec{Instances: []spec.Instance{*c.old}}, "", func(line string) { text += line })
 		if !strings.Contains(text, `{ "admin_pass" = "(sensitive)" }`) {
 			t.Errorf("written as %s", text)
 		}

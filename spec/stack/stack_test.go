@@ -1,4 +1,4 @@
-package stack
+package stack_test
 
 import (
 	"reflect"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // partWithEverything has one element in each list of blocks that a tenant may have, found by reflection so that a new
@@ -31,25 +32,25 @@ func partWithEverything(tenant string) *spec.Spec {
 
 func TestWholeIsTheSameInAnyOrder(t *testing.T) {
 	parts := []*spec.Spec{partWithEverything(""), partWithEverything("a"), partWithEverything("b")}
-	want := Merge(parts)
+	want := stack.Merge(parts)
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {0, 2, 1, 2, 0, 1}} {
 		var whole *spec.Spec
 		for _, i := range order {
-			whole = Replace(whole, parts[i])
+			whole = stack.Replace(whole, parts[i])
 		}
 		if !reflect.DeepEqual(whole, want) {
 			t.Errorf("%v: got %+v, want %+v", order, whole, want)
 		}
 	}
 	for _, part := range parts {
-		if got := Part(want, part.TenantName()); !reflect.DeepEqual(got, part) {
+		if got := stack.Part(want, part.TenantName()); !reflect.DeepEqual(got, part) {
 			t.Errorf("got %+v, want %+v", got, part)
 		}
 	}
 }
 
 func TestCatalog(t *testing.T) {
-	c := Catalog(&spec.Spec{
+	c := stack.Catalog(&spec.Spec{
 		Hosts: []spec.Host{{Address: "host.a", URI: "qemu+ssh://root@a/system", Fence: &spec.Fence{Agent: "ipmi"}}},
 		Flavors: []spec.Flavor{
 			{Address: "flavor.small"}, {Address: "flavor.secret", Sharing: spec.Private},
@@ -77,7 +78,7 @@ func TestTenantsShareUnderFreeNamesAndLearnOnlyWhichStackUsesThem(t *testing.T) 
 			{Address: spec.Address("flavor.big").In(tenant), Sharing: spec.Shared},
 		}}
 	}
-	whole := Merge([]*spec.Spec{{
+	whole := stack.Merge([]*spec.Spec{{
 		Stack: "base", Hosts: []spec.Host{{Address: "host.a"}},
 		Instances: []spec.Instance{{Address: "instance.secret", Flavor: "ci/flavor.big"}},
 	}, sharing("ci")})
@@ -86,14 +87,14 @@ func TestTenantsShareUnderFreeNamesAndLearnOnlyWhichStackUsesThem(t *testing.T) 
 		"ci/flavor.big can't go: it is used by stack base":              {Stack: "ci", Tenant: true},
 		"the fleet has a stack base already":                            {Stack: "base", Tenant: true},
 	} {
-		if got := CheckChange(whole, part, nil); len(got) != 1 || got[0].Summary != want {
+		if got := stack.CheckChange(whole, part, nil); len(got) != 1 || got[0].Summary != want {
 			t.Errorf("got %+v, want %q", got, want)
 		}
 	}
 }
 
 func TestReplaceWithInstancesIsReplace(t *testing.T) {
-	fleet := Merge([]*spec.Spec{partWithEverything(""), partWithEverything("b"), partWithEverything("d")})
+	fleet := stack.Merge([]*spec.Spec{partWithEverything(""), partWithEverything("b"), partWithEverything("d")})
 	for _, before := range []*spec.Spec{{}, fleet} {
 		for _, tenant := range []string{"a", "b", "c", "d", "e"} {
 			for n := range 3 {
@@ -104,9 +105,9 @@ func TestReplaceWithInstancesIsReplace(t *testing.T) {
 					in := spec.Instance{Address: spec.Address("instance.new").Index(i).In(tenant)}
 					instances, want.Instances = append(instances, &in), append(want.Instances, in)
 				}
-				whole, part := ReplaceWithInstances(before, rest, instances)
+				whole, part := stack.ReplaceWithInstances(before, rest, instances)
 				_ = append(part.Instances, spec.Instance{}) // It must not overwrite the next tenant's.
-				if !reflect.DeepEqual(part, want) || !reflect.DeepEqual(whole, Replace(before, want)) {
+				if !reflect.DeepEqual(part, want) || !reflect.DeepEqual(whole, stack.Replace(before, want)) {
 					t.Errorf("%d instances of %s: got %+v in %+v", n, tenant, part, whole)
 				}
 			}

@@ -1,4 +1,4 @@
-package journal
+package journal_test
 
 import (
 	"fmt"
@@ -7,9 +7,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-func journalOf(action state.Action, kind state.Kind, steps string) Journal {
+func journalOf(action state.Action, kind state.Kind, steps string) journal.Journal {
 	in := &state.Instance{UUID: "u", Host: "host.a", Generation: 1, Pool: state.Pool{Path: "/p"}}
 	in.Disks = []state.Disk{{Role: "root", Path: "/p/np-u-root-g1-x.qcow2", Format: "qcow2"}}
 	op := state.Operation{
@@ -19,7 +20,7 @@ func journalOf(action state.Action, kind state.Kind, steps string) Journal {
 	if action == state.Migrate {
 		op.To = "host.b"
 	}
-	return Journal{Op: &op, Instance: in}
+	return journal.Journal{Op: &op, Instance: in}
 }
 
 // The steps and names are those of released versions, whose open operations must still find their files.
@@ -68,7 +69,9 @@ func TestJournalOfStoredSteps(t *testing.T) {
 }
 
 func TestSourceOfLiveMigrationCountsOnceItHasRunAgain(t *testing.T) {
-	for steps, want := range map[string]Stage{"files x,moved": Filled, "files x,moved,ran at source": Offered} {
+	for steps, want := range map[string]journal.Stage{
+		"files x,moved": journal.Filled, "files x,moved,ran at source": journal.Offered,
+	} {
 		j := journalOf(state.Migrate, state.Live, steps)
 		if f, made := j.EntryOf(j.RefOf("host.a", j.Instance.Disks[0])); made || f.Stage != want {
 			t.Errorf("after %s: got %+v, want stage %d", steps, f, want)
@@ -81,7 +84,7 @@ func TestConfigDriveGoesToAPoolThatHoldsFiles(t *testing.T) {
 		{Path: "/p", Shared: true}: "/p/np-u-config-0.img",
 		{Path: "rbd:vms"}:          state.DefaultPool + "/np-u-config-0.img",
 	} {
-		j := Journal{Op: &state.Operation{}, Instance: &state.Instance{UUID: "u", Pool: pool}}
+		j := journal.Journal{Op: &state.Operation{}, Instance: &state.Instance{UUID: "u", Pool: pool}}
 		d := j.NewDisk(hypervisor.DiskConfig, 1)
 		if at := j.RefOf("host.a", d); d.Path != want || at.Path() != want || at != j.HomeRef("host.a", d) {
 			t.Errorf("in %v: got %s at %v, want %s", pool, d.Path, at, want)

@@ -1,15 +1,17 @@
-package cli
+package cli_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 func TestLongFlagsMayHaveOneDash(t *testing.T) {
 	root, apply := &cobra.Command{Use: "novaplan"}, &cobra.Command{Use: "apply"}
-	ssh := &cobra.Command{Use: "ssh", Annotations: map[string]string{TakesCommand: "true"}}
+	ssh := &cobra.Command{Use: "ssh", Annotations: map[string]string{cli.TakesCommand: "true"}}
 	ssh.Flags().StringP("port", "p", "", "")
 	root.AddCommand(apply, ssh)
 	root.PersistentFlags().String("stack", "", "")
@@ -26,7 +28,7 @@ func TestLongFlagsMayHaveOneDash(t *testing.T) {
 		"ssh -p22 -port 22 -odd a":            "ssh -p22 --port 22 --odd a",
 		"unknown -json":                       "unknown --json",
 	} {
-		if got := strings.Join(NormalizeFlags(root, strings.Fields(given)), " "); got != want {
+		if got := strings.Join(cli.NormalizeFlags(root, strings.Fields(given)), " "); got != want {
 			t.Errorf("%s\nbecame %s\nwant   %s", given, got, want)
 		}
 	}
@@ -40,7 +42,7 @@ func TestQuotesThatAShellTook(t *testing.T) {
 		`instance.web`:           `instance.web`,
 		`instance.web[]`:         `instance.web[]`,
 	} {
-		if got := RequoteKey(in); got != want {
+		if got := cli.RequoteKey(in); got != want {
 			t.Errorf("requote(%s) = %s, want %s", in, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"context"
@@ -7,17 +7,20 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 )
 
 // TestConfirm: only a line that says yes and nothing else agrees.
 func TestConfirm(t *testing.T) {
 	for typed, want := range map[string]error{
 		"yes\n": nil, "yes": nil, " yes \r\n": nil,
-		"yes no\n": ExitCode(ExitFailure), "no\n": ExitCode(ExitFailure), "y\n": ExitCode(ExitFailure),
-		"\nyes\n": ExitCode(ExitFailure),
-		"":        ExitCode(ExitFailure),
+		"yes no\n": cli.ExitCode(cli.ExitFailure), "no\n": cli.ExitCode(cli.ExitFailure),
+		"y\n":     cli.ExitCode(cli.ExitFailure),
+		"\nyes\n": cli.ExitCode(cli.ExitFailure),
+		"":        cli.ExitCode(cli.ExitFailure),
 	} {
-		c := &Context{In: strings.NewReader(typed), Err: io.Discard}
+		c := &cli.Context{In: strings.NewReader(typed), Err: io.Discard}
 		if err := c.Confirm(t.Context(), "Delete %d%%?", 100); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", typed, err, want)
 		}
@@ -26,8 +29,8 @@ func TestConfirm(t *testing.T) {
 
 // TestConfirmTwice: a second question gets the second line, though both came at once.
 func TestConfirmTwice(t *testing.T) {
-	c := &Context{In: strings.NewReader("yes\nyes\nno\n"), Err: io.Discard}
-	for i, want := range []error{nil, nil, ExitCode(ExitFailure)} {
+	c := &cli.Context{In: strings.NewReader("yes\nyes\nno\n"), Err: io.Discard}
+	for i, want := range []error{nil, nil, cli.ExitCode(cli.ExitFailure)} {
 		if err := c.Confirm(t.Context(), "Go on?"); !errors.Is(err, want) {
 			t.Errorf("question %d: %v, want %v", i+1, err, want)
 		}
@@ -41,7 +44,7 @@ func TestConfirmInterrupted(t *testing.T) {
 		defer typing.Close()
 		ctx, interrupt := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		c := &Context{In: in, Err: io.Discard}
+		c := &cli.Context{In: in, Err: io.Discard}
 		go func() { ended <- c.Confirm(ctx, "Go on?") }()
 		synctest.Wait()
 		interrupt()

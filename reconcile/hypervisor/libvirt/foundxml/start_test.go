@@ -1,9 +1,11 @@
-package foundxml
+package foundxml_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 )
 
 func TestStartNeeds(t *testing.T) {
@@ -34,7 +36,8 @@ func TestStartNeeds(t *testing.T) {
 			"console: folder /i", true},
 	} {
 		for _, name := range []string{"instance-0000002a", "by-hand"} {
-			needs, err := StartNeeds("<domain><name>" + name + "</name><devices>" + c.device + "</devices></domain>")
+			needs, err := foundxml.StartNeeds(
+				"<domain><name>" + name + "</name><devices>" + c.device + "</devices></domain>")
 			var got []string
 			for _, n := range needs {
 				got = append(got, fmt.Sprintf("%s: %s %s", n.Subject, n.Kind, n.Name))

@@ -1,8 +1,9 @@
-package network
+package network_test
 
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/internal/server/cloud/openstack/network"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -14,7 +15,7 @@ func FuzzRule(f *testing.F) {
 	f.Add("ipv6", "", "fe80::1%a b", int32(0), int32(0))
 	f.Add("", "udp", "", int32(1), int32(65536))
 	f.Fuzz(func(t *testing.T, ethertype, protocol, subnet string, first, last int32) {
-		n := NewRule{
+		n := network.NewRule{
 			Group: "g", Direction: "ingress", Ethertype: ethertype, Protocol: rest.Text(protocol), Subnet: subnet,
 		}
 		if first != 0 {
