@@ -95,6 +95,9 @@ func TestDebianPackage(t *testing.T) {
 
 // TestDebianVersions checks that dpkg orders the versions derived from git describe chronologically.
 func TestDebianVersions(t *testing.T) {
+	notices := filepath.Join(t.TempDir(), "notices")
+	check(t, os.WriteFile(notices, []byte(run(t, ".", "./notices")), 0o644))
+	t.Setenv("NOVAPLAN_NOTICES", notices)
 	last := "0~20250101000000+abcdef0"
 	for _, c := range []struct{ described, want string }{
 		{"v1.2.3-alpha.1", "1.2.3~alpha.1"},
