@@ -13,14 +13,16 @@ import (
 // that TestMain puts on the PATH, because they also stop them.
 func TestPage(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	for _, name := range []string{"maintenance", "access", "signon", "tasks", "stacks", "guests", "lists", "folder"} {
+	for _, name := range []string{"maintenance", "access", "signon", "stacks", "guests", "lists"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.CI) // A resumed run repeats only those that have failed.
 			browsertest.Run(t, "page/"+name+".js")
 		})
 	}
-	t.Run("scale", func(t *testing.T) {
-		tier.Of(t, tier.All)
-		browsertest.Run(t, "page/scale.js")
-	})
+	for _, name := range []string{"tasks", "folder", "scale"} {
+		t.Run(name, func(t *testing.T) {
+			tier.Of(t, tier.All)
+			browsertest.Run(t, "page/"+name+".js")
+		})
+	}
 }

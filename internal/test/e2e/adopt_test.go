@@ -18,7 +18,7 @@ import (
 
 // TestAdoptFleet takes over three hosts with the domains of strangers, works with them, and gives one back.
 func TestAdoptFleet(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
 	f.makeStrangers()

@@ -75,7 +75,7 @@ func hears(p *process, pattern string) {
 
 // TestDoctor checks that doctor passes healthy hosts and reports the cause and remedy for broken ones.
 func TestDoctor(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 3, alone)
 	f.run("doctor").ok().says("kvm1 -> kvm2", "kvm3 -> kvm1", "libvirt", "virtualisation", "pool", "br0")

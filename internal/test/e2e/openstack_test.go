@@ -45,7 +45,7 @@ func (c *trio) openstack(token, project string, args ...string) string {
 // TestOpenStackClient creates a guest with Nova's own client, has the fleet's operator move it by a drain, and deletes
 // it.
 func TestOpenStackClient(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	c := newTrio(t, "")
 	c.apply()

@@ -46,7 +46,7 @@ func TestQuickstart(t *testing.T) {
 }
 
 func TestQuickstartOnCeph(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := quickstart(t, labtest.KVMIfUsable())
 	f.useCeph("fleet.np.hcl", "vms")

@@ -13,7 +13,7 @@ import (
 // TestRevertARebuild rebuilds a guest and reverts it, so that it boots with its old data. The newer disk is then in the
 // trash and can be restored in the same way. A purge deletes the trashed disk but not the guest's backing image.
 func TestRevertARebuild(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newCounterFleet(t, 1, anew)
 	const address = "instance.anew"

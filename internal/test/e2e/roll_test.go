@@ -24,7 +24,7 @@ instance "web" {
 // TestRoll reboots three hosts under running guests. On the way, libvirt is restarted without a reboot, the command is
 // killed while a host is down, and that host comes back without its bridge.
 func TestRoll(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newFleet(t, rolled) // A counter guest may use too little processor time to measure.
 	script, err := filepath.Abs("../../../examples/lab/lab")

@@ -216,7 +216,7 @@ func TestTheAuthorityOutlastsKeysAndRestores(t *testing.T) {
 }
 
 func TestThreeServersOutliveTheFirstAndTheirCertificates(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	s := newSite(t)
 	founded := s.foundForSeveral("alpha", "-simulate -certificate-lifetime 10s -servers 4")
 	s.join("beta", founded.JoinTokens[0])

@@ -18,7 +18,7 @@ import (
 
 // TestInterop runs the modules that contain the tests of the guideline "OpenStack Powered Compute".
 func TestInterop(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	requireFloors(t, "interop.txt", "")
 }
 
