@@ -13,7 +13,7 @@ import (
 
 // The count and the check must agree with the plans that they foretell.
 func TestCapacityAndSurvivalAgreeWithPlans(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		w.resize(int64(len(s.Instances)+rapid.SampledFrom([]int{1000, 3}).Draw(r, "pool")) << 10)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -270,6 +271,7 @@ func canPack(sizes, rooms []int) bool {
 
 // Whoever stays behind would not fit beside the evacuated guests of at least its priority, however they were placed.
 func TestPriorityDecidesWhoComesBack(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for seed := range uint64(150) {
 		r, rooms := rand.New(rand.NewPCG(seed, 0)), []int{16, 16, 16, 16}
 		var guests []lostGuest

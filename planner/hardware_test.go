@@ -423,7 +423,7 @@ func TestHostsWithFreeDevicesAreSpared(t *testing.T) {
 // TestHardwareIsNeverHeldTwice is TestPlansAreSafeAndConverge with flavors that ask for hardware, and change their
 // minds. Some plans are made while the last one is under way.
 func TestHardwareIsNeverHeldTwice(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	specs := rapid.SampledFrom([]string{"", pins, pins, pages, pins + pages, gpu, pins + gpu, "hw:numa_nodes=1",
 		pins + "hw:emulator_threads_policy=isolate"})
 	property.Check(t, func(r *rapid.T) {

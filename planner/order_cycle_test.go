@@ -16,7 +16,7 @@ import (
 // TestCirclesInAnyOrder pins guests of full hosts to random other hosts while adding new ones, so that cycles must be
 // broken through third hosts. Every start order that the graph allows must pass the record's capacity check.
 func TestCirclesInAnyOrder(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	hops := 0
 	fits := func(r *rapid.T) {
 		s := fleetSpec(rapid.IntRange(3, 6).Draw(r, "hosts"))

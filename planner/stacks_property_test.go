@@ -18,7 +18,7 @@ import (
 // TestTeamsDoNotDisturbEachOther lets three teams plan random edits against the same record, and then approve them one
 // after the other while earlier operations are still under way.
 func TestTeamsDoNotDisturbEachOther(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	property.Check(t, func(r *rapid.T) {
 		base := fleetSpec(6, inst("db", "small"))
 		teams := []*spec.Spec{tenantSpec("ci"), tenantSpec("data"), tenantSpec("shop")}

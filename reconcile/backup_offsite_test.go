@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -98,6 +99,7 @@ func TestOutageOfBucketKeepsItsCopiesAndPrunesTheRest(t *testing.T) {
 }
 
 func TestDamagedCopyIsFoundAndMadeAgain(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for name, damage := range damages {
 		withCopies(t, func(l *lab) {
 			file := filepath.Join(l.bucketDir(), "np-backup-"+l.backUpNow().ID)

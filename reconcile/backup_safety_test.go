@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -73,6 +74,7 @@ func withRules(t *testing.T, rules spec.Backup, test func(*lab)) {
 }
 
 func TestBrokenBackupDisplacesNoGoodOne(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
 			withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Folder: "daily"}, func(l *lab) {

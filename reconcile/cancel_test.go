@@ -70,7 +70,7 @@ func (tr *trial) checkCancelled() {
 
 // TestCancelAfterCrash kills the controller before each step of each scenario. The next one runs only what is cancelled.
 func TestCancelAfterCrash(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	for i, s := range matrixScenarios() {
 		if tier.Samples(t, tier.All) && i%13 != 0 {
 			continue

@@ -14,6 +14,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -100,6 +101,7 @@ var routeStories = []string{
 // TestCopyRoutes records which way the data of idle disks takes, and checks after every step that the data has arrived.
 // After a deliberate change of a route, run it with -update and explain each difference.
 func TestCopyRoutes(t *testing.T) {
+	tier.Of(t, tier.CI)
 	text, err := os.ReadFile(routesFile)
 	if err != nil && !*updateRoutes {
 		t.Fatal(err)

@@ -378,13 +378,18 @@ func TestEachActionIsKilled(t *testing.T) {
 	}
 }
 
+// stepsApart returns the distance between the steps that a loop tries: inSample in a sample, and 1 in CI.
+func stepsApart(t *testing.T, inSample int) int {
+	if tier.Samples(t, tier.CI) {
+		return inSample
+	}
+	return 1
+}
+
 // killAtEach runs a scenario once per step boundary (one in eight in a sample), kills the controller there, and calls
 // check at the end.
 func killAtEach(t *testing.T, s scenario, check func(*lab)) {
-	apart := 1
-	if tier.Samples(t, tier.CI) {
-		apart = 8
-	}
+	apart := stepsApart(t, 8)
 	n := 0
 	for reached := true; reached && !t.Failed(); n++ {
 		synctest.Test(t, func(t *testing.T) { reached = killAt(t, s, n*apart, check) })

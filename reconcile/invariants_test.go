@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -49,6 +50,7 @@ func TestAheadBetweenPlanAndStep(t *testing.T) {
 //
 //tier:race all
 func TestTakeoverAfterOperationFindsGuestAhead(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for _, s := range slices.Concat(scenarios, shelving, restoring, copying) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -116,7 +116,7 @@ func (tr *trial) checkSettles() {
 
 //tier:race all
 func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	for _, level := range []uint32{state.LevelTeams, state.Level} {
 		t.Run(fmt.Sprint("at ", level), func(t *testing.T) {
 			forEachJournal(t, state.LevelTeams, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
@@ -149,7 +149,7 @@ func (tr *trial) revoke() []journal.File {
 
 //tier:race all
 func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	all := []string{"DeleteVolume", "GetVolume", "SelectVolumes", "EnsurePool", "StatFiles"}
 	hasUnusedFiles := func(p point) bool {
 		return !p.pastFinal && !slices.Contains(p.op.Steps, "define") && !slices.Contains(p.op.Steps, "landed") &&

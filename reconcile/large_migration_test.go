@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -24,6 +25,7 @@ type largeDrain struct {
 
 //tier:race all
 func TestDrainOfLargeGuest(t *testing.T) {
+	tier.Of(t, tier.CI)
 	pause := spec.Migration{OnTimeout: spec.PauseGuest}
 	for name, c := range map[string]largeDrain{
 		"idle":                      {settings: pause},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -125,6 +126,7 @@ func TestGuestThatHasRunAtItsSourceStaysFrozen(t *testing.T) {
 
 //tier:race all
 func TestGuestThatHasRunAtItsSourceUnseenIsNotStartedOnItsCopy(t *testing.T) {
+	tier.Of(t, tier.CI)
 	inLab(t, func(t *testing.T, l *lab) {
 		in, copied := l.stoppedGuest()
 		l.setPower(spec.Running)

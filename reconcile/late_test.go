@@ -24,7 +24,7 @@ import (
 //
 //tier:race all
 func TestLateCallsOfAMove(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.CI)
 	for _, method := range []string{
 		"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain",
 	} {

@@ -20,14 +20,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestMatrix runs one trial for each disturbance before each step of each scenario. A sample has every 29th trial.
+// TestMatrix runs one trial for each disturbance before each step of each scenario. make test takes every 29th trial,
+// and CI every third.
 //
 //	go test ./reconcile -v -run 'TestMatrix/live_local/host_dies/live_migrate:clean'
 func TestMatrix(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.Quick, tier.CI, tier.All)
 	apart := 1
 	if tier.Samples(t, tier.CI) {
 		apart = 29
+	} else if tier.Samples(t, tier.All) {
+		apart = 3
 	}
 	for i, s := range matrixScenarios() {
 		t.Run(s.name, func(t *testing.T) {
@@ -45,6 +48,7 @@ func TestMatrix(t *testing.T) {
 
 // TestEachStepIsDisturbed fails for a step that no trial reaches.
 func TestEachStepIsDisturbed(t *testing.T) {
+	tier.Of(t, tier.CI)
 	steps, trials := map[string]bool{}, map[string]bool{}
 	for _, s := range matrixScenarios() {
 		for _, c := range listCells(t, s) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -74,6 +75,7 @@ func messageOf(all []planner.Message, code string) string {
 //
 //tier:race all
 func TestExternalSnapshotBeforeEachStep(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, sc := range scenarios {
 		if !slices.Contains([]string{
 			"live shared", "live local", "cold on request", "cold local", "start", "reboot", "resize", "attach",
@@ -83,7 +85,7 @@ func TestExternalSnapshotBeforeEachStep(t *testing.T) {
 			continue
 		}
 		t.Run(sc.name, func(t *testing.T) {
-			for n, reached := 1, true; reached; n++ {
+			for n, reached := 1, true; reached; n += stepsApart(t, 4) {
 				synctest.Test(t, func(t *testing.T) { reached = snapshotAtStep(t, sc, n) })
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -328,6 +329,7 @@ func (l *poolLab) bootGold(pool spec.Address, want sim.Data) {
 
 //tier:race all
 func TestOperationsOnEachTypeOfPool(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for name, story := range poolStories {
 		t.Run(name, func(t *testing.T) {
 			for _, kind := range []string{"rbd", "lvm", "san"} {

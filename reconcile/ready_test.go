@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -141,11 +142,12 @@ func TestUnreadyGuestHaltsTheRollout(t *testing.T) {
 
 // The controller is killed at each step of a rollout that fails and goes back. Whoever leads next ends it the same way.
 func TestAutoRevertAcrossLeaders(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for name, edit := range brokenEdits {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			kills := 0
-			for reached := true; reached && !t.Failed(); kills++ {
+			for reached := true; reached && !t.Failed(); kills += stepsApart(t, 7) {
 				synctest.Test(t, func(t *testing.T) { reached = revertAcrossKill(t, edit, kills) })
 			}
 			if kills < 20 {

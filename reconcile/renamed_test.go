@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -143,6 +144,7 @@ func TestRenamedWhileAtWork(t *testing.T) {
 //
 //tier:race all
 func TestEachOperationOutlastsARename(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for _, s := range slices.Concat(scenarios, shelving, restoring, recovering, copying) {
 		t.Run(s.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -95,7 +95,7 @@ func (l *lab) checkReplicasFollow() {
 
 //tier:race all
 func TestKillAtEachStepOfAMoveOntoAReplica(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.CI)
 	for _, s := range movingOntoReplicas {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

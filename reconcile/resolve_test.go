@@ -189,6 +189,7 @@ func inFreezes(t *testing.T, test func(l *lab, all *wire.Copies, chosen wire.Cop
 
 //tier:race all
 func TestResolveKeepsEachCopy(t *testing.T) {
+	tier.Of(t, tier.CI)
 	inFreezes(t, func(l *lab, all *wire.Copies, chosen wire.Copy) {
 		want, violations := l.contentOf(chosen), len(l.world.Truth().Violations)
 		l.resolve(l.only().Address, chosen.Name)

@@ -142,6 +142,7 @@ func TestBackupHasTheNICsInTheOrderOfTheDomain(t *testing.T) {
 }
 
 func TestRevertTakesBackAWholeRestore(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for name, between := range map[string]func(*lab){
 		"in place":        func(*lab) {},
 		"on another host": func(l *lab) { l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}) },
@@ -453,7 +454,7 @@ func loseAndRestore(l *lab) {
 }
 
 func TestKillAtEachStepOfRestores(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.CI)
 	for _, s := range restoring {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

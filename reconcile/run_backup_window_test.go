@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -107,6 +108,7 @@ func TestSlowAndFailingBackupsHoldUpNobody(t *testing.T) {
 
 // In two weeks with a change of the clocks, seven guests that began together get a night each for their full copies.
 func TestWeeksOfNights(t *testing.T) {
+	tier.Of(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(78 * 24 * time.Hour)
 		l := newLab(t, 2, false)

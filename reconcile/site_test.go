@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/task"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -308,6 +309,7 @@ func TestSiteShutdownResumesNeitherOfTwoCopies(t *testing.T) {
 
 //tier:race all
 func TestSiteWaitsForASlowHost(t *testing.T) {
+	tier.Of(t, tier.CI)
 	outage := func(s *siteLab) {
 		s.set(sim.Down, siteHosts...)
 		time.Sleep(time.Hour)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -34,6 +35,7 @@ func withLargeGuests(t *testing.T, start time.Duration, test func(*lab)) {
 
 //tier:race all
 func TestSlowGuestsAreWaitedFor(t *testing.T) {
+	tier.Of(t, tier.CI)
 	power := func(p spec.Power) func(*lab) { return func(l *lab) { l.setPower(p) } }
 	double := func(l *lab) { l.spec.Flavors[0].RAM *= 2 }
 	changes := map[string][]func(*lab){

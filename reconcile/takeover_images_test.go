@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -114,11 +115,12 @@ func TestTakeoverFindsImages(t *testing.T) {
 //
 //tier:race all
 func TestRecordLostWhileShelving(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			n := 0
-			for reached := true; reached && !t.Failed(); n++ {
+			for reached := true; reached && !t.Failed(); n += stepsApart(t, 7) {
 				synctest.Test(t, func(t *testing.T) { reached = loseAt(t, s, n) })
 			}
 			if n < 5 {

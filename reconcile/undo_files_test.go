@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -99,6 +100,7 @@ func TestRevokedMigrationThatArrivesIsDone(t *testing.T) {
 
 //tier:race all
 func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for _, c := range copyingOperations[:3] {
 		for _, loss := range []string{"missing", "unreadable"} {
 			if loss == "unreadable" && c.action != state.Migrate { // A fault can't hit one pool of a host.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
 var (
@@ -20,6 +22,7 @@ var (
 
 // TestCommandExamples checks that the novaplan commands in the manual's shell examples exist, with their flags.
 func TestCommandExamples(t *testing.T) {
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	checked := map[string]bool{}
 	for _, page := range manual(t) {

@@ -54,9 +54,9 @@ var proofs = map[string][]string{
 var growDisks = []string{"lock", "resize", "resize-revert", "resize-running", "update", "volume"}
 
 // TestOperationExamples runs each example of an operation on simulated hosts, with each type of pool. It must do what
-// it is about, and leave nothing to do. make test takes a sample.
+// it is about, and leave nothing to do.
 func TestOperationExamples(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.CI, tier.All)
 	t.Parallel()
 	scripts := operationExamples(t)
 	if len(scripts) != len(proofs) {
@@ -74,7 +74,7 @@ func TestOperationExamples(t *testing.T) {
 	pools := [][]string{nil, {"-ceph"}, {"-lvm"}}
 	for i := range len(pools) * len(scripts) {
 		name, options := scripts[i/len(pools)], pools[i%len(pools)]
-		if !tier.Reaches(t, tier.CI) && i%16 > 0 {
+		if options != nil && tier.Samples(t, tier.All) && i%8 > 0 { // CI takes some of those on Ceph and LVM.
 			continue
 		}
 		t.Run(name+strings.Join(options, ""), func(t *testing.T) {
