@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,19 +41,55 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// TestScripts runs the command-line scenarios in testdata/script/*.txtar on simulated hosts, whose state persists
-// between commands. A plain go test takes every third, and -run chooses among all.
-func TestScripts(t *testing.T) {
-	files := slices.DeleteFunc(scripts(t), func(file string) bool { return takesRealTime(t, file) })
-	if len(files) == 0 && testing.Short() {
-		t.Skip("all scripts of -short take real time")
-	}
-	if !testing.Short() && !tier.Reaches(t, tier.Test) && flag.Lookup("test.run").Value.String() == "" {
-		var sample []string
-		for three := range slices.Chunk(files, 3) {
-			sample = append(sample, three[0])
+// everydayScripts are the scripts of make test. CI runs all others.
+var everydayScripts = strings.Fields(`
+	accidents backup bad_flags bad_plan choose drain drift evacuate eval events everyday_edits fence fmt found group
+	hardware_placement init lists migrate_confirm module_lists output plan_markdown pools power rebuild rename
+	replica_failover rescue resize resolve restore_dead_host rollback rollout_roll saved secret security_group
+	server_check shelve_local simulate snapshot takeover undelete volume windows
+`)
+
+// maxEverydayCommands keeps make test within its time.
+const maxEverydayCommands = 530
+
+// commandLine matches a line of a script that starts a process.
+var commandLine = regexp.MustCompile(`(?m)^(\[\S+\] |! )*(exec|follow|novaplan)\b`)
+
+func TestFirstTierHasFewCommands(t *testing.T) {
+	commands := 0
+	for _, name := range everydayScripts {
+		text, err := os.ReadFile("testdata/script/" + name + ".txtar")
+		if err != nil {
+			t.Fatal(err)
 		}
-		files = sample
+		if realTimeLine.Match(text) {
+			t.Errorf("%s takes real time: remove it from everydayScripts, and CI will run it", name)
+		}
+		commands += len(commandLine.FindAll(text, -1))
+	}
+	if commands > maxEverydayCommands {
+		t.Errorf("the scripts of make test have %d commands, and the limit is %d: remove the rarest script from "+
+			"everydayScripts, and CI will run it", commands, maxEverydayCommands)
+	}
+}
+
+func isEveryday(script string) bool {
+	return slices.Contains(everydayScripts, strings.TrimSuffix(filepath.Base(script), ".txtar"))
+}
+
+// TestScripts runs the everyday command-line scenarios in testdata/script/*.txtar on simulated hosts, whose state
+// persists between commands. -run TestScripts/NAME also finds the scripts of the next two tests.
+func TestScripts(t *testing.T) {
+	files := slices.DeleteFunc(scripts(t), func(file string) bool { return !isEveryday(file) })
+	testscript.Run(t, scriptParams(files...))
+}
+
+// TestScriptsOfRarerCases runs the other scripts that have one command at a time.
+func TestScriptsOfRarerCases(t *testing.T) {
+	tier.Of(t, tier.CI)
+	files := slices.DeleteFunc(scripts(t), func(file string) bool { return isEveryday(file) || takesRealTime(t, file) })
+	if len(files) == 0 && testing.Short() {
+		t.Skip("-short has no such script")
 	}
 	testscript.Run(t, scriptParams(files...))
 }
