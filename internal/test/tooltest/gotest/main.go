@@ -1,9 +1,9 @@
 // Gotest runs the tests up to a tier, for the Makefile: gotest [FLAGS] test|ci|all
 //
 // It reads each test's tier from the source: the one that the test names (see package tier), or CI if the test uses
-// something slow (see useGraph). It runs the tests in parts, one after the other. It goes on after a failure and ends
-// with a summary of what failed or was left out, and of the costliest packages. A test that should have run and didn't
-// counts as failed. Begin with runner.run.
+// something slow (see useGraph) or is in a folder of leftToCI. It runs the tests in parts, one after the other. It goes
+// on after a failure and ends with a summary of what failed or was left out, and of the costliest packages. A test that
+// should have run and didn't counts as failed. Begin with runner.run.
 package main
 
 import (

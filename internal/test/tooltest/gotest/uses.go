@@ -18,7 +18,7 @@ const (
 	backgroundProcess = "a background process"
 	realWait          = "a wait in real time"
 	realGoroutine     = "a goroutine in real time"
-	awsSDK            = "AWS's SDK" // It takes so long to compile that it counts for all tests of a package.
+	awsSDK            = "AWS's SDK" // It takes so long to compile that its whole package is left to make test-all.
 )
 
 // usesOfFunctions says what a test uses if it mentions a function.

@@ -45,12 +45,14 @@ func TestCase(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	t.Run("rare", func(t *testing.T) { tier.Of(t, tier.All); pause() })
 }`,
-		"lab_test.go":        labHeader + `func TestHosts(t *testing.T) { tier.Of(t, tier.Test) }`,
-		"e2e/lab_test.go":    labHeader + `func TestQuickstart(t *testing.T) { tier.Of(t, tier.Test) }`,
-		"ec2/a_test.go":      header + `func TestBesideTheSDK(t *testing.T) {}`,
-		"ec2/b_test.go":      `package ec2; import "github.com/aws/aws-sdk-go-v2/aws"`,
-		"product/product.go": header + `func Poll() { clock.Sleep(1) }`,
-		"sitetest/site.go":   header + `func Browse(t *testing.T) { tier.Require(t, tier.CI, "a browser") }`,
+		"lab_test.go":           labHeader + `func TestHosts(t *testing.T) { tier.Of(t, tier.Test) }`,
+		"e2e/lab_test.go":       labHeader + `func TestQuickstart(t *testing.T) { tier.Of(t, tier.Test) }`,
+		"ec2/a_test.go":         header + `func TestBesideTheSDK(t *testing.T) {}`,
+		"ec2/b_test.go":         `package ec2; import "github.com/aws/aws-sdk-go-v2/aws"`,
+		"packaging/a/a_test.go": header + `func TestListed(t *testing.T) {}`,
+		"packagings/a_test.go":  header + `func TestUnlisted(t *testing.T) {}`,
+		"product/product.go":    header + `func Poll() { clock.Sleep(1) }`,
+		"sitetest/site.go":      header + `func Browse(t *testing.T) { tier.Require(t, tier.CI, "a browser") }`,
 	})
 	tests, err := readInventory(".")
 	if err != nil {
@@ -66,9 +68,9 @@ func TestCase(t *testing.T) {
 		"Helper": ci + realWait, "Table": ci + realWait, "Method": ci + realWait, "Timer": ci + realWait,
 		"Poll":      ci + realWait,
 		"Goroutine": ci + realGoroutine, "Group": ci + realGoroutine, "Process": ci + backgroundProcess,
-		"Server": ci + realServer, "Browser": ci + "a browser", "Hosts": ci + realHosts, "BesideTheSDK": ci + awsSDK,
+		"Server": ci + realServer, "Browser": ci + "a browser", "Hosts": ci + realHosts,
 		"Insists": "[ci all] " + realWait, "Rare": "[all] " + realWait, "Case": "[quick all]",
-		"Quickstart": "[test] " + realHosts,
+		"Quickstart": "[test] " + realHosts, "BesideTheSDK": "[all] " + awsSDK, "Listed": "[ci]", "Unlisted": quick,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
