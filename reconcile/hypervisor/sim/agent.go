@@ -22,6 +22,7 @@ func (c *conn) quiesce(ctx context.Context, uuid string) (bool, error) {
 		if d == nil || d.Power != hypervisor.PowerRunning || d.Quiesced {
 			return false, nil
 		}
+		t.letWrite(c.host, uuid)
 		d.Quiesced = true
 		t.logDomain(c.host, uuid)
 		return true, nil

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"net/netip"
 	"path"
+	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -69,6 +71,9 @@ func (w *World) setBlocked(ctx context.Context, address string, blocked bool) er
 			if h.cephAddress() == address {
 				h.Blocked = blocked
 				t.logHost(h)
+				for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
+					t.noteDomain(h, uuid)
+				}
 			}
 		}
 		if t.resumeCephClients(); f.Kind == Lose {

@@ -74,7 +74,7 @@ func (w *World) DeleteFiles(hostName, pattern string) error {
 // actOnFiles acts on the files that match a pattern of path.Match, whose folder must be spelled out.
 func (w *World) actOnFiles(hostName, pattern string, act func(*txn, file)) error {
 	err := fmt.Errorf("%s on %s: %w", pattern, hostName, hypervisor.ErrNotFound)
-	w.transact(func(t *txn) {
+	w.transactAs(Cause{IsDisaster: true}, func(t *txn) {
 		dir, names := path.Dir(pattern), path.Base(pattern)
 		for _, p := range []*pool{w.host(hostName).pools[dir], w.shared[dir]} {
 			if p == nil {

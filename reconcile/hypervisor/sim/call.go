@@ -73,10 +73,12 @@ func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, 
 	var zero T
 	answers := make(chan reply[T], 1)
 	var run func(*txn)
-	began := now()
+	began, cause := now(), c.causeOf(ctx, method)
 	run = func(t *txn) {
 		t.sent, t.replyDelay = began, 0
-		value, err := op(t)
+		var value T
+		var err error
+		t.runAs(cause, func(t *txn) { value, err = op(t) })
 		delay := t.replyDelay
 		switch {
 		case c.direct:

@@ -91,30 +91,40 @@ func (w *World) WriteDisk(hostName, uuid string, disk int, value uint32) (data D
 		if err != nil {
 			return err
 		}
-		if d.Power != hypervisor.PowerRunning || w.guests.runs[uuid] == nil {
-			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
-		}
-		if w.isCutOff(h, at) {
-			return errAwaitsCeph
-		}
-		if d.Quiesced {
-			return fmt.Errorf("%w: its file systems are frozen", hypervisor.ErrState)
-		}
-		if _, err = w.readChain(h, at); err != nil {
+		if err := w.checkWritable(h, d, at); err != nil {
 			return err
 		}
-		f := w.findFile(h, at)
-		t.overwrite(f, f.layer().With(value))
-		t.dirtyMarks(h, d, at, value)
+		t.runAs(Cause{IsWrite: true}, func(t *txn) { t.write(h, d, at, value) })
 		data, err = w.readChain(h, at)
 		return err
 	})
 	return data, err
 }
 
+// checkWritable returns why a guest can't write to one of its disks now, or nil.
+func (w *World) checkWritable(h *host, d *domain, at string) error {
+	switch {
+	case d.Power != hypervisor.PowerRunning || w.guests.runs[d.Def.UUID] == nil:
+		return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
+	case w.isCutOff(h, at):
+		return errAwaitsCeph
+	case d.Quiesced:
+		return fmt.Errorf("%w: its file systems are frozen", hypervisor.ErrState)
+	}
+	_, err := w.readChain(h, at)
+	return err
+}
+
+func (t *txn) write(h *host, d *domain, at string, value uint32) {
+	f := t.w.findFile(h, at)
+	t.overwrite(f, f.layer().With(value))
+	t.dirtyMarks(h, d, at, value)
+	t.noteDomain(h, d.Def.UUID)
+}
+
 // actOnDomain runs f on a domain at once, whatever the host's faults and condition.
 func (w *World) actOnDomain(hostName, uuid string, f func(*txn, *host, *domain) error) (err error) {
-	w.transact(func(t *txn) {
+	w.transactAs(Cause{ByHand: true}, func(t *txn) {
 		h := w.host(hostName)
 		var d *domain
 		if d, err = h.findDomain(uuid); err == nil {

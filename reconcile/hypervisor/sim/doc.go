@@ -11,7 +11,8 @@
 //
 // A disk has a few blocks, which World.WriteDisk fills and World.ReadDisk and World.ReadFile read. They follow backing
 // chains and every kind of copy; see data.go. layers.go and merge.go lay files over others and merge them.
-// outsiders.go and paths.go do what other tools and people do to disks.
+// outsiders.go and paths.go do what other tools and people do to disks. World.Follow reports every change
+// of a domain or a file with its cause; see steps.go.
 //
 // # Ceph pools and volume groups
 //

@@ -154,6 +154,7 @@ func (h *host) findDomain(uuid string) (*domain, error) {
 func (c *conn) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	def = cloneDefinition(def)
 	_, err := call(ctx, c, "DefineDomain", func(t *txn) (none, error) {
+		t.letWrite(c.host, def.UUID)
 		return none{}, c.host.define(t, cloneDefinition(def))
 	})
 	return err
@@ -251,6 +252,7 @@ func (c *conn) updateDomain(ctx context.Context, method, uuid string, f func(*tx
 		if !d.LockedUntil.IsZero() && method != "DestroyDomain" {
 			return none{}, fmt.Errorf("domain %s: %w: a job has its lock", d.Def.Name, hypervisor.ErrState)
 		}
+		t.letWrite(c.host, uuid)
 		if err := f(t, d); err != nil {
 			return none{}, fmt.Errorf("domain %s: %w", d.Def.Name, err)
 		}

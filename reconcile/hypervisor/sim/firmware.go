@@ -63,15 +63,17 @@ func (t *txn) putNVRAM(h *host, file string, v *volume) {
 
 // ReadVariables implements hypervisor.TPMs.
 func (c *conn) ReadVariables(ctx context.Context, file string) ([]byte, error) {
-	return call(ctx, c, "ReadVariables", func(t *txn) ([]byte, error) {
-		f := t.w.findFile(c.host, file)
-		if f.volume == nil {
-			return nil, nil
-		}
-		content, err := f.reader(path.Base(file))
-		if err != nil {
-			return nil, err
-		}
-		return io.ReadAll(io.LimitReader(content, content.size))
-	})
+	return call(ctx, c, "ReadVariables", func(t *txn) ([]byte, error) { return t.w.readVariables(c.host, file) })
+}
+
+func (w *World) readVariables(h *host, file string) ([]byte, error) {
+	f := w.findFile(h, file)
+	if f.volume == nil {
+		return nil, nil
+	}
+	content, err := f.reader(path.Base(file))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(content, content.size))
 }

@@ -24,6 +24,7 @@ func (t *txn) logHost(h *host) { t.logChange("host", h.name, "", h.hostState) }
 
 // logDomain journals a domain that was changed or removed, and emits an event for it.
 func (t *txn) logDomain(h *host, uuid string) {
+	t.noteDomain(h, uuid)
 	if d := h.domains[uuid]; d != nil {
 		d.loseMarks()
 		t.logChange("domain", h.name, uuid, d)
@@ -36,6 +37,7 @@ func (t *txn) logDomain(h *host, uuid string) {
 func (t *txn) logPool(p *pool) { t.logChange("pool", p.host, p.path, p.poolState) }
 
 func (t *txn) logVolume(p *pool, name string) {
+	t.noteFile(p, name)
 	if v := p.volumes[name]; v != nil {
 		t.logChange("volume", p.host, path.Join(p.path, name), v)
 	} else {

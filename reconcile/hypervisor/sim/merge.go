@@ -78,6 +78,7 @@ func (c *conn) CommitLayer(
 			if h.domains[uuid] != d || d.diskIndex(l.Top) < 0 {
 				return hypervisor.ErrAborted
 			}
+			t.letWrite(h, uuid)
 			t.mergeBlocks(f, diskBlocks)
 			f.passMarksDown()
 			t.logVolume(f.base.pool, f.base.name)

@@ -318,6 +318,7 @@ func (t *txn) completeMigration(m *migration) {
 		t.failMigration(m, fmt.Errorf("%w: simulated fault: migration broke", hypervisor.ErrRefused))
 		return
 	}
+	t.letWrite(m.source, m.uuid)
 	there := m.dest.domains[m.uuid]
 	t.endMigrationJob(m, nil)
 	t.copyDisks(m)

@@ -108,7 +108,7 @@ func (w *World) Link(hostName, link, target string) {
 // gathers their files on a file server and mounts that everywhere. Among files with the same name, a file that a domain
 // of its host uses is kept, or else the first host's. The folder is the same one whether a pool calls it shared or not.
 func (w *World) ShareFolder(dir string) {
-	w.transact(func(t *txn) {
+	w.transactAs(Cause{IsDisaster: true}, func(t *txn) {
 		shared := w.sharedPool(dir)
 		shared.Covers = true
 		t.logPool(shared)

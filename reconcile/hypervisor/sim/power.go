@@ -210,6 +210,7 @@ func (w *World) scheduleShutdown(h *host, uuid string, d *domain) {
 	at := d.ShutdownAt
 	w.schedule.Add(at, func(t *txn) {
 		if h.domains[uuid] == d && d.Power == hypervisor.PowerRunning && d.ShutdownAt.Equal(at) {
+			t.letWrite(h, uuid)
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)
 		}
 	})
@@ -280,6 +281,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 
 // powerOffAll ends all guests of a host that fit.
 func (h *host) powerOffAll(t *txn, fits func(*domain) bool) {
+	t.letAllWrite(h)
 	for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
 		if d := h.domains[uuid]; d != nil && d.Power.Active() && fits(d) {
 			t.powerOff(h, uuid, d, hypervisor.PowerOff)

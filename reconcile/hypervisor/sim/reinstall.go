@@ -7,7 +7,7 @@ import (
 
 // Reinstall gives a host a new operating system. It loses its claim, domains, keys and TPMs, and keeps its files.
 func (w *World) Reinstall(name string) {
-	w.transact(func(t *txn) {
+	w.transactAs(Cause{IsDisaster: true}, func(t *txn) {
 		h := w.host(name)
 		t.setCondition(h, Down)
 		for _, uuid := range slices.Sorted(maps.Keys(h.domains)) {
@@ -23,7 +23,7 @@ func (w *World) Reinstall(name string) {
 
 // Wipe reboots a host with nothing in its local pools.
 func (w *World) Wipe(name string) {
-	w.transact(func(t *txn) {
+	w.transactAs(Cause{IsDisaster: true}, func(t *txn) {
 		h := w.host(name)
 		t.setCondition(h, Down)
 		for _, at := range slices.Sorted(maps.Keys(h.pools)) {

@@ -10,12 +10,14 @@ import (
 type taskQueue struct {
 	entries taskHeap
 	added   int
+	cause   Cause // of the present step; new tasks inherit it
 }
 
 // Add schedules a task.
 func (q *taskQueue) Add(at time.Time, task func(*txn)) {
 	q.added++
-	heap.Push(&q.entries, scheduledTask{at: at, seq: q.added, task: task})
+	cause := q.cause
+	heap.Push(&q.entries, scheduledTask{at: at, seq: q.added, task: func(t *txn) { t.runAs(cause, task) }})
 }
 
 // PopDue removes and returns the first task that is due.

@@ -100,7 +100,9 @@ func (c *conn) admissionError(method string, a admission) error {
 
 // withoutFaults returns the same connection for the follow-up calls of a method that has been admitted.
 func (c *conn) withoutFaults() *conn {
-	return &conn{world: c.world, host: c.host, name: c.name, faultDecided: true, direct: c.direct, closed: c.closed}
+	return &conn{
+		world: c.world, host: c.host, name: c.name, client: c.client, faultDecided: true, direct: c.direct, closed: c.closed,
+	}
 }
 
 // transfer moves size bytes at the world's speed, and calls take for each portion.

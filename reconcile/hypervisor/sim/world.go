@@ -109,6 +109,10 @@ type World struct {
 	lastWrite  int64     // see touch
 	exactMarks bool      // see UseExactMarks
 	closed     bool
+
+	follower      func(Step) // see Follow
+	areGuestsBusy bool       // see SetGuestsBusy
+	lastValue     uint32     // that a busy guest has written
 }
 
 var _ hypervisor.Driver = (*World)(nil)
@@ -260,6 +264,10 @@ type txn struct {
 	after      []func()
 	sent       time.Time     // when the running call was sent
 	replyDelay time.Duration // set by the running call to delay its response
+
+	// These were changed in the present step, if the world is followed.
+	domains []domainRef
+	files   []file
 }
 
 // afterCommit runs f once the transaction is journalled.
@@ -273,6 +281,7 @@ func (w *World) transact(f func(*txn)) {
 	w.runDueTasks(t)
 	if f != nil {
 		f(t)
+		t.endStep()
 	}
 	w.runDueTasks(t) // tasks that f scheduled for now
 	ticket := w.commit()
