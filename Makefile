@@ -11,10 +11,10 @@ SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod 
 CHEAP   := -gcflags=all=-dwarf=false '-gcflags=github.com/novaplan/novaplan/...=-l -dwarf=false'
 export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out -trimpath $(CHEAP),$(shell go env GOFLAGS)) -trimpath
-demo vet lint test test-ci test-all: GOFLAGS := $(GOFLAGS) $(CHEAP)
+demo vet lint test test-ci test-all sim mutants judge: GOFLAGS := $(GOFLAGS) $(CHEAP)
 vet lint: export GOGC := 400
 
-.PHONY: build deb demo demo-down check vet lint check-web install bench bench-parts bench-backups bench-hosts fuzz sim mutants clean help
+.PHONY: build deb demo demo-down check vet lint check-web install bench bench-parts bench-backups bench-hosts fuzz sim judge mutants clean help
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 14
@@ -139,6 +139,9 @@ fuzz: ## each fuzz test for a minute
 sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched; REPLICAS=1 takes only seeds with replicas
 	go test ./internal/test/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
 	  $(if $(ORDINARY),-ordinary) $(if $(REPLICAS),-replicas) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
+
+judge: ## judges the history that a failing seed has left, HISTORY=file
+	@go run ./internal/test/simulation/judge/rejudge $(HISTORY)
 
 mutants: ## shows that the simulation finds each planted bug
 	internal/test/simulation/mutants

@@ -55,6 +55,7 @@ type fsm struct {
 	paced  bool        // snapshots are written at half speed
 	halt   func(error) // called once, with the cause
 	halted error
+	trace  func(state.State) // see Options.Trace
 
 	decoder state.CommandDecoder
 }
@@ -93,6 +94,9 @@ func (m *fsm) apply(st state.State, l *raft.Log) (state.State, any) {
 	}
 	e.Index, e.Term = l.Index, l.Term
 	next, result := state.Apply(st, e)
+	if m.trace != nil {
+		m.trace(next)
+	}
 	return next, result
 }
 

@@ -34,6 +34,8 @@ type Options struct {
 	// Fatal is called on its own goroutine when the disk hangs. It should end the process, because a hanging write
 	// cannot be cancelled. The default prints to standard error and exits with code 1.
 	Fatal func(error)
+	// Trace, if set, is called with the record after each entry that raft commits, before anyone else can read that.
+	Trace func(state.State)
 
 	wrapStorage func(storage) storage // for tests: faults
 	level       uint32                // for tests: the highest level that this member supports; 0: state.Level

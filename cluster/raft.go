@@ -67,8 +67,8 @@ func (n *Node) startRaft(conf *raft.Config, snapshots raft.SnapshotStore) error 
 	}
 	var r *raft.Raft
 	if err == nil {
-		r, err = raft.NewRaft(conf, &fsm{record: n.record, halt: n.stop, paced: n.member != nil}, n.store, n.store,
-			snapshots, n.transport)
+		machine := &fsm{record: n.record, halt: n.stop, paced: n.member != nil, trace: n.opts.Trace}
+		r, err = raft.NewRaft(conf, machine, n.store, n.store, snapshots, n.transport)
 	}
 	if err != nil {
 		if c, ok := n.transport.(raft.WithClose); ok {

@@ -121,6 +121,9 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 		return planner.Approved{}, err
 	}
 	if command != nil {
+		if c.opts.TracePlan != nil {
+			c.opts.TracePlan(a.Request, plan, seen)
+		}
 		err = commit.One(ctx, c.rec, state.Command{Approve: command})
 	}
 	var refused *state.Refusal

@@ -81,6 +81,8 @@ type Options struct {
 	Log           *slog.Logger
 	// Trace is called before and after each step; see operation.Env.
 	Trace func(op state.Operation, step string, when operation.TracePoint)
+	// TracePlan is called with each approved plan and the observation that it rests on, just before it is committed.
+	TracePlan func(request string, plan *planner.Plan, seen *planner.Observed)
 }
 
 func (o Options) withDefaults() Options {

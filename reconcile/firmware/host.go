@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/firmware/choice"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -120,7 +121,7 @@ func (g *Guest) ReadTPM(ctx context.Context, host spec.Address) ([]byte, error) 
 // WriteTPM replaces the state of the guest's TPM on a host, and reads it back.
 func (g *Guest) WriteTPM(ctx context.Context, host spec.Address, content []byte) error {
 	old, err := g.ReadTPM(ctx, host)
-	if err != nil || bytes.Equal(old, content) {
+	if err != nil || bytes.Equal(old, content) || mutant.SkipTPM {
 		return err
 	}
 	h, err := g.ClaimedHost(ctx, host)

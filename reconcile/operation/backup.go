@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -55,6 +56,9 @@ func isBackedUp(_ context.Context, r *Runner) (bool, error) {
 }
 
 func backUp(ctx context.Context, r *Runner) error {
+	if mutant.RebootForBackup {
+		r.plantReboot(ctx, r.inst.Host)
+	}
 	if r.op.IsReleased() {
 		return fmt.Errorf("%w: the backup was interrupted after its disks were read; %s makes another",
 			ErrInvalid, advise.Command("backup %s", r.op.BackedUp()))

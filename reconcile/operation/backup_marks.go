@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -41,7 +42,7 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 	for n, incremental := range done.Incremental {
 		d := &b.Disks[n]
 		d.Compared = d.Compared && incremental
-		if incremental {
+		if incremental && !mutant.DropBackupParent {
 			b.AddTo(n, parent)
 		} else if parent != nil && r.tracksRawDisks() {
 			d.WhyFull = r.explainFull(b, parent, *d)

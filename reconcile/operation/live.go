@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -400,6 +401,9 @@ func verifyArrival(ctx context.Context, r *Runner) error {
 	}
 	if d == nil || d.Stamp.Generation != r.inst.Generation+1 {
 		return fmt.Errorf("%w: %s is not on %s after its migration", ErrFrozen, r.inst.Address, r.hostName(r.op.To))
+	}
+	if mutant.RebootAfterMove {
+		r.plantReboot(ctx, r.op.To)
 	}
 	if uses, err := r.usesThroughOverlays(ctx, r.op.To, d, r.usesDestDisks); err != nil {
 		return err

@@ -251,3 +251,10 @@ func (r *Runner) ensureRunning(ctx context.Context) error {
 	}
 	return fmt.Errorf("%s was started but is %s %s", d.Name, d.Power, d.PauseReason)
 }
+
+// plantReboot restarts a running guest for no reason. Only the bugs of package mutant call it.
+func (r *Runner) plantReboot(ctx context.Context, address spec.Address) {
+	if h, err := r.host(ctx, address); err == nil && h.DestroyDomain(ctx, r.inst.UUID) == nil {
+		_ = h.StartDomain(ctx, r.inst.UUID)
+	}
+}

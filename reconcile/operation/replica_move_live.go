@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -125,6 +126,10 @@ func (r *Runner) returnToMarkBelow(ctx context.Context) error {
 }
 
 func settleUnderLayers(ctx context.Context, r *Runner) error {
+	if mutant.SkipLastRound {
+		_, err := r.settleReplica(ctx)
+		return err
+	}
 	tops := map[string]string{}
 	for _, l := range r.layersBy(r.journal().SourceLayer) {
 		tops[l.Base] = l.Top

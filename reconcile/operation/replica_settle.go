@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -215,7 +216,7 @@ func (rd *round) mergeDisk(ctx context.Context, d state.ReplicaDisk) error {
 				domain.Name, rd.hostName(host), disk.NameOf(d.Base))
 		}
 	}
-	if err := cmp.Or(rd.endCopier(ctx, host), rd.checkLeader()); err != nil {
+	if err := cmp.Or(rd.endCopier(ctx, host), rd.checkLeader()); err != nil || mutant.SkipMerge {
 		return err
 	}
 	return h.MergeLayer(ctx, rd.roundCopierUUID(), hypervisor.Layer{Base: d.Base, Top: d.Layer},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"sync"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -83,13 +84,13 @@ func pass[T any](ctx context.Context, g *gate, method string, call func(context.
 		value T
 		err   error
 	}
-	answers := make(chan answer, 1)
+	answers, held := make(chan answer, 1), sim.WithSendTime(context.WithoutCancel(ctx), time.Now())
 	go func() {
 		<-open
 		g.mu.Lock()
 		g.held++
 		g.mu.Unlock()
-		v, err := call(context.WithoutCancel(ctx))
+		v, err := call(held)
 		answers <- answer{v, err}
 	}()
 	select {

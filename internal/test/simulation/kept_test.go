@@ -57,10 +57,13 @@ func (s *simulation) shelveLocally() string {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	s.requests++
+	request, id := fmt.Sprint("once-", s.requests), state.OperationID(st, 1)
+	shown := planner.Change{Action: planner.ActShelve, Interrupts: true, Operations: []string{id}}
+	s.recorder.notePlan(request, &planner.Plan{Changes: []planner.Change{shown}}, &planner.Observed{At: time.Now()})
 	_, err := m.node.Propose(ctx, state.Command{Approve: &state.Approve{
-		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: fmt.Sprint("once-", s.requests),
+		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: request,
 		Operations: []state.Operation{
-			{ID: state.OperationID(st, 1), Action: state.Shelve, Instance: in.Address, Pool: in.Pool},
+			{ID: id, Action: state.Shelve, Instance: in.Address, Pool: in.Pool},
 		},
 	}})
 	b.power = spec.Shelved

@@ -63,8 +63,8 @@ var model = porcupine.NondeterministicModel{
 	DescribeOperation: func(in, out any) string { return fmt.Sprintf("%+v -> %+v", in, out) },
 }
 
-// history collects the calls of all clients.
-type history struct {
+// clientHistory collects the calls of all clients.
+type clientHistory struct {
 	mu    sync.Mutex
 	all   []porcupine.Operation
 	reads int
@@ -75,7 +75,7 @@ type history struct {
 // never is the return time of a call that may still take effect.
 const never = int64(1) << 62
 
-func (h *history) add(id int, in registerInput, out registerOutput, call, end int64) {
+func (h *clientHistory) add(id int, in registerInput, out registerOutput, call, end int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -98,7 +98,7 @@ func TestLinearizable(t *testing.T) {
 }
 
 func simulateClients(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
-	var h history
+	var h clientHistory
 	synctest.Test(t, func(t *testing.T) {
 		s = newSimulation(t, seed)
 		s.collectHistory(d, &h)
@@ -115,7 +115,7 @@ func simulateClients(t *testing.T, seed uint64, d time.Duration) (s *simulation)
 	return s
 }
 
-func (s *simulation) collectHistory(d time.Duration, h *history) {
+func (s *simulation) collectHistory(d time.Duration, h *clientHistory) {
 	s.serves = true
 	for _, m := range s.members {
 		m.start()
@@ -152,7 +152,7 @@ func (s *simulation) collectHistory(d time.Duration, h *history) {
 }
 
 // useAPI runs one client, which sends requests to random members one at a time.
-func (s *simulation) useAPI(ctx context.Context, id int, h *history) {
+func (s *simulation) useAPI(ctx context.Context, id int, h *clientHistory) {
 	random := rand.New(rand.NewPCG(s.seed, uint64(100+id)))
 	port := s.network.Port(fmt.Sprintf("10.0.1.%d:7300", id+1))
 	defer port.Close()
@@ -169,7 +169,7 @@ func (s *simulation) useAPI(ctx context.Context, id int, h *history) {
 	}
 }
 
-func (s *simulation) readOnce(ctx context.Context, c *client.Client, id int, h *history) {
+func (s *simulation) readOnce(ctx context.Context, c *client.Client, id int, h *clientHistory) {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	call := int64(s.elapsed())
@@ -186,7 +186,7 @@ func (s *simulation) readOnce(ctx context.Context, c *client.Client, id int, h *
 	h.add(id, registerInput{}, registerOutput{read: newest}, call, int64(s.elapsed()))
 }
 
-func (s *simulation) writeOnce(ctx context.Context, c *client.Client, id, n int, h *history) {
+func (s *simulation) writeOnce(ctx context.Context, c *client.Client, id, n int, h *clientHistory) {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	message := fmt.Sprintf("client %d, write %d", id, n)

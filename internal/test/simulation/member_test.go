@@ -51,7 +51,7 @@ func (m *member) start() {
 	m.port = m.sim.network.Port(m.address)
 	var follower atomic.Pointer[reconcile.Controller]
 	node, err := cluster.Open(context.Background(), m.dir, cluster.Options{
-		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler),
+		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler), Trace: m.sim.recorder.follow,
 		Fatal: func(err error) { m.sim.harnessf("a member's disk hangs: %v", err) },
 		Membership: &cluster.Membership{
 			ID: m.id, Network: m.port, Profile: m.sim.profile, BootstrapExpect: len(m.sim.members),
@@ -158,8 +158,9 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 				s.stallIfTrapped(ctx, m, op.From.Short(), atEvacuation)
 			}
 		},
-		Endpoint: m.address,
-		Log:      m.logger(),
+		TracePlan: s.recorder.notePlan,
+		Endpoint:  m.address,
+		Log:       m.logger(),
 	}
 }
 

@@ -59,29 +59,37 @@ func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
 		all, err := c.Resolve(context.Background(), req)
 		if err == nil && all.Why != "" {
 			s.noteRemedy(remedy{in.UUID, req.Address, all.Why, "resolve"})
-			req.Keep, req.Digest = s.chooseCopy(in, all), all.Digest
+			kept := s.chooseCopy(in, all)
+			req.Keep, req.Digest = kept.Name, all.Digest
+			end := s.consentToResolve(in, kept)
 			s.ledger.busy[req.Address] = time.Now() // Resolving may stop the guest, and has no operation.
 			_, err = c.Resolve(context.Background(), req)
+			end(err)
 		}
 		s.log("the operator keeps %q of %+v: %v", req.Keep, all, err)
 	}
 }
 
 // chooseCopy returns the copy that novaplan calls the newest. Only without one does the operator look into the files.
-func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) string {
+func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) wire.Copy {
 	rank := func(c wire.Copy) int {
-		var views []sim.DiskView
-		for _, f := range c.Files {
-			data, err := s.world.ReadFile(spec.Address(c.Host).Short(), f.Path)
-			views = append(views, sim.DiskView{
-				Disk: hypervisor.Disk{Path: f.Path, Role: hypervisor.DiskRole(f.Role)}, Data: data, Broken: err != nil,
-				Below: s.backingFilesOf(f.Path),
-			})
-		}
+		views := s.viewCopy(c)
 		isCurrent := c.Refusal == "" && len(views) > 0 && s.isCurrent(in.UUID, views)
 		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "", true}, true)
 	}
-	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) }).Name
+	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) })
+}
+
+// viewCopy reads the files of a copy that novaplan resolve lists.
+func (s *simulation) viewCopy(c wire.Copy) (views []sim.DiskView) {
+	for _, f := range c.Files {
+		data, err := s.world.ReadFile(spec.Address(c.Host).Short(), f.Path)
+		views = append(views, sim.DiskView{
+			Disk: hypervisor.Disk{Path: f.Path, Role: hypervisor.DiskRole(f.Role)}, Data: data, Broken: err != nil,
+			Below: s.backingFilesOf(f.Path),
+		})
+	}
+	return views
 }
 
 // backingFilesOf returns the files that a path stands on directly, on any host.

@@ -90,7 +90,7 @@ func TestFirstDifference(t *testing.T) {
 
 // logChance writes a line for each thing that Go leaves to chance.
 func logChance(t *testing.T, seed uint64, _ time.Duration) *simulation {
-	s := &simulation{seed: seed}
+	s := &simulation{seed: seed, history: newHistory(time.Now())}
 	note := func(values ...any) { s.lines = append(s.lines, fmt.Sprint(values...)) }
 	race := func(source string, wait func()) {
 		var order []int // The patched Go runs one goroutine at a time.

@@ -2,12 +2,16 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -212,6 +216,20 @@ func (s *simulation) rebuildRecord() {
 	}
 	if err := c.Takeover(context.Background(), s.workload.parts()[0], nil, "operator"); err != nil {
 		s.log("takeover: %v", err)
+	}
+	if mutant.BlankAtTakeover {
+		s.blankDisks()
+	}
+}
+
+// blankDisks overwrites the fleet's disks in directories with zeros, as the leader.
+func (s *simulation) blankDisks() {
+	for _, d := range s.world.Truth().Disks {
+		h, err := s.world.OpenAs(s.leader().id, hypervisor.Target{URI: "sim://" + cmp.Or(d.Host, hostName(0))})
+		if err == nil && d.Layer != (sim.Data{}) && strings.HasPrefix(d.Name, "np-") && isFile(d.Path) {
+			pool, zeros := hypervisor.Pool{Path: path.Dir(d.Path), Shared: d.Host == ""}, make([]byte, 4096)
+			_ = h.UploadVolume(context.Background(), pool, d.Name, bytes.NewReader(zeros), int64(len(zeros)), nil)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/test/simulation/judge"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -66,6 +67,7 @@ type result struct {
 	Counts   counts
 	Coverage coverage
 	Fencings fencingCounts
+	Judged   judge.Counts
 	Cells    map[string]int // how often each cell of the recovery tables was met, by cell.String
 }
 
@@ -73,7 +75,7 @@ type result struct {
 func (s *simulation) result() result {
 	r := result{
 		Seed: s.seed, Findings: s.findings, Counts: s.counts, Coverage: s.coverage, Fencings: s.fencings,
-		Cells: map[string]int{},
+		Cells: map[string]int{}, Judged: s.history.countJudged(),
 	}
 	for c, n := range s.cells() {
 		r.Cells[c.String()] = n
@@ -99,7 +101,7 @@ type summary struct {
 // sumUp adds results up. Their order doesn't matter.
 func sumUp(results []result) summary {
 	sum := summary{
-		total: result{Coverage: coverage{}, Fencings: fencingCounts{}, Cells: map[string]int{}},
+		total: result{Coverage: coverage{}, Fencings: fencingCounts{}, Judged: judge.Counts{}, Cells: map[string]int{}},
 		runs:  len(results), seeds: map[class][]uint64{},
 	}
 	bySeed := func(a, b result) int { return cmp.Compare(a.Seed, b.Seed) }
@@ -108,6 +110,7 @@ func sumUp(results []result) summary {
 		sum.total.Counts.add(r.Counts)
 		addCounts(sum.total.Coverage, r.Coverage)
 		addCounts(sum.total.Fencings, r.Fencings)
+		addCounts(sum.total.Judged, r.Judged)
 		addCounts(sum.total.Cells, r.Cells)
 		if !r.failed() {
 			sum.passed++
@@ -139,7 +142,7 @@ func (sum summary) shortfall() string {
 
 func (sum summary) String() string {
 	t := &sum.total
-	return fmt.Sprintf("%s\n%s\n%s\n%s%s", &t.Counts, t.Coverage, t.Fencings, sum.cellTables(), sum.verdict())
+	return fmt.Sprintf("%s\n%s\n%s\n%s%s\n%s", &t.Counts, t.Coverage, t.Fencings, sum.cellTables(), t.Judged, sum.verdict())
 }
 
 // verdict returns the number of seeds that passed, and a line for each class.

@@ -39,6 +39,8 @@ type simulation struct {
 
 	ledger   ledger
 	content  contents
+	history  *history
+	recorder *recorder
 	remedies []remedy
 	clones   []*clone
 	replicas atomic.Pointer[replicas] // nil unless guests have any
@@ -108,6 +110,8 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
+	s.history, s.recorder = newHistory(s.began), newRecorder(s)
+	s.world.Follow(s.history.addStep)
 	if os.Getenv(logEnv) != "" {
 		s.verbose = os.Stderr
 	}
@@ -202,6 +206,7 @@ func (s *simulation) shutDown() {
 	}
 	_ = s.world.Close()
 	time.Sleep(time.Minute)
+	s.reportVerdict()
 }
 
 func (s *simulation) elapsed() time.Duration { return time.Since(s.began) }
@@ -377,8 +382,11 @@ func (s *simulation) harnessf(format string, args ...any) { s.notef(harness, for
 
 // notef notes a finding.
 func (s *simulation) notef(c class, format string, args ...any) {
-	f := finding{Class: c, At: s.elapsed().Round(time.Millisecond), Text: fmt.Sprintf(format, args...)}
-	s.log("FOUND [%s] %s", c, f.Text)
+	s.note(finding{Class: c, At: s.elapsed().Round(time.Millisecond), Text: fmt.Sprintf(format, args...)})
+}
+
+func (s *simulation) note(f finding) {
+	s.log("FOUND [%s] %s", f.Class, f.Text)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.findings = append(s.findings, f)

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -51,6 +50,7 @@ var scenarios = map[string]func(t *testing.T, seed uint64, d time.Duration) *sim
 type report struct {
 	result
 	Transcript []string
+	History    []byte // only of a seed that has failed
 
 	cpu time.Duration
 }
@@ -82,8 +82,13 @@ func runGivenTrial(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, tr.Seed)
 	}
 	s := scenarios[tr.Scenario](t, tr.Seed, tr.Duration)
-	data, err := json.Marshal(report{result: s.result(), Transcript: s.lines})
-	if err := errors.Join(err, os.WriteFile(reportFile, data, 0o600)); err != nil {
+	r := report{result: s.result(), Transcript: s.lines}
+	var unwritten error
+	if r.failed() {
+		r.History, unwritten = s.history.encode()
+	}
+	data, err := json.Marshal(r)
+	if err := errors.Join(unwritten, err, os.WriteFile(reportFile, data, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -190,10 +195,10 @@ func (tr trial) check(t *testing.T) report {
 		t.Errorf("seed %d: %s\n%s", tr.Seed, f, tr.advice(t))
 		return report{result: result{Seed: tr.Seed, Findings: findings{f}}}
 	}
-	t.Logf("seed %d: history %s, %.1f s of processor time", tr.Seed, r.hash(), r.cpu.Seconds())
+	t.Logf("seed %d: transcript %s, %.1f s of processor time", tr.Seed, r.hash(), r.cpu.Seconds())
 	if r.failed() {
-		t.Errorf("seed %d broke:\n%s\n%s\nwhat happened is in %s",
-			tr.Seed, r.Findings, tr.advice(t), r.writeTranscript())
+		t.Errorf("seed %d broke:\n%s\n%s\nwhat happened is in %s\njudge it again with: make judge HISTORY=%s",
+			tr.Seed, r.Findings, tr.advice(t), r.writeTranscript(), r.writeFile("history", r.History))
 	} else if len(r.Findings) > 0 {
 		t.Log(r.Findings)
 	}
@@ -226,11 +231,13 @@ func (r report) text() []byte { return []byte(strings.Join(r.Transcript, "\n") +
 
 func (r report) hash() string { return fmt.Sprintf("%.6x", sha256.Sum256(r.text())) }
 
-// writeTranscript writes the transcript to a new file and returns its path. On ordinary Go a failure may not come
-// again, so no later run overwrites it.
-func (r report) writeTranscript() string {
-	name := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-simulation-seed-%d-%.6s.log", r.Seed, rand.Text()))
-	if err := os.WriteFile(name, r.text(), 0o600); err != nil {
+func (r report) writeTranscript() string { return r.writeFile("log", r.text()) }
+
+// writeFile writes a file about the trial and returns its path. On ordinary Go a failure may not come again, so the name
+// has the transcript's hash.
+func (r report) writeFile(extension string, content []byte) string {
+	name := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-simulation-seed-%d-%s.%s", r.Seed, r.hash(), extension))
+	if err := os.WriteFile(name, content, 0o600); err != nil {
 		return err.Error()
 	}
 	return name

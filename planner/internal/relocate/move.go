@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -210,7 +211,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	r.draft.Add(j, &plan.Change{
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
-		Kind: m.kind, Reason: reason, Interrupts: interrupts,
+		Kind: m.kind, Reason: reason, Interrupts: interrupts && !mutant.HideInterruption,
 		Details:   slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m)),
 		Placement: m.placement,
 	})

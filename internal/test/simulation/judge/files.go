@@ -1,0 +1,86 @@
+package judge
+
+// file is a File as its history has left it.
+type file struct {
+	File
+	data Data // with the blocks of its backing files
+	// isForeign is set if the record needn't know the file, because somebody else has written it last, it was given
+	// back, or the record that knew it is lost.
+	isForeign bool
+}
+
+// maxChain is the length beyond which a backing chain must be a loop.
+const maxChain = 200
+
+func (d Data) over(backing Data) Data {
+	for i, value := range d {
+		if value != 0 {
+			backing[i] = value
+		}
+	}
+	return backing
+}
+
+// findFile returns the file that a host sees at a path, or nil.
+func (j *Judge) findFile(p Place) *file {
+	if f := j.files[p]; f != nil {
+		return f
+	}
+	return j.files[Place{Path: p.Path}]
+}
+
+func (j *Judge) backingOf(f *file) *file { return j.findFile(Place{f.Host, f.Backing}) }
+
+// standsOn reports whether base is one of the backing files of f, which may be nil.
+func (j *Judge) standsOn(f, base *file) bool {
+	for i := 0; f != nil && i < maxChain; i++ {
+		if f = j.backingOf(f); f == base {
+			return true
+		}
+	}
+	return false
+}
+
+// read returns the content of a disk, and false if a file of it is missing.
+func (j *Judge) read(d Disk) (Data, bool) {
+	if d.Path == "" {
+		return d.Data, true
+	}
+	base := j.findFile(d.Place)
+	if base == nil {
+		return Data{}, false
+	}
+	if d.Layer == "" {
+		return base.data, true
+	}
+	if layer := j.findFile(Place{d.Host, d.Layer}); layer != nil {
+		return layer.Blocks.over(base.data), true
+	}
+	return Data{}, false
+}
+
+func (j *Judge) takeFile(next File) {
+	f := j.files[next.Place]
+	if f == nil {
+		f = &file{}
+		j.files[next.Place] = f
+	}
+	f.File, f.isForeign = next, f.isForeign || j.event.ByHand || j.event.IsDisaster
+	if next.IsGone {
+		delete(j.files, next.Place)
+	}
+	j.reread(f, maxChain)
+}
+
+// reread brings the data of a file up to date, and that of the files which stand on it.
+func (j *Judge) reread(f *file, depth int) {
+	f.data = f.Blocks
+	if base := j.backingOf(f); base != nil {
+		f.data = f.Blocks.over(base.data)
+	}
+	for _, above := range j.files {
+		if above.Backing == f.Path && depth > 0 {
+			j.reread(above, depth-1)
+		}
+	}
+}
