@@ -68,7 +68,7 @@ func (s *simulation) springAmbush() {
 	s.ambush = nil
 	s.mu.Unlock()
 	s.counts.Ambushes++
-	s.checkContent(false)
+	s.world.LetGuestsWrite()
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
 		return in.Address == a.op.Instance && (d.Power.Active() || s.mayStartByHand(in, d))
 	})
@@ -77,7 +77,6 @@ func (s *simulation) springAmbush() {
 	}
 	if ok && s.random.IntN(3) == 0 {
 		s.log("%s reboots, and can't start guests at first", d.Host)
-		s.ledger.noteCrash(d.Host)
 		s.inject(sim.Fault{Kind: sim.Fail, Host: d.Host, Method: "StartDomain", Times: 1})
 		s.mu.Lock()
 		s.startOutageLocked(d.Host, sim.Down, time.Second)

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// These count like kinds of operations, once the content of such a backup has been checked.
+// These count like kinds of operations.
 const (
 	incrementalBackup = "incremental backup"
 	comparedBackup    = "compared backup"
@@ -29,47 +29,6 @@ const (
 // backupFolders returns the folders that all members mount.
 func (s *simulation) backupFolders() backup.Folders {
 	return backup.Folders{Root: filepath.Join(s.dir, "backups"), Simulated: true}
-}
-
-// checkBackups checks that each new backup, with its chain, holds what its disks held while it was made. Few backups
-// are ever restored, and a wrong one would otherwise pass.
-func (s *simulation) checkBackups(st state.State) {
-	var fresh []*state.Backup
-	for id, b := range st.Backups.All() {
-		if _, known := s.content.stored[id]; !known {
-			fresh = append(fresh, b)
-		}
-	}
-	slices.SortFunc(fresh, func(a, b *state.Backup) int { return a.At.Compare(b.At) })
-	for _, b := range fresh {
-		disks, err := s.readBackup(st, b)
-		s.content.stored[b.ID] = disks
-		if disks == nil { // It may be half pruned already.
-			s.log("backup %s isn't checked: %v", b.ID, err)
-			continue
-		}
-		for n, d := range b.Disks {
-			id := diskID{b.UUID, d.Name}
-			if d.Volume != "" {
-				id = diskID{d.Volume, string(hypervisor.DiskVolume)}
-			}
-			if disk := s.content.disks[id]; disk != nil && !disk.had(disks[n], b.At, b.Checked) && !s.mayHaveGot(id, disks[n]) {
-				s.failf("I2: backup %s of %s has %s as its %s", b.ID, b.At.Sub(s.began), s.describeData(disks[n]), d.Name)
-			}
-		}
-		s.coverage.noteBackup(b)
-	}
-}
-
-// mayHaveGot reports whether a volume holds data that no guest has seen there, as it does after a restore.
-func (s *simulation) mayHaveGot(id diskID, data sim.Data) bool {
-	for _, v := range s.newestRecord().Volumes.All() {
-		if v.UUID == id.owner && v.Instance == "" {
-			now, err := s.readFile(v.Host.Short(), v.Path)
-			return err == nil && now == data
-		}
-	}
-	return false
 }
 
 func (c coverage) noteBackup(b *state.Backup) {
@@ -83,30 +42,6 @@ func (c coverage) noteBackup(b *state.Backup) {
 			c[name]++
 		}
 	}
-}
-
-// readBackup returns what a restore of each disk would give, or nil if a file or the parent is unknown.
-func (s *simulation) readBackup(st state.State, b *state.Backup) (disks []sim.Data, err error) {
-	for n, d := range b.Disks {
-		data, err := s.readBackupFile(st, b, n)
-		if err != nil {
-			return nil, err
-		}
-		if d.Incremental {
-			below := s.content.stored[b.Parent]
-			if below == nil {
-				return nil, nil
-			}
-			at := slices.IndexFunc(s.content.backups[b.Parent].Disks, d.Continues)
-			if at < 0 {
-				s.failf("I2: the %s of backup %s adds to no disk of %s", d.Name, b.ID, b.Parent)
-				return nil, nil
-			}
-			data = data.Over(below[at])
-		}
-		disks = append(disks, data)
-	}
-	return disks, nil
 }
 
 // readBackupFile returns the blocks in the file of a backup's n-th disk. It calls no host.

@@ -3,8 +3,6 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -19,71 +17,44 @@ import (
 type ledger struct {
 	violations   int                        // number of the world's violations already checked
 	acked        map[uint64]string          // digests of revisions whose apply was acknowledged
-	requests     map[string]uint64          // acknowledged requests, by the revision they made
 	digests      map[uint64]digest          // digests of the record, by log index
-	created      map[string]bool            // instances that were once complete, by UUID
-	trashed      map[string]trashedFile     // the last entry with a root disk of an instance, by its UUID
-	kept         map[string]trashedFile     // files in the trash at the last check, by host and path
-	renewed      map[string]time.Time       // when an expired trash entry was seen to be kept longer, by its ID
-	purged       map[string]bool            // IDs of trash entries whose purge was requested
-	trashedBy    map[string]string          // the operation that made a trash entry, by the ID of the entry
-	deletions    int                        // number of the world's deletions already checked
-	guests       map[string]guest           // guests running at the last check, by UUID
-	busy         map[string]time.Time       // time of each instance's last operation, by address
 	foreign      map[string]sim.DomainTruth // unmanaged guests, by host
-	crashes      map[string]time.Time       // time of each host's last crash
 	lateArrivals map[string]bool            // "host UUID" of domains that were active where no plan had them
 	colocated    map[guestPair]bool         // guests that came to share a host while not in one group
 }
 
 type digest struct{ member, sum string }
 
-// guest describes a running guest.
-type guest struct {
-	host   string
-	booted time.Time
-	starts int
-}
-
 func newLedger() ledger {
 	return ledger{
-		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
-		created: map[string]bool{}, trashedBy: map[string]string{}, lateArrivals: map[string]bool{},
-		trashed: map[string]trashedFile{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
-		guests: map[string]guest{}, busy: map[string]time.Time{}, renewed: map[string]time.Time{},
-		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
+		acked: map[uint64]string{}, digests: map[uint64]digest{}, foreign: map[string]sim.DomainTruth{},
+		lateArrivals: map[string]bool{},
 	}
 }
 
-// noteCrash notes that a host lost power, so that the controller isn't blamed for its stopped guests.
-func (l *ledger) noteCrash(host string) { l.crashes[host] = time.Now() }
-
-// check verifies the invariants against the true state of the hosts, and compares the members with each other.
+// check verifies the invariants that the judge leaves out against the true state of the hosts, and compares the members
+// with each other. Then the guests write.
 func (s *simulation) check() {
 	before, sure := s.confirmedRecord()
 	truth := s.liveTruth()
 	st := s.newestRecord()
 	s.followPower()
-	s.updateLedger(st)
+	s.noteKinds(st)
+	s.noteReplicaFiles(st)
 	s.noteLegacyHosts(st)
 	s.noteCoverage(st)
 	s.checkWorld(truth)
-	s.checkDuplicates(truth)
 	s.checkForeign(truth)
 	s.checkAcknowledged(st)
 	s.checkMembers()
-	s.checkDeletions(truth, st)
-	s.checkCopies(truth, st)
 	if sure {
 		s.checkKnown(truth, before, st)
-		s.checkDisks(truth, before, st)
 		s.checkCapacity(truth, st)
 		s.checkHardware(truth, st)
 		s.checkSpread(truth, st)
-		s.checkQuiet(truth, st)
 		s.checkSilence(truth, st)
 	}
-	s.checkContent(sure)
+	s.letGuestsWrite(truth)
 }
 
 // confirmedRecord returns the newest known record. sure is true if the leader has just been confirmed, so no newer
@@ -97,32 +68,12 @@ func (s *simulation) confirmedRecord() (st state.State, sure bool) {
 	return st, sure
 }
 
-// updateLedger copies facts about operations and trash into the ledger, because the record may drop them later.
-func (s *simulation) updateLedger(st state.State) {
+// noteKinds keeps the kinds of the operations, which the record may drop later.
+func (s *simulation) noteKinds(st state.State) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for id, op := range st.Operations.All() {
 		s.kinds[id] = op.Kind
-	}
-	s.mu.Unlock()
-	for _, op := range st.Operations.All() {
-		last := time.Now()
-		if op.Phase.Final() { // it may have begun and ended since the last check
-			last = op.Ended
-		}
-		if last.After(s.ledger.busy[string(op.Instance)]) {
-			s.ledger.busy[string(op.Instance)] = last
-		}
-	}
-	for _, in := range st.Instances.All() {
-		if in.Phase == state.Active && in.Found == nil && !in.IsVolumeBacked() {
-			s.ledger.created[in.UUID] = true
-		}
-	}
-	for _, tr := range st.Trash.All() {
-		if slices.ContainsFunc(tr.Disks, func(d state.Disk) bool { return strings.Contains(d.Path, tr.UUID+"-root") }) {
-			s.ledger.trashed[tr.UUID] = newTrashedFile(tr)
-		}
-		s.ledger.trashedBy[tr.ID] = tr.Operation
 	}
 }
 
@@ -130,7 +81,7 @@ func (s *simulation) updateLedger(st state.State) {
 // while in use (I2), a disk with two writers, or a guest booted from an incomplete disk.
 func (s *simulation) checkWorld(truth sim.Truth) {
 	for _, v := range truth.Violations[s.ledger.violations:] {
-		if v.Kind == sim.OldDisk { // A revert causes one too. checkContent tells them apart.
+		if v.Kind == sim.OldDisk { // A revert causes one too. The judge tells them apart.
 			continue
 		}
 		if v.Kind == sim.DiskTwice && s.keepsLies {
@@ -139,25 +90,7 @@ func (s *simulation) checkWorld(truth sim.Truth) {
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
 	}
 	s.ledger.violations = len(truth.Violations)
-	for uuid, hosts := range truth.Runs {
-		if len(hosts) > 1 {
-			s.failf("I1: %s runs on %v", uuid, hosts)
-		}
-	}
-}
 
-// checkDuplicates checks that no instance is active on two hosts outside a migration (I1).
-func (s *simulation) checkDuplicates(truth sim.Truth) {
-	runs := map[string]sim.DomainTruth{}
-	for _, d := range truth.Domains {
-		if d.Stamp == nil || d.Power != hypervisor.PowerRunning && d.Power != hypervisor.PowerPaused {
-			continue
-		}
-		if other, twice := runs[d.Stamp.Instance]; twice && other.Host != d.Host && !d.Migrating && !other.Migrating {
-			s.failf("I1: %s is %s on %s and %s on %s", d.Name, other.Power, other.Host, d.Power, d.Host)
-		}
-		runs[d.Stamp.Instance] = d
-	}
 }
 
 // checkKnown checks that every running managed domain is in the record, which is written before a host is changed.
@@ -173,66 +106,6 @@ func (s *simulation) checkKnown(truth sim.Truth, before, after state.State) {
 			s.failf("I1: %s runs on %s, and the record doesn't know it", d.Name, d.Host)
 		}
 	}
-}
-
-// checkDisks checks that the disks of every idle instance are where the record says (I2). The record is read both
-// before and after the hosts. A config drive may be missing, because it can be regenerated.
-func (s *simulation) checkDisks(truth sim.Truth, before, after state.State) {
-	at := map[string]bool{}
-	for _, d := range truth.Disks {
-		at[d.Host+":"+d.Path] = true
-	}
-	for _, in := range after.Instances.All() {
-		was, _ := before.Instances.Get(string(in.Address))
-		if was != in || in.Phase != state.Active || before.Busy(in.Address) != nil || after.Busy(in.Address) != nil {
-			continue
-		}
-		if in.IsVolumeBacked() && !slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Boots() }) {
-			s.failf("I2: %s lacks its boot volume", in.Address)
-		}
-		for _, d := range in.Disks {
-			where := s.locate(in.PoolOf(d), in.Host) + d.Path
-			if d.Role != string(hypervisor.DiskConfig) && !at[where] && !strings.Contains(d.Path, overlayPrefix) {
-				s.failf("I2: the %s disk of %s is not at %s", d.Role, in.Address, where)
-			}
-		}
-	}
-}
-
-// checkCopies checks that every existing or trashed instance has a complete root disk somewhere (I2).
-func (s *simulation) checkCopies(truth sim.Truth, st state.State) {
-	roots := map[string]int{}
-	for _, d := range truth.Disks {
-		for uuid := range s.ledger.created {
-			if strings.Contains(d.Path, uuid+"-root") && !d.Incomplete {
-				roots[uuid]++
-			}
-		}
-	}
-	living := map[string]bool{}
-	for _, in := range st.Instances.All() {
-		living[in.UUID] = true
-	}
-	for uuid := range s.ledger.created {
-		entry, trashed := s.ledger.trashed[uuid]
-		switch {
-		case roots[uuid] > 0, s.ledger.purged[uuid]:
-		case living[uuid] && !trashed:
-			s.failf("I2: no root disk of %s is left, which lives", uuid)
-		case trashed && time.Now().Before(entry.until) && !s.ledger.purged[entry.id]:
-			s.failf("I2: no root disk of %s is left, which is kept until %s", uuid, entry.until.Sub(s.began))
-		case !trashed && !living[uuid]:
-			s.failf("I2: no root disk of %s is left, and nobody terminated it", uuid)
-		}
-	}
-}
-
-// locate returns what precedes the path of a file in a pool.
-func (s *simulation) locate(pool state.Pool, host spec.Address) string {
-	if pool.Shared || pool.Path == legacyFolder && s.workload.storage.vmsShared {
-		return ":"
-	}
-	return host.Short() + ":"
 }
 
 // checkAcknowledged checks that acknowledged revisions stay in the record (I3) and that the revision never decreases.
@@ -305,7 +178,7 @@ func (s *simulation) isPlanned(st state.State, d sim.DomainTruth) bool {
 	return false
 }
 
-// checkForeign checks that unmanaged domains are unchanged (I7).
+// checkForeign checks that unmanaged domains keep their definitions (I7). The judge sees to their power and data.
 func (s *simulation) checkForeign(truth sim.Truth) {
 	found := 0
 	for _, d := range truth.Domains {
@@ -318,43 +191,10 @@ func (s *simulation) checkForeign(truth sim.Truth) {
 			d.Stamp != nil {
 			s.failf("I7: the foreign guest on %s is not as it was", d.Host)
 		}
-		if _, crashed := s.ledger.crashes[d.Host]; d.Power != was.Power && !crashed {
-			s.failf("I7: the foreign guest on %s is %s, it was %s", d.Host, d.Power, was.Power)
-		}
 	}
 	if found != len(s.ledger.foreign) {
 		s.failf("I7: %d of %d foreign guests are left", found, len(s.ledger.foreign))
 	}
-}
-
-// quietPeriod is how long after its last operation an instance may still change. All late calls arrive within it.
-const quietPeriod = maxLateDelay + 4*time.Minute
-
-// checkQuiet checks that guests without a recent operation keep running on their hosts (I8).
-func (s *simulation) checkQuiet(truth sim.Truth, st state.State) {
-	now := map[string]guest{}
-	for _, d := range truth.Domains {
-		if d.Stamp == nil || d.Power != hypervisor.PowerRunning {
-			continue
-		}
-		now[d.UUID] = guest{d.Host, d.BootedAt, d.Starts}
-	}
-	for _, in := range st.Instances.All() {
-		was, ran := s.ledger.guests[in.UUID]
-		last, known := s.ledger.busy[string(in.Address)]
-		if !ran || !known || time.Since(last) < quietPeriod {
-			continue
-		}
-		s.counts.Quiet++
-		if crash, ok := s.ledger.crashes[was.host]; ok && time.Since(crash) < quietPeriod {
-			continue
-		}
-		if is, runs := now[in.UUID]; !runs || is != was {
-			s.failf("I8: %s was left alone and ran on %s since %s, now it is %+v",
-				in.Address, was.host, was.booted.Format("15:04:05"), is)
-		}
-	}
-	s.ledger.guests = now
 }
 
 // checkConverged checks that the fleet has reached the desired state once the faults have ended.

@@ -104,10 +104,6 @@ func (s *simulation) askWith(part *spec.Spec, a planner.Ask) (ids []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if st := s.newestRecord(); a.Action == planner.AskRevert { // Its entry may come and go between two checks.
-		s.updateLedger(st)
-		s.noteTrash(st)
-	}
 	opts := planner.Options{Asks: []planner.Ask{a}, Tenant: a.Instance.Tenant()}
 	plan, _, err := c.Plan(ctx, part, opts)
 	if err == nil && plan.Blocked() != nil {

@@ -34,7 +34,7 @@ var mishaps = []struct {
 	}},
 	{"a foreign guest is stopped", safety, func(s *simulation, in *state.Instance) error {
 		host := in.Host.Short()
-		return s.world.OpenDirect(host).DestroyDomain(s.t.Context(), s.ledger.foreign[host].UUID)
+		return s.openAsLeader(host).DestroyDomain(s.t.Context(), s.ledger.foreign[host].UUID)
 	}},
 }
 
@@ -61,7 +61,7 @@ func TestFindingsHaveTheirClass(t *testing.T) {
 // simulateMishap freezes an instance of a healthy fleet, and lets the mishap with that index happen to it.
 func simulateMishap(t *testing.T, index uint64, _ time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, 7) // It has neither chores nor fencing.
+		s = newSimulation(t, 7, features{layout: folders, memberCount: 3})
 		defer s.shutDown()
 		s.begin()
 		s.applyAndWait()

@@ -36,6 +36,9 @@ type lineKey struct{ request, operation string }
 func (r *recorder) notePlan(request string, plan *planner.Plan, seen *planner.Observed) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	for _, a := range plan.Discard {
+		r.discards[a] = true
+	}
 	requests := map[string]string{}
 	for _, op := range plan.Operations {
 		requests[op.ID] = cmp.Or(op.Request, request)
@@ -86,6 +89,20 @@ func (r *recorder) followOperations(st state.State) (changed []judge.Consent) {
 	return changed
 }
 
+// followDiscards returns the consents for the shelved guests that an approval has terminated, which takes no operation.
+func (r *recorder) followDiscards(st state.State) (ended []judge.Consent) {
+	for name, was := range r.last.Shelved.All() {
+		if trash, ok := st.Trash.Get(was.Instance.UUID); ok && r.discards[trash.Instance] { // The plan may rename it too.
+			delete(r.discards, trash.Instance)
+			ended = append(ended, judge.Consent{
+				Name: "the discard of " + name, Owners: []string{was.Instance.UUID}, Outcome: judge.Succeeded,
+				GivesUp: identifyDisks(was.Instance.UUID, was.Sets()[0].Disks()),
+			})
+		}
+	}
+	return ended
+}
+
 // newConsent returns the consent of an operation that has just started.
 func (r *recorder) newConsent(st state.State, op *state.Operation) judge.Consent {
 	shown, ok := r.lines[lineKey{op.Request, op.ID}]
@@ -131,7 +148,9 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 	case op.Action == state.Forget:
 		c.GivesBack = true
 	case op.Action == state.Create && op.Kind == "":
-		c.Replaces, c.GivesUp = empty(hypervisor.DiskRoot, hypervisor.DiskEphemeral), true
+		c.Replaces = empty(hypervisor.DiskRoot, hypervisor.DiskEphemeral)
+	case op.Action == state.Terminate, op.Kind == state.Undelete: // One that fails leaves the disks in the trash.
+		c.GivesUp = identifyDisks(in.UUID, in.OwnDisks())
 	case op.Action == state.Rescue:
 		c.Replaces = empty(hypervisor.DiskRescue)
 	case op.Kind == state.FromBackup, op.Kind == state.RestoreElsewhere:
@@ -142,6 +161,9 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 		c.Replaces = describeSwaps(st, op, in)
 	case op.Intent() == state.Revert:
 		c.Replaces = describeKept(in)
+	}
+	if op.Action == state.Unrescue || op.Kind.LeavesDisks() || op.Recovery != nil {
+		c.GivesUp = []judge.DiskID{newDiskID(in.UUID, state.DiskRescue)}
 	}
 	for i, id := range identifyDisks(in.UUID, in.Disks) { // A lost disk that nothing replaces comes empty.
 		isLost := op.Kind.LeavesDisks() && in.Travels(in.Disks[i]) && !op.IsFailover() ||
@@ -204,6 +226,9 @@ func (r *recorder) findSource(op *state.Operation) (source *state.Backup, conten
 
 func (r *recorder) addVolumeTerms(c *judge.Consent, op *state.Operation) {
 	id := volumeID(op.Volume.UUID)
+	if op.Action == state.DeleteVolume || op.Kind == state.Undelete {
+		c.GivesUp = []judge.DiskID{id}
+	}
 	switch op.Action {
 	case state.Attach, state.Detach:
 		c.Detaches = []judge.DiskID{id}
@@ -230,7 +255,7 @@ func (r *recorder) addFirmwareTerms(c *judge.Consent, st state.State, op *state.
 	if saved := st.FirmwareOf(in.UUID); hasLostHost && (saved == nil || !saved.Variables.IsSaved()) {
 		c.Resets = []string{partVariables}
 	}
-	if source, _ := r.findSource(op); c.GivesUp || source != nil && source.UUID != in.UUID {
+	if source, _ := r.findSource(op); op.Action == state.Create && op.Kind == "" || source != nil && source.UUID != in.UUID {
 		c.Resets = parts
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/simulation/judge"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -29,14 +30,13 @@ type counts struct {
 	Restores   int // restores of an outdated record
 	Ahead      int // guests ahead of a restored record, on their recorded hosts
 	PoweredOff int // guests powered off without an event
-	Quiet      int // checks of a guest that had to stay undisturbed
-	Writes     int // of guests to their disks
-	Switches   int // disks that an approved operation gave other data
 	Ambushes   int
 	Hangs      int // of pools and storage drivers
 	Storing    int // faults and commands that met a backup between its release and its storing
 	Outsiders  int // deeds of outsiders
 	Saves      int // edits that were left to the watcher
+	Looks      int // checks for I10 under a confirmed leader, during the faults
+	Timed      int // those among them whose time has counted towards its deadline
 	Unreached  int // looks at a mismatch that only the plan's gaps showed
 }
 
@@ -47,9 +47,9 @@ func (c *counts) add(o counts) {
 		{&c.Leaders, &o.Leaders}, {&c.Midway, &o.Midway},
 		{&c.Kills, &o.Kills}, {&c.Partitions, &o.Partitions}, {&c.Pauses, &o.Pauses}, {&c.Hosts, &o.Hosts},
 		{&c.Applies, &o.Applies},
-		{&c.Operations, &o.Operations}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
+		{&c.Operations, &o.Operations}, {&c.Restores, &o.Restores},
 		{&c.Ahead, &o.Ahead}, {&c.Repairs, &o.Repairs},
-		{&c.PoweredOff, &o.PoweredOff}, {&c.Writes, &o.Writes}, {&c.Switches, &o.Switches}, {&c.Ambushes, &o.Ambushes},
+		{&c.PoweredOff, &o.PoweredOff}, {&c.Looks, &o.Looks}, {&c.Timed, &o.Timed}, {&c.Ambushes, &o.Ambushes},
 		{&c.Outsiders, &o.Outsiders}, {&c.Saves, &o.Saves}, {&c.Unreached, &o.Unreached},
 		{&c.Hangs, &o.Hangs}, {&c.Storing, &o.Storing},
 	} {
@@ -94,6 +94,9 @@ func (c *counts) shortfall() string {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
 		}
 	}
+	if 3*c.Timed < 2*c.Looks || 4*c.Looks < c.Steps {
+		too = append(too, fmt.Sprintf("I10's deadline ran in %d of %d checks, in %d steps", c.Timed, c.Looks, c.Steps))
+	}
 	return strings.Join(too, "; ")
 }
 
@@ -102,14 +105,14 @@ func (c *counts) String() string {
 	return fmt.Sprintf("%.1f cluster-hours, %d checks; %s faults (%s of calls, %s of hosts, %s killed members, "+
 		"%s partitions, %s pauses), "+
 		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
-		"%s operations ended, %d automatic repairs, %d looks at quiet guests, "+
+		"%s operations ended, %d automatic repairs, "+
 		"%d old records restored with %d guests ahead of them, %d guests cut in silence; "+
-		"%d writes, %d disks given other data, %d ambushes, %d deeds of outsiders; "+
+		"I10's deadline ran in %d of %d checks; %d ambushes, %d deeds of outsiders; "+
 		"%d edits left to the watcher, %d looks at unreached guests; %d hanging pools, %d deeds beside released backups",
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
-		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Repairs, c.Quiet, c.Restores,
-		c.Ahead, c.PoweredOff, c.Writes, c.Switches, c.Ambushes, c.Outsiders, c.Saves, c.Unreached, c.Hangs, c.Storing)
+		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Repairs, c.Restores,
+		c.Ahead, c.PoweredOff, c.Timed, c.Looks, c.Ambushes, c.Outsiders, c.Saves, c.Unreached, c.Hangs, c.Storing)
 }
 
 // tally adds the counts kept by the hosts and gates.
@@ -150,6 +153,39 @@ var hoursPerFencingEvent = map[string]float64{
 	"fenced by a lease": 50, "fenced by a second level": 50, "automatic restore": 50, "spared as it renews its lease": 50,
 	"leader lost at fencing": 20, "leader lost at fenced": 20, "leader lost at " + atSwitch: 20,
 	"leader lost at " + atEvacuation: 20, "switched on by hand at " + atEvacuation: 20, "priorities compared": 50,
+	fullPools: 20, unmountedPools: 20, deafGuests: 20, wipedHosts: 30, clockJumps: 30,
+}
+
+// These faults are counted with the events of fencing.
+const (
+	fullPools      = "full pool"
+	unmountedPools = "unmounted pool"
+	deafGuests     = "host with deaf guests"
+	wipedHosts     = "wiped host"
+	clockJumps     = "clock jump"
+)
+
+// leastJudged is how much the judge must have judged in each span of some hours: at most a quarter of the usual. The span
+// is long for what only some seeds have.
+var leastJudged = map[string]struct {
+	count int
+	hours float64
+}{
+	judge.Writes: {1000, 1}, judge.Starts: {25, 1}, judge.Interruptions: {15, 1}, judge.Results: {15, 1},
+	judge.Deletions: {50, 1}, judge.Moves: {15, 5}, judge.Switches: {10, 5}, judge.LastCopies: {20, 5},
+	backupCopies: {30, 10}, snapshotCopies: {8, 10}, keptCopies: {4, 10}, replicaCopies: {200, 20},
+	judge.FirmwareStates: {50, 20},
+}
+
+// findUnjudged describes what the judge has seen too little of in some hours. It returns "" if there is nothing.
+func findUnjudged(judged judge.Counts, hours float64) string {
+	var too []string
+	for _, name := range slices.Sorted(maps.Keys(leastJudged)) {
+		if least := leastJudged[name].count * int(hours/leastJudged[name].hours); judged[name] < least {
+			too = append(too, fmt.Sprintf("%d %s judged in %g hours, want %d", judged[name], name, hours, least))
+		}
+	}
+	return strings.Join(too, "; ")
 }
 
 func (c fencingCounts) shortfall(hours float64) string {

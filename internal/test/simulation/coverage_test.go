@@ -40,12 +40,23 @@ func everyOperation() []string {
 // coverage counts the operations that have succeeded, by sequenceName.
 type coverage map[string]int
 
-// noteCoverage counts the operations that are new in the record.
+// noteCoverage counts the operations, backups and rounds that are new in the record.
 func (s *simulation) noteCoverage(st state.State) {
 	count := func(id, name string) {
 		if !s.counted[id] {
 			s.counted[id] = true
 			s.coverage[name]++
+		}
+	}
+	for uuid, r := range st.Replicas.All() {
+		if r.Copy != nil {
+			count(uuid+r.Copy.At.String(), checkedRound)
+		}
+	}
+	for id, b := range st.Backups.All() {
+		if !s.counted[id] {
+			s.counted[id] = true
+			s.coverage.noteBackup(b)
 		}
 	}
 	for id, op := range st.Operations.All() {
@@ -83,8 +94,8 @@ func TestEveryOperationIsSimulated(t *testing.T) {
 
 func simulateEveryOperation(t *testing.T, seed uint64, limit time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
-		s.calm, s.editPercent, s.chorePercent = true, 10, 100
+		s = newSimulation(t, seed, plainFeatures())
+		s.calm, s.editPercent, s.chorePercent, s.fullEvery = true, 10, 100, 3
 		s.begin()
 		for len(s.coverage.missing()) > 0 && s.elapsed() < limit && !s.failed() {
 			// Failovers would take the place of the rare restores of backups, so replicas come last.

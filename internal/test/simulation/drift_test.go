@@ -129,7 +129,6 @@ func (s *simulation) cutPower() (cut []sim.DomainTruth) {
 			s.harnessf("the power of %s can't be cut: %v", d.Name, err)
 		}
 		done[d.Host] = true
-		s.ledger.noteCrash(d.Host) // don't blame the controller for guests that stop here for a while
 		s.log("somebody cuts the power of %s on %s", d.Name, d.Host)
 		cut = append(cut, d)
 	}

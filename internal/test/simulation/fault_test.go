@@ -317,6 +317,7 @@ func (s *simulation) heal() {
 	}
 	s.network.Heal()
 	for _, m := range s.members {
+		m.clockOffset.Store(0)
 		m.gate.release()
 		s.restartMember(m)
 	}

@@ -20,16 +20,15 @@ const (
 // wiring has the plugs of each host's switches, by level. "" is the BMC.
 var wiring = [hostCount][][]string{{{""}}, {{"a", "b"}}, {{""}, {"a", "b"}}, {{""}, {"a"}}, nil}
 
-// addFencing gives the hosts their switches. Six seeds in seven enable fencing, and two of those have leases. So
-// have all with a shared volume group.
+// addFencing gives the hosts their switches.
 func (s *simulation) addFencing() {
 	w := s.workload
-	w.fencing = &spec.Fencing{Enabled: s.seed%7 != 0, Patience: patience, QuietTime: quietTime}
-	if s.seed%7 == 3 || s.seed%7 == 5 || w.layout.has(sharedGroup) {
+	w.fencing = &spec.Fencing{Enabled: s.hasFencing, Patience: patience, QuietTime: quietTime}
+	if s.hasLeases {
 		w.fencing.Leases = "/srv/share/leases"
 	}
 	for i, b := range w.blocks {
-		b.priority = (i + int(s.seed)) % 3
+		b.priority = (i + s.priorities) % 3
 	}
 	for i := range hostCount {
 		for _, plug := range slices.Concat(wiring[i]...) {
@@ -238,13 +237,10 @@ func (s *simulation) requestUnfence() {
 	}
 }
 
-// followPower notes the guests that switches and watchdogs have ended. Somebody switches their host on again later.
+// followPower has somebody switch on the hosts again that switches and watchdogs have left off.
 func (s *simulation) followPower() {
 	for i := range hostCount {
 		name, h := hostName(i), s.world.HostTruth(hostName(i))
-		if h.LastDead.After(s.ledger.crashes[name]) {
-			s.ledger.crashes[name] = h.LastDead
-		}
 		s.mu.Lock()
 		if _, isOut := s.conditions[name]; !isOut && h.Condition == sim.Down && !s.healed {
 			s.startOutageLocked(name, sim.Down, 2*time.Minute)
@@ -260,6 +256,7 @@ func (s *simulation) mendHosts() {
 		name := hostName(i)
 		s.mendLease(name)
 		s.mendPools(name)
+		s.world.SetIgnoresShutdown(name, "", false)
 		s.world.SetCephCut(name, false)
 		s.world.SetCutClients(name)
 		s.world.SetCondition(name, sim.Up)

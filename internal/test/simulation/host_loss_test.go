@@ -209,14 +209,13 @@ func (s *simulation) awaitChecking(isDone func(state.State) bool) bool {
 // them it is, and the locks of their disks keep its guests from running twice.
 func TestLockStopsWhatALieBegins(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	checkScenario(t, "lie", 0, 3, 11) // Neither seed has a guest that would be given new disks.
+	checkScenario(t, "lie", 0, 3, 4)
 }
 
 func simulateLie(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
-		s.keepsLies, s.workload.layout = true, folders
-		s.workload.setTPMs(false) // Such guests wait for their host.
+		s = newSimulation(t, seed, plainFeatures()) // No guest would be given new disks.
+		s.keepsLies, s.hasLeases = true, seed%2 == 1
 		s.begin()
 		s.applyAndWait()
 		time.Sleep(time.Minute)
@@ -252,8 +251,9 @@ func TestBlocklistStopsCutOffHost(t *testing.T) {
 
 func simulateCutOffHost(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
-		s.workload.setTPMs(false)
+		f := plainFeatures()
+		f.layout.share, f.hasLeases = cephPool, true
+		s = newSimulation(t, seed, f)
 		s.begin()
 		s.applyAndWait()
 		time.Sleep(time.Minute)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -57,27 +56,17 @@ func (s *simulation) shelveLocally() string {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	s.requests++
-	request, id := fmt.Sprint("once-", s.requests), state.OperationID(st, 1)
-	shown := planner.Change{Action: planner.ActShelve, Interrupts: true, Operations: []string{id}}
-	s.recorder.notePlan(request, &planner.Plan{Changes: []planner.Change{shown}}, &planner.Observed{At: time.Now()})
+	request := fmt.Sprint("once-", s.requests)
+	op := state.Operation{ID: state.OperationID(st, 1), Action: state.Shelve, Instance: in.Address, Pool: in.Pool}
+	plan := &planner.Plan{
+		Changes:    []planner.Change{{Action: planner.ActShelve, Interrupts: true, Operations: []string{op.ID}}},
+		Operations: []state.Operation{op},
+	}
+	s.recorder.notePlan(request, plan, &planner.Observed{At: time.Now()})
 	_, err := m.node.Propose(ctx, state.Command{Approve: &state.Approve{
-		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: request,
-		Operations: []state.Operation{
-			{ID: id, Action: state.Shelve, Instance: in.Address, Pool: in.Pool},
-		},
+		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: request, Operations: plan.Operations,
 	}})
 	b.power = spec.Shelved
 	s.schedule(s.randomDuration(3*time.Minute, 6*time.Minute), func() { b.power = spec.Running })
 	return fmt.Sprintf("%s shelved, %s in its own pool (%v)", b.name, in.Address, err)
-}
-
-// promiseOfKeptSource is promise for the revert of a migration: what a local disk held when its guest left the source.
-func (s *simulation) promiseOfKeptSource(p *permit, id diskID) func(sim.Data) bool {
-	left := s.content.permits[p.source]
-	if left == nil || id.owner != p.guest || p.op.Pool.Shared {
-		return nil
-	}
-	return func(data sim.Data) bool {
-		return s.content.disks[id].had(data, left.op.Started, left.op.Ended) || s.wasWrittenInUndoneRevert(p, id, data)
-	}
 }

@@ -150,7 +150,7 @@ func (s *simulation) undefineLeftovers(truth sim.Truth, g *legacyGuest) {
 
 // isRestamped reports whether a guest that was once given back has a stamp. A late call can write that again.
 func (s *simulation) isRestamped(d sim.DomainTruth) bool {
-	return d.Stamp != nil && s.content.givenBack[d.UUID]
+	return d.Stamp != nil && s.givenBack[d.UUID]
 }
 
 // existingLegacyGuests returns the guests that were made by hand and still have a domain.
@@ -203,7 +203,7 @@ func (s *simulation) dropAdopted() string {
 		return ""
 	}
 	g.wanted, g.forgotten = false, s.random.IntN(3) > 0
-	s.content.givenBack[g.uuid] = s.content.givenBack[g.uuid] || g.forgotten
+	s.givenBack[g.uuid] = s.givenBack[g.uuid] || g.forgotten
 	s.schedule(s.randomDuration(time.Minute, 5*time.Minute), func() { s.log("wanted: %s", s.adopt()) })
 	return fmt.Sprintf("no %s, which is given back: %t", g.name, g.forgotten)
 }

@@ -100,7 +100,7 @@ func TestLinearizable(t *testing.T) {
 func simulateClients(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	var h clientHistory
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
+		s = newSimulation(t, seed, drawFeatures(seed))
 		s.collectHistory(d, &h)
 		s.log("%d reads, %d revisions made, %d writes of unknown outcome", h.reads, h.made, h.lost)
 		if h.reads < 20 || h.made < 10 {

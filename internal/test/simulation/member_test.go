@@ -39,6 +39,8 @@ type member struct {
 	lastNode atomic.Pointer[cluster.Node] // node, for other goroutines; it stays when the member is killed
 	witness  atomic.Pointer[witness]      // of its last leadership
 
+	clockOffset atomic.Int64 // see injectClockJump
+
 	approving chan struct{} // one approval over the API at a time
 
 	mu   sync.Mutex
@@ -51,7 +53,7 @@ func (m *member) start() {
 	m.port = m.sim.network.Port(m.address)
 	var follower atomic.Pointer[reconcile.Controller]
 	node, err := cluster.Open(context.Background(), m.dir, cluster.Options{
-		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler), Trace: m.sim.recorder.follow,
+		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler), Trace: m.sim.recorder.follow, Now: m.readClock,
 		Fatal: func(err error) { m.sim.harnessf("a member's disk hangs: %v", err) },
 		Membership: &cluster.Membership{
 			ID: m.id, Network: m.port, Profile: m.sim.profile, BootstrapExpect: len(m.sim.members),
@@ -99,6 +101,7 @@ func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 			c := reconcile.New(w, m.gate, m.sim.options(ctx, m, w))
 			defer c.Close()
 			m.setController(c, term)
+			defer m.clockOffset.Store(0)
 			defer m.setController(nil, 0)
 			return c.Lead(ctx, reconcile.LeadOptions{
 				Drift: driftcontrol.Options{Offers: m.offers},
@@ -192,4 +195,15 @@ func fastDir() (string, error) {
 		base = "/dev/shm"
 	}
 	return os.MkdirTemp(base, "novaplan-simulation-")
+}
+
+// openAsLeader returns a connection to a host, for a misdeed of the leader.
+func (s *simulation) openAsLeader(host string) hypervisor.Host {
+	h, err := s.world.OpenAs(s.leader().id, hypervisor.Target{
+		URI: "sim://" + host, VCPUs: hostCPUs, MemoryMiB: hostRAM, DiskMiB: hostDisk,
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return h
 }

@@ -36,11 +36,25 @@ func buildWithBugs(build func(string, replay.Overlay) (string, error), folder st
 	return build(filepath.Join(here, "../../../bin/test", folder), replay.Overlay{filepath.Join(here, bugsFile): text})
 }
 
-// poolsOfBugs holds, for the bugs that only some layouts can show, the pools of which a layout needs one.
-var poolsOfBugs = map[string][]string{
-	"change_through_any_host": {sharedGroup},
-	"skip_zeroing":            {sharedGroup, localGroup},
-	"skip_blocklist":          {cephPool},
+// canShow reports whether a seed has what a bug needs in order to show.
+func canShow(bug string, f features) bool {
+	switch bug {
+	case "change_through_any_host":
+		return f.layout.has(sharedGroup)
+	case "skip_zeroing":
+		return f.layout.has(sharedGroup) || f.layout.has(localGroup)
+	case "skip_blocklist":
+		return f.layout.has(cephPool) && f.hasLeases
+	case "skip_merge", "skip_last_round":
+		return f.hasReplicas
+	case "skip_tpm":
+		return f.hasTPMs
+	case "trust_local_pool":
+		return f.chorePercent > 0 && !f.isFromNova
+	case "compare_paths", "drop_backup_parent", "reboot_for_backup", "roll_back_snapshot", "trust_old_copy":
+		return f.chorePercent > 0
+	}
+	return true
 }
 
 // TestPlantedBugs simulates hours with each bug, until a seed fails that passes without the bug.
@@ -76,8 +90,7 @@ func TestPlantedBugs(t *testing.T) {
 
 // findsBug reports whether a trial finds fault with novaplan while its control, the same without the bug, passes.
 func findsBug(t *testing.T, tr trial, control func() (report, error)) bool {
-	pools := poolsOfBugs[tr.Bug]
-	if pools != nil && !slices.ContainsFunc(pools, layouts[tr.Seed%uint64(len(layouts))].has) {
+	if !canShow(tr.Bug, drawFeatures(tr.Seed)) {
 		return false
 	}
 	with, err := tr.run(t.Context())

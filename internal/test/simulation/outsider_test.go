@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/simulation/judge"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -56,13 +57,22 @@ func (s *simulation) mayStartByHand(in *state.Instance, d sim.DomainTruth) bool 
 	return d.Power == hypervisor.PowerOff && s.world.Truth().Runs[d.UUID] == nil && in.Phase == state.Active &&
 		!in.StaleDrive && !s.standsOnPartialImage(d) &&
 		(op == nil || !op.Kind.FromDead() && op.Action != state.Create && op.Action != state.Rewire) &&
-		(s.isCurrent(d.UUID, d.Sees) || op != nil && op.Action.ExchangesDisks()) && !hasDetachedVolume(in, d)
+		(s.hasLastWrites(d.UUID, d.Sees) || op != nil && op.Action.ExchangesDisks()) &&
+		!hasOldDisk(s.newestRecord(), in, d)
 }
 
-func hasDetachedVolume(in *state.Instance, d sim.DomainTruth) bool {
-	return slices.ContainsFunc(identify(d.UUID, d.Sees), func(id diskID) bool {
-		return id.name == string(hypervisor.DiskVolume) &&
-			!slices.ContainsFunc(in.Disks, func(has state.Disk) bool { return has.Volume.UUID == id.owner })
+// hasOldDisk reports whether a domain has a disk that the record has put into the trash, or a volume that it has
+// detached.
+func hasOldDisk(st state.State, in *state.Instance, d sim.DomainTruth) bool {
+	op := st.Busy(in.Address)
+	for _, trash := range st.Trash.All() {
+		if (op == nil || !op.Action.ExchangesDisks()) && (trash.Pool.Shared || trash.Host == in.Host) &&
+			slices.ContainsFunc(trash.Disks, func(old state.Disk) bool { return slices.Contains(d.Disks, old.Path) }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(identifyViews(d.UUID, d.Sees), func(id judge.DiskID) bool {
+		return id != "" && !slices.Contains(ownersOf(in), id.Owner())
 	})
 }
 
@@ -70,7 +80,6 @@ func (s *simulation) startDomainByHand(d sim.DomainTruth) {
 	err := s.world.OpenDirect(d.Host).StartDomain(context.Background(), d.UUID)
 	s.log("somebody starts %s on %s: %v", d.Name, d.Host, err)
 	s.counts.Outsiders++
-	s.checkContent(false)
 }
 
 // isIdle reports whether no operation is open for an instance.
@@ -88,7 +97,8 @@ func (s *simulation) undefineByHand() {
 	d, ok := s.pickDomain(func(in *state.Instance, d sim.DomainTruth) bool {
 		return s.isIdle(in) && !d.Migrating && d.Stamp != nil && in.Address.Tenant() != clientStack &&
 			// Only the definition knows of an overlay that has just come or gone.
-			!slices.ContainsFunc(slices.Concat(d.Sees, s.viewRecordedDisks(in)), s.isOverlayOfOutsider)
+			!slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider) &&
+			!slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return strings.Contains(d.Path, overlayPrefix) })
 	})
 	if !ok {
 		return
@@ -96,8 +106,6 @@ func (s *simulation) undefineByHand() {
 	ctx, h := context.Background(), s.world.OpenDirect(d.Host)
 	_ = h.DestroyDomain(ctx, d.UUID) // It may be off.
 	s.log("somebody undefines %s on %s: %v", d.Name, d.Host, h.UndefineDomain(ctx, d.UUID))
-	s.ledger.busy[d.Stamp.Address] = time.Now()
-	s.ledger.noteCrash(d.Host)
 	s.counts.Outsiders++
 }
 
@@ -107,7 +115,6 @@ func (s *simulation) unstampByHand() {
 	if ok {
 		err := s.world.OpenDirect(d.Host).SetStamp(context.Background(), d.UUID, hypervisor.Stamp{})
 		s.log("somebody removes the stamp of %s on %s: %v", d.Name, d.Host, err)
-		s.ledger.noteCrash(d.Host) // The guest doesn't look like ours for a while.
 		s.counts.Outsiders++
 	}
 }
@@ -130,7 +137,7 @@ func (s *simulation) snapshotByHand() {
 	}
 	overlays, err := s.world.SnapshotDisks(d.Host, d.UUID, fmt.Sprint(overlayPrefix, s.counts.Steps))
 	for _, o := range overlays {
-		s.content.overlays[o.From] = o.To
+		s.overlays[o.From] = o.To
 	}
 	s.log("somebody takes an external snapshot of %s on %s: %v", d.Name, d.Host, err)
 	s.counts.Outsiders++
@@ -150,23 +157,13 @@ func (s *simulation) commitSnapshots() {
 			if ok && st.Busy(in.Address) == nil && s.isOverlayOfOutsider(view) {
 				err := s.world.CommitDisk(d.Host, d.UUID, view.Path)
 				s.log("somebody commits %s on %s: %v", view.Path, d.Host, err)
-				for _, f := range truth.Disks {
-					if err == nil && f.Path == view.Path && (f.Host == "" || f.Host == d.Host) {
-						s.content.committed[f.Path] = f.BackingPath
-					}
-				}
 			}
 		}
 	}
-	s.rereadClones()
 }
 
 // clone is a domain of an outsider that stands on a file of ours. It stays off, as QEMU's locks demand.
-type clone struct {
-	host, uuid, file string
-	plain            string // the path of the file as the record spells it
-	data             sim.Data
-}
+type clone struct{ host, uuid, file string }
 
 // cloneDisk makes a clone of a disk of an idle instance, or of a file that the trash will keep for a while. The clone
 // may name the file in another way.
@@ -182,7 +179,7 @@ func (s *simulation) cloneDisk() {
 		files = nil
 	}
 	for _, trash := range st.Trash.All() {
-		if time.Until(trash.Expires) > time.Minute && !s.ledger.purged[trash.ID] && len(trash.Disks) > 0 &&
+		if time.Until(trash.Expires) > time.Minute && trash.Purged == nil && len(trash.Disks) > 0 &&
 			trash.Disks[0].Role != string(hypervisor.DiskConfig) {
 			files = append(files, clone{host: trash.Host.Short(), file: trash.Disks[0].Path})
 		}
@@ -194,7 +191,6 @@ func (s *simulation) cloneDisk() {
 		return
 	}
 	c, name := pick(s, files), fmt.Sprint("clone", s.counts.Steps)
-	c.plain = c.file
 	if isFile(c.file) {
 		c.file = s.respell(c.host, c.file, name)
 	}
@@ -205,7 +201,6 @@ func (s *simulation) cloneDisk() {
 	}
 	s.log("somebody clones %s on %s", c.file, c.host)
 	s.clones = append(s.clones, &c)
-	s.rereadClones()
 	s.counts.Outsiders++
 	s.schedule(s.randomDuration(5*time.Minute, 20*time.Minute), func() { s.removeClone(&c) })
 }
@@ -246,24 +241,6 @@ func (s *simulation) removeClone(c *clone) {
 	s.clones = slices.DeleteFunc(s.clones, func(other *clone) bool { return other == c })
 }
 
-// checkClones checks that each clone still has its data (I7).
-func (s *simulation) checkClones() {
-	for _, c := range s.clones {
-		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err != nil || data != c.data {
-			s.failf("I7: the clone of %s on %s has lost its data: %v", c.file, c.host, err)
-		}
-	}
-}
-
-// rereadClones accepts what guests and outsiders have just written underneath clones.
-func (s *simulation) rereadClones() {
-	for _, c := range s.clones {
-		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err == nil {
-			c.data = data
-		}
-	}
-}
-
 // shareFolder puts legacyFolder on shared storage once the trash has an old copy in it, and says so in the spec.
 func (s *simulation) shareFolder() {
 	w, st := s.workload.storage, s.newestRecord()
@@ -280,9 +257,6 @@ func (s *simulation) shareFolder() {
 	s.log("somebody moves %s to shared storage", legacyFolder)
 	for _, c := range slices.Clone(s.clones) { // Old copies are left behind.
 		s.removeClone(c)
-	}
-	for _, trash := range st.Trash.All() {
-		s.ledger.purged[trash.ID] = s.ledger.purged[trash.ID] || isOldCopy(trash)
 	}
 	s.world.ShareFolder(legacyFolder)
 	w.vmsShared = true
@@ -301,6 +275,9 @@ func (s *simulation) isUnclearWhereItIs(g *legacyGuest) bool {
 		slices.ContainsFunc(truth.Domains, isTwin) || slices.ContainsFunc(d.Sees, s.isOverlayOfOutsider)
 }
 
+// longestWay is how long after it was sent a call may take effect, unless its host hangs.
+const longestWay = maxLateDelay + 4*time.Minute
+
 // sentCall is a call about a file or a domain that has had no answer.
 type sentCall struct {
 	host, subject string
@@ -311,7 +288,7 @@ type sentCall struct {
 // caller must hold s.mu.
 func (s *simulation) isOnItsWay(call *sentCall) bool {
 	_, isOut := s.conditions[call.host]
-	return time.Since(call.at) < quietPeriod || isOut && s.outSince[call.host].Sub(call.at) < quietPeriod
+	return time.Since(call.at) < longestWay || isOut && s.outSince[call.host].Sub(call.at) < longestWay
 }
 
 // noteCall notes that a member sends a call that deletes a file or changes a definition, until answered is called.
@@ -334,15 +311,6 @@ func (s *simulation) mayChangeLate(subject string) bool {
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
 		return (call.subject == subject || path.Dir(call.subject) == subject) && s.isOnItsWay(call)
-	})
-}
-
-// wasDeletionSent reports whether a deletion of a file that may still be on its way was sent before some time.
-func (s *simulation) wasDeletionSent(file string, before time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.unanswered, func(call *sentCall) bool {
-		return call.subject == file && !call.at.After(before) && s.isOnItsWay(call)
 	})
 }
 

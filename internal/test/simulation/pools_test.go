@@ -30,7 +30,7 @@ type layout struct{ local, fast, share string }
 
 var folders = layout{localFolder, fastFolder, sharedFolder}
 
-// layouts are chosen by the seed. Their number is a prime that no other choice uses.
+// layouts are chosen by the seed.
 var layouts = [11]layout{
 	folders,
 	folders,
@@ -161,7 +161,7 @@ func (s *simulation) extendVolumes(m planner.Message) {
 	if !ok || m.Code != planner.CodeUnsupported {
 		return
 	}
-	if advice.Kind == planner.RemedyExtend && !busyOwners(st)[recorded.UUID] {
+	if advice.Kind == planner.RemedyExtend && !isWorkedOn(st, recorded) {
 		err := s.world.ExtendVolume(advice.Host.Short(), advice.Path, advice.MiB<<20)
 		s.log("the operator extends %s on %s: %v", advice.Path, advice.Host, err)
 	}
@@ -170,6 +170,13 @@ func (s *simulation) extendVolumes(m planner.Message) {
 			v.pool = s.workload.layout.addressOf(recorded.Pool.Path)
 		}
 	}
+}
+
+// isWorkedOn reports whether an operation runs for a volume, or its guest is busy or frozen.
+func isWorkedOn(st state.State, v *state.Volume) bool {
+	in, isAttached := st.Instances.Get(string(v.Instance))
+	return isAttached && (in.Phase != state.Active || st.Busy(in.Address) != nil) ||
+		slices.ContainsFunc(st.Running(), func(op *state.Operation) bool { return op.Volume != nil && op.Volume.UUID == v.UUID })
 }
 
 // noteForgottenDisks exempts the disks of a guest that is being given back from checkLeaks. It may have no domain.

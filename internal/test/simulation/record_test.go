@@ -27,6 +27,7 @@ type recorder struct {
 	copies    map[string]judge.Copy
 	consents  map[string]judge.Consent // of the running operations, by ID
 	lines     map[lineKey]line
+	discards  map[spec.Address]bool // that plans have shown
 	expiries  map[*state.Trash]judge.Time
 	backups   map[string]*storedBackup // by ID, also those that have left the record
 	snapshots map[string]judge.Copy    // likewise, by name
@@ -37,6 +38,7 @@ func newRecorder(s *simulation) *recorder {
 	return &recorder{
 		sim: s, consents: map[string]judge.Consent{}, lines: map[lineKey]line{}, expiries: map[*state.Trash]judge.Time{},
 		backups: map[string]*storedBackup{}, snapshots: map[string]judge.Copy{}, began: map[string]judge.Time{},
+		discards: map[spec.Address]bool{},
 	}
 }
 
@@ -54,7 +56,7 @@ func (r *recorder) follow(st state.State) {
 	e.Copies = replaceRows(&r.copies, r.listCopies(st), func(name string) judge.Copy {
 		return judge.Copy{Name: name, IsGone: true}
 	})
-	e.Consents = r.followOperations(st)
+	e.Consents = append(r.followOperations(st), r.followDiscards(st)...)
 	if r.last = st; len(e.Holdings)+len(e.Copies)+len(e.Consents) > 0 {
 		r.sim.history.add(e)
 	}

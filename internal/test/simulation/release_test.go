@@ -25,13 +25,24 @@ func TestReleaseUnderFaults(t *testing.T) {
 // TestReleaseOfReplicasUnderFaults does the same with hosts that have replicas, which must catch up elsewhere.
 func TestReleaseOfReplicasUnderFaults(t *testing.T) {
 	tier.Of(t, tier.All)
-	checkScenario(t, "release", 0, cmp.Or(*firstSeed, 63))
+	checkScenario(t, "release of replicas", 0, cmp.Or(*firstSeed, 63))
 }
 
-func simulateRelease(t *testing.T, seed uint64, _ time.Duration) (s *simulation) {
+func simulatePlainRelease(t *testing.T, seed uint64, _ time.Duration) *simulation {
+	f := plainFeatures()
+	f.chorePercent = 50
+	return simulateRelease(t, seed, f)
+}
+
+func simulateReleaseOfReplicas(t *testing.T, seed uint64, _ time.Duration) *simulation {
+	f := plainFeatures()
+	f.hasReplicas, f.hasTPMs = true, true
+	return simulateRelease(t, seed, f)
+}
+
+func simulateRelease(t *testing.T, seed uint64, f features) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
-		s.workload.layout = folders
+		s = newSimulation(t, seed, f)
 		s.begin()
 		s.applyAndWait()
 		kinds := []sim.FaultKind{sim.Late, sim.Lose, sim.Drop, sim.Fail, sim.Late}

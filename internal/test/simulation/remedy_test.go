@@ -3,7 +3,6 @@ package simulation
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -62,7 +61,6 @@ func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
 			kept := s.chooseCopy(in, all)
 			req.Keep, req.Digest = kept.Name, all.Digest
 			end := s.consentToResolve(in, kept)
-			s.ledger.busy[req.Address] = time.Now() // Resolving may stop the guest, and has no operation.
 			_, err = c.Resolve(context.Background(), req)
 			end(err)
 		}
@@ -74,7 +72,7 @@ func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
 func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) wire.Copy {
 	rank := func(c wire.Copy) int {
 		views := s.viewCopy(c)
-		isCurrent := c.Refusal == "" && len(views) > 0 && s.isCurrent(in.UUID, views)
+		isCurrent := c.Refusal == "" && len(views) > 0 && s.hasLastWrites(in.UUID, views)
 		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "", true}, true)
 	}
 	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) })
@@ -170,10 +168,12 @@ func isAttached(st state.State, file string) bool {
 	return false
 }
 
-// endStopsInRescue starts the guests that a recorded stop keeps in their rescue, as the refusals of their edits advise.
-func (s *simulation) endStopsInRescue() {
+// endBlockingStops starts the guests that a recorded stop keeps in their rescue or suspended, as the refusals of their
+// edits advise.
+func (s *simulation) endBlockingStops() {
+	truth := s.world.Truth()
 	for _, in := range s.newestRecord().Instances.All() {
-		if in.Rescued() && hasRecordedStop(in) {
+		if d, _ := s.domainOf(truth, in); hasRecordedStop(in) && (in.Rescued() || d.Power == hypervisor.PowerSaved) {
 			s.ask(planner.Ask{Action: planner.AskStart, Instance: in.Address})
 		}
 	}

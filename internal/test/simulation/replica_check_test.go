@@ -3,11 +3,9 @@ package simulation
 import (
 	"fmt"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,163 +13,6 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// instant is what the disks of a guest hold together.
-type instant map[diskID]sim.Data
-
-// readReplica returns what a copy has of the guest's present disks: each layer's own blocks over its base.
-func (s *simulation) readReplica(truth sim.Truth, in *state.Instance, c *state.ReplicaCopy) (instant, error) {
-	held, host := instant{}, c.Host.Short()
-	for _, of := range in.ReplicatedDisks() {
-		d := c.DiskOf(of.Path)
-		if d == nil {
-			continue
-		}
-		data, err := s.world.ReadFile(host, d.Base)
-		if err != nil {
-			return nil, err
-		}
-		for _, at := range []string{d.Base, d.Layer} {
-			i := slices.IndexFunc(truth.Disks, func(f sim.DiskTruth) bool {
-				return f.Path == at && (f.Host == host || f.Host == "")
-			})
-			switch {
-			case at == "":
-			case i < 0 || truth.Disks[i].Incomplete:
-				return nil, fmt.Errorf("%s on %s is missing or incomplete", at, host)
-			case at == d.Layer:
-				data = truth.Disks[i].Layer.Over(data)
-			}
-		}
-		held[identifyRecorded(in.UUID, in.Disks, of.Index)] = data
-	}
-	return held, nil
-}
-
-// hadTogether reports whether the disks had that data at one instant, which is no earlier than since.
-func (c *contents) hadTogether(held instant, since time.Time) bool {
-	future := time.Now().Add(time.Second)
-	periods := map[diskID][]version{}
-	ends := []time.Time{future}
-	for id, data := range held {
-		disk := c.disks[id]
-		if disk == nil {
-			disk = &guestDisk{now: &branch{}, history: []version{{}}}
-		}
-		for n, v := range disk.history {
-			if n == len(disk.history)-1 {
-				v.until = future
-			}
-			if v.data == data {
-				periods[id], ends = append(periods[id], v), append(ends, v.until)
-			}
-		}
-	}
-	return slices.ContainsFunc(ends, func(end time.Time) bool {
-		for id := range held {
-			if !slices.ContainsFunc(periods[id], func(v version) bool { return v.from.Before(end) && !v.until.Before(end) }) {
-				return false
-			}
-		}
-		return !end.Before(since)
-	})
-}
-
-func (s *simulation) describeInstant(held instant) string {
-	var all []string
-	for id, data := range held {
-		all = append(all, fmt.Sprintf("%s as its %s", s.describeData(data), id.name))
-	}
-	slices.Sort(all)
-	return strings.Join(all, ", and ")
-}
-
-// checkReplicas checks that each recorded replica is all its guest's disks as they were at one instant, no earlier than
-// the record says. The record must be the newest.
-func (s *simulation) checkReplicas(truth sim.Truth, st state.State) {
-	known := s.replicas.Load()
-	for _, r := range st.Replicas.All() {
-		in, ok := st.Instances.Get(string(r.Instance))
-		if !ok || in.UUID != r.UUID {
-			s.failf("I2: the record has a replica of %s, but not that instance", r.Instance)
-			continue
-		}
-		if r.Copy == nil || !s.isJudgeable(truth, st, in, r.Copy) {
-			continue
-		}
-		held, err := s.readReplica(truth, in, r.Copy)
-		switch {
-		case err != nil:
-			s.failf("I2: the replica of %s is broken: %v", in.Address, err)
-		case !s.content.hadTogether(held, r.Copy.At):
-			s.failf("I2: the replica of %s is said to be of %s, and has %s", in.Address, r.Copy.At.Sub(s.began),
-				s.describeInstant(held))
-		case !known.judged[r.UUID].Equal(r.Copy.At):
-			known.judged[r.UUID] = r.Copy.At
-			s.coverage[checkedRound]++
-		}
-	}
-}
-
-// isJudgeable reports whether a copy must be a replica now. Its files may instead be becoming the guest's disks, or
-// have been left behind by the outsider who shared their folder. And the new disks that an operation gives a guest are
-// known only once it runs or is idle.
-func (s *simulation) isJudgeable(truth sim.Truth, st state.State, in *state.Instance, c *state.ReplicaCopy) bool {
-	op := st.Busy(in.Address)
-	if op != nil && op.OntoReplica && slices.ContainsFunc(truth.Domains, func(d sim.DomainTruth) bool {
-		return d.UUID == in.UUID && d.Host == c.Host.Short() && d.Power != hypervisor.PowerIncoming
-	}) {
-		return false
-	}
-	if w := s.workload.storage; w != nil && w.vmsShared &&
-		slices.ContainsFunc(c.Disks, func(d state.ReplicaDisk) bool { return path.Dir(d.Base) == legacyFolder }) {
-		return false
-	}
-	return op == nil || truth.Runs[in.UUID] != nil || !slices.ContainsFunc(s.openPermits(in.UUID), func(p *permit) bool {
-		return p.op.Phase == state.Done && p.op.Action.ExchangesDisks()
-	})
-}
-
-// failover is the replica that an operation began with.
-type failover struct {
-	held instant
-	err  error
-}
-
-// noteFailover reads the replica of a failover that is about to start, or has just started.
-func (s *simulation) noteFailover(st state.State, id string) {
-	r := s.replicas.Load()
-	op, ok := st.Operations.Get(id)
-	if r == nil || !ok || !op.IsFailover() || len(op.Steps) > 0 {
-		return
-	}
-	if in, ok := st.Instances.Get(string(op.Instance)); ok && st.ReplicaOf(in) != nil && st.ReplicaOf(in).Copy != nil {
-		f := &failover{}
-		f.held, f.err = s.readReplica(s.world.Truth(), in, st.ReplicaOf(in).Copy)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.failovers[id] = f
-	}
-}
-
-// promiseOfFailover is promise for a failover: exactly what the replica held at its start, if that is one instant which
-// is as new as the operation says.
-func (s *simulation) promiseOfFailover(p *permit, id diskID) func(sim.Data) bool {
-	r := s.replicas.Load()
-	r.mu.Lock()
-	f := r.failovers[p.op.ID]
-	r.mu.Unlock()
-	if id.name == string(hypervisor.DiskRescue) {
-		return nil
-	}
-	return func(data sim.Data) bool {
-		if f == nil || f.err != nil {
-			return false
-		}
-		held, has := f.held[id]
-		return has && data == held && s.content.hadTogether(f.held, p.op.DataAt)
-	}
-}
 
 // noteHeardWrite notes that a guest writes, if a settled leader has been able to hear its host for a while.
 func (s *simulation) noteHeardWrite(d sim.DomainTruth) {
@@ -220,11 +61,6 @@ func (s *simulation) noteReplicaFiles(st state.State) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		maps.Copy(r.files, replicaFiles(st))
-		for _, in := range st.Instances.All() {
-			for _, l := range in.Layers {
-				r.covered[in.Host.Short()+":"+l.Base] = true
-			}
-		}
 	}
 }
 
@@ -244,25 +80,10 @@ func replicaFiles(st state.State) map[string]bool {
 	return files
 }
 
-// rereadReplicaClones accepts what merges write underneath the clones of a guest's disk. A disk that becomes a replica
-// goes on getting its guest's writes, and so does one whose layer is merged back.
-func (s *simulation) rereadReplicaClones() {
-	r := s.replicas.Load()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range s.clones {
-		at := c.host + ":" + c.plain
-		if data, err := s.world.ReadDisk(c.host, c.uuid, 0); err == nil && (r.files[at] || r.covered[at]) {
-			c.data = data
-		}
-	}
-}
-
 // catchUpDeadline is how long the replicas of a healthy fleet may take to have a write. Failed rounds back off.
 const catchUpDeadline = 20 * time.Minute
 
-// checkReplicasCatchUp checks, without the past of the disks, that each wanted replica comes to hold what its guest
-// sees now, and that no layer stays on a guest.
+// checkReplicasCatchUp checks that each wanted replica gets another round, and that no layer stays on a guest.
 func (s *simulation) checkReplicasCatchUp() {
 	if s.replicas.Load() == nil || s.failed() {
 		return
@@ -274,34 +95,19 @@ func (s *simulation) checkReplicasCatchUp() {
 	for _, why := range s.findLaggingReplicas(began) {
 		s.stuckf("I6: after %s without faults, %s", catchUpDeadline, why)
 	}
-	truth, st := s.liveTruth(), s.newestRecord()
-	for _, in := range st.Instances.All() {
-		r := st.ReplicaOf(in)
-		d, defined := findDomain(truth, in.UUID)
-		if r == nil || !defined || d.Host != in.Host.Short() || !r.Copy.Covers(in) || r.Copy.At.Before(began) {
-			continue
-		}
-		held, err := s.readReplica(truth, in, r.Copy)
-		for n, id := range identify(in.UUID, d.Sees) {
-			if data, has := held[id]; err != nil || has && data != d.Sees[n].Data {
-				s.failf("I2: the replica of %s has %v as its %s, and the guest %v: %v", in.Address, data, id.name,
-					d.Sees[n].Data, err)
-			}
-		}
+	for range s.newestRecord().Replicas.Len() {
 		s.count(caughtUp)
 	}
 }
 
 // findLaggingReplicas describes the replicas that are older than some time or unwanted, and the layers on guests.
 func (s *simulation) findLaggingReplicas(since time.Time) (all []string) {
-	st := s.newestRecord()
+	truth, st := s.world.Truth(), s.newestRecord()
 	for _, in := range st.Instances.All() {
 		r, want := st.ReplicaOf(in), st.Desired.Index.Instances[in.Address]
-		// A restored archive can name layers that are long gone. Without rounds, the next operation finds that out.
-		isLeft := func(l state.Layer) bool {
-			isFile := func(d sim.DiskTruth) bool { return path.Base(d.Path) == path.Base(l.Top) }
-			return r != nil || s.counts.Restores == 0 || slices.ContainsFunc(s.world.Truth().Disks, isFile)
-		}
+		// Without rounds, only the next operation finds out that the record names a layer which the guest doesn't use.
+		d, _ := findDomain(truth, in.UUID)
+		isLeft := func(l state.Layer) bool { return r != nil || slices.Contains(d.Disks, l.Top) }
 		switch {
 		case slices.ContainsFunc(in.Layers, isLeft):
 			all = append(all, fmt.Sprintf("%s has the layers %+v", in.Address, in.Layers))
@@ -363,52 +169,12 @@ func (s *simulation) checkReplicaLeaks() {
 	defer r.mu.Unlock()
 	for _, d := range truth.Disks {
 		_, isExempt := s.unrecorded.Load(d.Path)
-		isExempt = isExempt || s.content.overlays[d.Path] != "" // novaplan deletes no backing file.
+		isExempt = isExempt || s.overlays[d.Path] != "" // novaplan deletes no backing file.
 		if at := d.Host + ":" + d.Path; r.files[at] && !named[at] && !known[d.Path] && !isExempt {
 			s.stuckf("I6: %s of a replica is left over", at)
 		}
 		if marks := strings.Fields(d.Marks); d.Writer != "" && hasPiledUp(marks) {
 			s.stuckf("I6: %s on %s has the marks %v", d.Path, d.Host, marks)
-		}
-	}
-}
-
-// writeUnchecked lets the running guests write once more, when the past of their disks is no longer followed.
-func (s *simulation) writeUnchecked() {
-	for _, d := range s.liveTruth().Domains {
-		for n := range d.Sees {
-			if d.Stamp != nil {
-				s.content.last++
-				_, _ = s.world.WriteDisk(d.Host, d.UUID, n, s.content.last) // It may be off.
-			}
-		}
-	}
-}
-
-func TestReplicaMustBeOneInstant(t *testing.T) {
-	at := func(minute time.Duration) time.Time { return time.Time{}.Add(minute * time.Minute) }
-	data := func(value uint32) sim.Data { return sim.Data{}.With(value) }
-	root, volume := diskID{"a", "root"}, diskID{"v", "volume"}
-	c := newContents()
-	for id, first := range map[diskID]uint32{root: 1, volume: 11} {
-		c.disks[id] = &guestDisk{now: &branch{data: data(first + 2)}, history: []version{
-			{data(first), at(1), at(2)}, {data(first + 1), at(2), at(4)}, {data(first + 2), at(4), at(5)},
-		}}
-	}
-	for name, want := range map[string]struct {
-		root, volume uint32
-		since        time.Time
-		passes       bool
-	}{
-		"one instant":               {2, 12, at(3), true},
-		"newer than it says":        {2, 12, at(1), true},
-		"the present":               {3, 13, at(9), true},
-		"older than it says":        {1, 11, at(3), false},
-		"two instants in a row":     {2, 13, at(3), false},
-		"data that no disk has had": {2, 7, at(3), false},
-	} {
-		if c.hadTogether(instant{root: data(want.root), volume: data(want.volume)}, want.since) != want.passes {
-			t.Errorf("%s: want %t", name, want.passes)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func (s *simulation) springRoundTrap() {
 	if !ok {
 		return
 	}
-	s.checkContent(false)
+	s.world.LetGuestsWrite()
 	lasts := s.randomDuration(5*time.Second, 3*time.Minute)
 	move := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: r.Host}
 	deeds := map[string]func(){

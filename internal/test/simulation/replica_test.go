@@ -15,43 +15,35 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// hasReplicas reports whether the guests of a seed have replicas. The seeds that the tests and the planted bugs name
-// have none.
-func hasReplicas(seed uint64) bool {
-	return seed > 60 && seed%19 < 10 && layouts[seed%uint64(len(layouts))].local == localFolder
-}
-
 // TestFixedHourWithReplicas simulates a third of an hour of a seed with replicas and chores.
 func TestFixedHourWithReplicas(t *testing.T) {
 	tier.Of(t, tier.CI)
 	needReplay(t)
 	t.Parallel()
-	r := trial{Scenario: "faults", Seed: 65, Duration: 20 * time.Minute}.check(t)
-	if r.Coverage[checkedRound] == 0 || r.Fencings[caughtUp] == 0 {
+	seed := uint64(65)
+	for f := drawFeatures(seed); !f.hasReplicas || f.chorePercent == 0; f = drawFeatures(seed) {
+		seed++
+	}
+	r := trial{Scenario: "faults", Seed: seed, Duration: 20 * time.Minute}.check(t)
+	if r.Judged[replicaCopies] == 0 || r.Fencings[caughtUp] == 0 {
 		t.Errorf("no replica was checked: %s", r.Coverage)
 	}
 }
 
 // replicas is what a simulation knows about replicas. One without any has none, and draws no chance for them.
 type replicas struct {
-	judged map[string]time.Time // the instant of each guest's replica that was last counted
-	heard  map[string]time.Time // each guest's last write while a leader heard its host
+	heard map[string]time.Time // each guest's last write while a leader heard its host
 
-	mu        sync.Mutex
-	trap      *roundTrap
-	failovers map[string]*failover // by operation ID
-	files     map[string]bool      // "host:path" of all that the record has ever named as files of replicas or layers
-	covered   map[string]bool      // "host:path" of the disks that have had a layer
+	mu    sync.Mutex
+	trap  *roundTrap
+	files map[string]bool // "host:path" of all that the record has ever named as files of replicas or layers
 }
 
 // addReplicas gives the guests with local disks replica blocks, and keeps more volumes in local pools.
 func (s *simulation) addReplicas() {
 	s.log("guests get replicas")
 	s.world.UseExactMarks()
-	s.replicas.Store(&replicas{
-		judged: map[string]time.Time{}, heard: map[string]time.Time{}, failovers: map[string]*failover{},
-		files: map[string]bool{}, covered: map[string]bool{},
-	})
+	s.replicas.Store(&replicas{heard: map[string]time.Time{}, files: map[string]bool{}})
 	w := s.workload
 	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute}
 	for _, b := range w.blocks {
@@ -229,7 +221,7 @@ func ontoReplica(kind state.Kind) string {
 	return fmt.Sprint(sequenceName(state.Migrate, kind), " onto a replica")
 }
 
-// checkedRound counts like a kind of operation, once the content of a round's result has been checked.
+// checkedRound counts like a kind of operation.
 const checkedRound = "round of a replica"
 
 // replicaCoverage returns the names of what only the seeds with replicas do.

@@ -125,11 +125,8 @@ func (s *simulation) checkOldRestore() {
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
-	if s.replicas.Load() != nil {
-		s.writeUnchecked()
-		s.checkReplicasCatchUp()
-		s.checkBehind(nil)
-	}
+	s.checkReplicasCatchUp()
+	s.checkBehind(nil)
 	s.judgeRemedies()
 }
 
@@ -225,9 +222,9 @@ func (s *simulation) rebuildRecord() {
 // blankDisks overwrites the fleet's disks in directories with zeros, as the leader.
 func (s *simulation) blankDisks() {
 	for _, d := range s.world.Truth().Disks {
-		h, err := s.world.OpenAs(s.leader().id, hypervisor.Target{URI: "sim://" + cmp.Or(d.Host, hostName(0))})
-		if err == nil && d.Layer != (sim.Data{}) && strings.HasPrefix(d.Name, "np-") && isFile(d.Path) {
+		if d.Layer != (sim.Data{}) && strings.HasPrefix(d.Name, "np-") && isFile(d.Path) {
 			pool, zeros := hypervisor.Pool{Path: path.Dir(d.Path), Shared: d.Host == ""}, make([]byte, 4096)
+			h := s.openAsLeader(cmp.Or(d.Host, hostName(0)))
 			_ = h.UploadVolume(context.Background(), pool, d.Name, bytes.NewReader(zeros), int64(len(zeros)), nil)
 		}
 	}
@@ -296,19 +293,20 @@ func (s *simulation) moveElements() {
 	s.workload.moved = elements
 }
 
-// checkBehind runs the checks that remain valid while the record is behind the hosts.
+// checkBehind runs the checks that remain valid while the record is behind the hosts. The judge needs no such
+// allowance.
 func (s *simulation) checkBehind(ahead map[string]sim.DomainTruth) {
 	now := s.world.Truth()
 	s.checkWorld(now)
-	s.checkDuplicates(now)
 	s.checkForeign(now)
 	s.checkUntouched(now, ahead)
+	s.world.LetGuestsWrite()
 }
 
 // resetLedger forgets the members' acknowledgements, which a restore voids.
 func (s *simulation) resetLedger() {
 	fresh := newLedger()
-	fresh.violations, fresh.foreign, fresh.crashes = s.ledger.violations, s.ledger.foreign, s.ledger.crashes
+	fresh.violations, fresh.foreign = s.ledger.violations, s.ledger.foreign
 	s.ledger, s.newestSeen = fresh, state.State{}
 }
 

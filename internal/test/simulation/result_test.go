@@ -134,7 +134,8 @@ func addCounts(to, from map[string]int) {
 // the counts are judged only if all have passed.
 func (sum summary) shortfall() string {
 	t := &sum.total
-	if too := cmp.Or(t.Counts.shortfall(), t.Fencings.shortfall(t.Counts.Hours)); too != "" && !t.failed() {
+	too := cmp.Or(findUnjudged(t.Judged, t.Counts.Hours), t.Counts.shortfall(), t.Fencings.shortfall(t.Counts.Hours))
+	if too != "" && !t.failed() {
 		return fmt.Sprintf("[%s] too little happened: %s", harness, too)
 	}
 	return ""

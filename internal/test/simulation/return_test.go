@@ -54,7 +54,7 @@ func (s *simulation) helpToReturn(part *spec.Spec, waiting []*state.Trash) {
 	var undeletes []string
 	for _, trash := range waiting {
 		a := trash.Instance
-		if slices.Contains(s.givenUp, a) && s.lacksFiles(trash) {
+		if (slices.Contains(s.givenUp, a) || trash.Host.Short() == s.wiped) && s.lacksDisks(trash.Host, trash.Disks) {
 			s.log("the operator asks for an empty %s, whose files are gone", a)
 			opts.Fresh = append(opts.Fresh, a)
 			continue
@@ -178,14 +178,6 @@ func findUnplaced(plan *planner.Plan, a spec.Address) *planner.Unplaced {
 
 func hasMessage(all []planner.Message, code string, a spec.Address) bool {
 	return slices.ContainsFunc(all, func(m planner.Message) bool { return m.Code == code && m.Address == a })
-}
-
-// lacksFiles reports whether a disk of a trash entry is not where the record says.
-func (s *simulation) lacksFiles(trash *state.Trash) bool {
-	return slices.ContainsFunc(trash.Disks, func(d state.Disk) bool {
-		_, err := s.world.ReadFile(trash.Host.Short(), d.Path)
-		return err != nil && d.Role != "config"
-	})
 }
 
 // TestOperatorHidesNoRefusedReturn checks that only lack of room or the plan's advice leads to -fresh.

@@ -47,7 +47,7 @@ func TestSimulation(t *testing.T) {
 		t.Fatal("-hours must be positive")
 	}
 	for i, seed := 0, trials[0].Seed; i < len(trials) && *replicated; seed++ {
-		if hasReplicas(seed) {
+		if drawFeatures(seed).hasReplicas {
 			trials[i].Seed, i = seed, i+1
 		}
 	}

@@ -16,13 +16,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// lookDeadline is how long one leader may be silent about a guest that isn't as the spec in force says.
+// lookDeadline is how long the leaders together may be silent about a guest that isn't as the spec in force says.
 const lookDeadline = 5 * time.Minute
 
-// silence holds since when the present leader has been silent about each such guest.
+// silence holds for how long they have been silent about each such guest. Only the time between two checks under the
+// same leader counts, but a new leader inherits the sum.
 type silence struct {
-	leader *reconcile.Controller
-	since  map[spec.Address]time.Time
+	leader  *reconcile.Controller
+	checked time.Time
+	lasted  map[spec.Address]time.Duration
 }
 
 // checkSilence checks I10 for each guest by itself, with the list that notifications and the page go by.
@@ -36,18 +38,23 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 		return
 	}
 	was := s.silence
-	s.silence = silence{c, map[spec.Address]time.Time{}}
+	s.silence = silence{c, time.Now(), map[spec.Address]time.Duration{}}
+	isTimed := was.leader == c
+	if !s.healed {
+		if s.counts.Looks++; isTimed && st.Roll == nil {
+			s.counts.Timed++
+		}
+	}
 	status, _ := c.DriftStatus()
 	unshown := s.findUnshown(truth, attention.Input{
 		State: st, Now: time.Now(), Seen: c.LastObservation(), Drift: &status, Gaps: status.Gaps, HasPlan: status.HasPlan,
 	})
 	for _, a := range slices.Sorted(maps.Keys(unshown)) {
-		since, ok := was.since[a]
-		if !ok || was.leader != c {
-			since = time.Now()
+		lasted, wasSilent := was.lasted[a]
+		if wasSilent && isTimed {
+			lasted += time.Since(was.checked)
 		}
-		s.silence.since[a] = since
-		if time.Since(since) >= lookDeadline {
+		if s.silence.lasted[a] = lasted; lasted >= lookDeadline {
 			s.failf("I10: %s %s, and for %s nothing has needed attention or been under way", a, unshown[a], lookDeadline)
 		}
 	}

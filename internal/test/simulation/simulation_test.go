@@ -25,6 +25,7 @@ import (
 
 // simulation holds one cluster, its hosts, and the ledger that they are checked against.
 type simulation struct {
+	features
 	t       testing.TB
 	seed    uint64
 	random  *rand.Rand
@@ -37,35 +38,34 @@ type simulation struct {
 	world    *sim.World
 	workload *workload
 
-	ledger   ledger
-	content  contents
-	history  *history
-	recorder *recorder
-	remedies []remedy
-	clones   []*clone
-	replicas atomic.Pointer[replicas] // nil unless guests have any
-	coverage coverage
-	counted  map[string]bool // the IDs in coverage
-	counts   counts
-	requests int
-	serves   bool // members answer the API
-	// editPercent is the percentage of steps that begin by editing the workload.
-	editPercent int
-	// chorePercent is the percentage of steps with a chore. Without any, the workload has no storage.
-	chorePercent int
-	round        []func()             // the chores that are left of this round
-	healed       bool                 // the faults have ended
-	calm         bool                 // there are no faults
-	keepsLies    bool                 // a host that was fenced by a lie runs on
-	unfenced     map[string]time.Time // when each host was last asked to be switched on
-	singledOut   time.Time            // until when a host is; see singleOut
-	newestSeen   state.State          // the newest record seen on any member
-	term         uint64               // the highest term that has had a leader
-	midway       bool                 // the leader was taken away in the middle of an operation
+	ledger     ledger
+	history    *history
+	recorder   *recorder
+	remedies   []remedy
+	clones     []*clone
+	replicas   atomic.Pointer[replicas] // nil unless guests have any
+	coverage   coverage
+	counted    map[string]bool // the IDs in coverage
+	counts     counts
+	requests   int
+	serves     bool                 // members answer the API
+	round      []func()             // the chores that are left of this round
+	healed     bool                 // the faults have ended
+	calm       bool                 // there are no faults
+	keepsLies  bool                 // a host that was fenced by a lie runs on
+	unfenced   map[string]time.Time // when each host was last asked to be switched on
+	singledOut time.Time            // until when a host is; see singleOut
+	newestSeen state.State          // the newest record seen on any member
+	term       uint64               // the highest term that has had a leader
+	midway     bool                 // the leader was taken away in the middle of an operation
 
-	isWatched bool                // the members watch a folder with the host stack's spec
-	saved     *driftcontrol.Offer // what that folder holds; may be nil
-	silence   silence
+	saved   *driftcontrol.Offer // what the watched folder holds; may be nil
+	silence silence
+
+	lastWrites sync.Map          // the data of each judge.DiskID after its last write
+	overlays   map[string]string // the latest overlay that an outsider has laid over each file
+	givenBack  map[string]bool   // the UUIDs of the guests that were once forgotten
+	wiped      string            // the host that was, if any
 
 	unrecorded sync.Map // the paths of volumes that the record may rightly lack
 
@@ -96,12 +96,13 @@ type simulation struct {
 }
 
 // newSimulation creates a simulation in the working directory. It must be called inside the bubble of a trial.
-func newSimulation(t testing.TB, seed uint64) *simulation {
+func newSimulation(t testing.TB, seed uint64, f features) *simulation {
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: ".", profile: cluster.WAN, began: time.Now(),
 		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
 		outages: map[string]int{}, conditions: map[string]sim.Condition{}, outSince: map[string]time.Time{},
-		content: newContents(), coverage: coverage{}, counted: map[string]bool{},
+		features: f, overlays: map[string]string{}, givenBack: map[string]bool{},
+		coverage: coverage{}, counted: map[string]bool{},
 		ledger: newLedger(), workload: newWorkload(), unfenced: map[string]time.Time{}, fencings: fencingCounts{},
 		world: sim.New(sim.Options{
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
@@ -111,38 +112,27 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 		}),
 	}
 	s.history, s.recorder = newHistory(s.began), newRecorder(s)
-	s.world.Follow(s.history.addStep)
+	s.world.Follow(s.followWorld)
+	s.world.SetGuestsBusy(true)
 	if os.Getenv(logEnv) != "" {
 		s.verbose = os.Stderr
 	}
 	s.network.SetDelay(func(from, to string) time.Duration {
 		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
 	})
-	s.workload.layout = layouts[seed%uint64(len(layouts))]
-	s.editPercent = []int{30, 12, 4}[seed%3]
-	s.workload.fromNova = seed%29 >= 23
-	s.workload.imports = seed%17 >= 12
-	s.workload.setTPMs(seed%3 == 0)
-	if seed%2 == 0 {
+	s.workload.layout, s.workload.fromNova, s.workload.imports = f.layout, f.isFromNova, f.importsVolume
+	s.workload.addFirmware(f)
+	if f.hasTenants {
 		s.workload.divide()
 	}
-	s.chorePercent = []int{25, 50, 75, 0}[seed%4]
-	members := 3
-	if seed%5 == 4 {
-		members = 5
-	}
-	s.addMembers(members)
+	s.addMembers(f.memberCount)
 	return s
 }
 
 // simulate runs a cluster for d of virtual time and returns the finished simulation.
 func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
-		s = newSimulation(t, seed)
-		if seed%5 == 3 {
-			s.workload.addHardware()
-		}
-		s.isWatched = seed%6 < 3
+		s = newSimulation(t, seed, drawFeatures(seed))
 		s.begin()
 		for s.elapsed() < d && !s.failed() {
 			s.step()
@@ -172,13 +162,16 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 
 // begin starts the cluster and applies the workload for the first time.
 func (s *simulation) begin() {
-	s.log("the pools are %+v", s.workload.layout)
+	s.log("the features are %+v", s.features)
+	if s.hasHardware {
+		s.workload.addHardware()
+	}
 	s.startForeignGuests()
 	s.addFencing()
 	if s.chorePercent > 0 {
-		s.workload.addStorage([]int{3, 0, 0}[s.seed/4%3])
+		s.workload.addStorage(s.fullEvery)
 	}
-	if hasReplicas(s.seed) {
+	if s.hasReplicas {
 		s.addReplicas()
 	}
 	if s.chorePercent > 0 {
@@ -190,7 +183,7 @@ func (s *simulation) begin() {
 		m.start()
 	}
 	s.awaitLeader()
-	if s.seed%13 >= 7 {
+	if s.repairsAll {
 		s.allowAllRepairs()
 	}
 	s.apply(time.Minute, planner.Options{AllowPartial: true})
@@ -212,6 +205,7 @@ func (s *simulation) shutDown() {
 func (s *simulation) elapsed() time.Duration { return time.Since(s.began) }
 
 func (s *simulation) failed() bool {
+	s.reportVerdict()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.findings, finding.fails)
@@ -247,6 +241,11 @@ func (s *simulation) step() {
 		s.injectPoolFault()
 		s.injectHang()
 		s.injectBackupFault()
+		s.reseed(forFeatures)
+		s.injectPoolTrouble()
+		s.deafenGuests()
+		s.injectWipe()
+		s.injectClockJump()
 	}
 	if s.reseed(forReplicas); s.replicas.Load() != nil && s.newestRecord().Desired != nil {
 		if s.doReplicaChore(); !s.calm {
@@ -270,6 +269,7 @@ const (
 	forFencing
 	forPools
 	forReplicas
+	forFeatures
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
@@ -317,13 +317,17 @@ func (s *simulation) converge() {
 			s.resolveWhere(isFrozen)
 			s.takeOverRestamped()
 			s.detachLateVolumes()
+			s.recoverWiped()
+		}
+		if round >= 5 {
+			s.giveUpWiped()
 		}
 		s.mendHosts() // A command to switch one off may have been on its way.
 		s.endRoll()
 		s.deleteServers()
 		s.dismissOutsiders()
 		s.confirmResizes()
-		s.endStopsInRescue()
+		s.endBlockingStops()
 		s.putBackManager()
 		s.resolveWhere(s.hasFormerDisk)
 		s.applyAndWait()

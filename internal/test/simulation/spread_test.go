@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -65,7 +66,7 @@ func TestSpreadIsChecked(t *testing.T) {
 	for uuid, address := range map[string]spec.Address{"a": "instance.web[0]", "b": "instance.web[1]"} {
 		st.Instances = st.Instances.With(string(address), &state.Instance{UUID: uuid, Address: address})
 	}
-	s := &simulation{ledger: newLedger()}
+	s := &simulation{ledger: newLedger(), history: newHistory(time.Now())}
 	for _, step := range []struct {
 		wanted int
 		b      string // host of guest b; guest a is on kvm1

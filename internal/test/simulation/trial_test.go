@@ -36,14 +36,15 @@ type trial struct {
 
 // scenarios holds what a trial can run. Each runs one synctest bubble, and returns the finished simulation.
 var scenarios = map[string]func(t *testing.T, seed uint64, d time.Duration) *simulation{
-	"faults":       simulate,
-	"operations":   simulateEveryOperation,
-	"linearizable": simulateClients,
-	"lie":          simulateLie,
-	"blocklist":    simulateCutOffHost,
-	"release":      simulateRelease,
-	"mishap":       simulateMishap,
-	"chance":       logChance,
+	"faults":              simulate,
+	"operations":          simulateEveryOperation,
+	"linearizable":        simulateClients,
+	"lie":                 simulateLie,
+	"blocklist":           simulateCutOffHost,
+	"release":             simulatePlainRelease,
+	"release of replicas": simulateReleaseOfReplicas,
+	"mishap":              simulateMishap,
+	"chance":              logChance,
 }
 
 // report is what the process of a trial hands back.

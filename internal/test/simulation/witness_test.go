@@ -215,9 +215,6 @@ func (w *witness) ProposeAll(ctx context.Context, commands ...state.Command) ([]
 		if c.NoteReplicas != nil && len(c.NoteReplicas.Notes) > 0 {
 			w.sim.stallInRound(ctx, w.member, c.NoteReplicas.Notes[0].UUID, beforeNote)
 		}
-		if c.Start != nil {
-			w.sim.noteFailover(before, c.Start.Operation)
-		}
 	}
 	results, err := w.Node.ProposeAll(ctx, commands...)
 	w.sim.noteReplicaFiles(w.State())
@@ -231,7 +228,6 @@ func (w *witness) ProposeAll(ctx context.Context, commands ...state.Command) ([]
 		case c.NoteReplicas != nil && len(c.NoteReplicas.Notes) > 0:
 			w.sim.stallInRound(ctx, w.member, c.NoteReplicas.Notes[0].UUID, afterNote)
 		case c.Start != nil:
-			w.sim.noteFailover(w.State(), c.Start.Operation)
 			if op, ok := before.Operations.Get(c.Start.Operation); ok && op.Kind.FromDead() && op.Started.IsZero() {
 				w.judgeEvacuation(before, op)
 			}

@@ -41,7 +41,7 @@ type block struct {
 	onHostLoss   spec.HostLoss
 	priority     int
 	secondNIC    bool
-	tpm          bool
+	tpm, uefi    bool
 	checked      bool // it has a ready block
 	autoRevert   bool
 }
@@ -150,7 +150,7 @@ func (w *workload) spec() *spec.Spec {
 			})
 		}
 		for i := range b.count {
-			s.Instances = append(s.Instances, b.withTPM(b.instance(i)))
+			s.Instances = append(s.Instances, b.withFirmware(b.instance(i)))
 		}
 	}
 	if w.hardware {

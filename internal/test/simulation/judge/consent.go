@@ -6,7 +6,8 @@ import "slices"
 type consent struct {
 	Consent
 	began, ended Time
-	recorded     map[*file]bool // the files that the record had as the owners' disks at its beginning
+	recorded     map[*file]bool  // the files that the record had as the owners' disks at its beginning
+	lacks        map[DiskID]bool // the disks whose recorded files were missing then
 	branches     map[DiskID][]branch
 }
 
@@ -53,12 +54,16 @@ func (j *Judge) takeConsents() {
 }
 
 func (j *Judge) beginConsent(given Consent) *consent {
-	c := &consent{began: j.event.At, ended: Never, recorded: map[*file]bool{}, branches: map[DiskID][]branch{}}
+	c := &consent{
+		began: j.event.At, ended: Never, recorded: map[*file]bool{}, lacks: map[DiskID]bool{},
+		branches: map[DiskID][]branch{},
+	}
 	j.open[given.Name] = c
 	for _, owner := range given.Owners {
 		j.consents[owner] = append(j.consents[owner], c)
 	}
-	for _, files := range j.findRecordedFiles(given.Owners) {
+	for id, files := range j.findRecordedFiles(given.Owners) {
+		c.lacks[id] = len(files) == 0
 		for _, f := range files {
 			c.recorded[f] = true
 		}

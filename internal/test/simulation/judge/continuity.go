@@ -59,11 +59,9 @@ func (j *Judge) takeWrites(writer *domain) {
 		if j.origins[was].disk == d.ID { // Otherwise this disk was filled from another.
 			delete(j.tips, was)
 		}
-		t := &tip{origin: j.origins[now], until: Never}
-		j.tips[now] = t
+		j.tips[now] = &tip{origin: j.origins[now], used: j.event.At, until: Never}
 		for _, c := range j.open {
 			c.followWrite(d.ID, was, now)
-			t.isGivenUp = t.isGivenUp || c.GivesUp && c.branches[d.ID] != nil
 		}
 	}
 }
@@ -111,11 +109,17 @@ func (j *Judge) judgeOutcome(c *consent) {
 		return
 	}
 	for id, files := range recorded {
-		if c.branches[id] == nil && len(files) > 0 && !slices.ContainsFunc(files, func(f *file) bool { return !c.recorded[f] }) {
+		if len(files) == 0 {
+			if !c.lacks[id] && j.disaster < c.began {
+				j.failf(Continuity, "%s has recorded a file for %s that doesn't exist", c.Name, id)
+			}
+			continue
+		}
+		if c.branches[id] == nil && !slices.ContainsFunc(files, func(f *file) bool { return !c.recorded[f] }) {
 			continue
 		}
 		j.Counts[Results]++
-		if len(files) > 0 && !slices.ContainsFunc(files, func(f *file) bool { return f.data == j.head(id) }) {
+		if !slices.ContainsFunc(files, func(f *file) bool { return f.data == j.head(id) }) {
 			j.judgeSwitch(id, files[0].data, fmt.Sprintf("%s has recorded %s with", c.Name, files[0].Place))
 		}
 		if c.branches[id] == nil {
@@ -123,9 +127,6 @@ func (j *Judge) judgeOutcome(c *consent) {
 		}
 		if i := c.findBranch(id, j.head(id)); i < 0 || !c.branches[id][i].isNew {
 			j.failf(Continuity, "%s has succeeded, but %s still has %s", c.Name, id, j.describe(j.head(id)))
-		}
-		if t := j.tips[j.head(id)]; t != nil {
-			t.isGivenUp = false
 		}
 	}
 }

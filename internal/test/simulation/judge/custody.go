@@ -8,9 +8,12 @@ import (
 // tip is the last write of a branch. A disk leaves its branch when it is replaced or terminated.
 type tip struct {
 	origin
-	until     Time // it must be kept
-	isGivenUp bool
-	isAstray  bool // this was reported already
+	used  Time // when a guest or the record last had it outside the trash
+	until Time // it must be kept
+	// isAstray is set if the record needn't know it any more: that was reported, or it was in the trash of a lost record.
+	isAstray bool
+	// isStruck is set during a disaster that takes a file with it. Nobody has promised to keep its other copies.
+	isStruck bool
 }
 
 // holding is a Holding with the time of its last change.
@@ -28,6 +31,9 @@ func (j *Judge) takeHoldings() {
 	if j.event.IsDisaster && len(j.event.Holdings) > 0 {
 		for _, f := range j.files {
 			f.isForeign = true
+		}
+		for data, t := range j.tips {
+			t.isAstray = t.isAstray || t.until != Never || data != j.head(t.disk)
 		}
 	}
 }
@@ -66,12 +72,15 @@ func (j *Judge) judgeCustody() {
 		w := all[data]
 		switch {
 		case w.isUsed:
-			t.until = Never
+			t.used, t.until = j.event.At, Never
+		case data == j.head(t.disk) && !j.isGivenUp(t): // The time of the trash begins only with a consent.
 		case w.expires > 0 && t.until > j.event.At: // Once its time is over, a deletion may be on its way.
 			t.until = w.expires
 		}
-		mustStay := j.event.At < t.until && !t.isGivenUp
+		mustStay := j.event.At < t.until
 		switch {
+		case t.isStruck && !w.isUsed:
+			delete(j.tips, data)
 		case !w.exists:
 			delete(j.tips, data)
 			if j.Counts[LastCopies]++; mustStay && !j.event.IsDisaster {
@@ -81,7 +90,14 @@ func (j *Judge) judgeCustody() {
 			t.isAstray = true
 			j.failf(Custody, "%s is neither in a disk nor in the trash", j.describe(data))
 		}
+		t.isStruck = false
 	}
+}
+
+func (j *Judge) isGivenUp(t *tip) bool {
+	return j.hasConsent(t.disk.Owner(), t.used, Never, func(c *consent) bool {
+		return slices.Contains(c.GivesUp, t.disk) || c.branches[t.disk] != nil
+	})
 }
 
 func (j *Judge) locateTips() map[Data]whereabouts {

@@ -65,6 +65,9 @@ func (j *Judge) takeFile(next File) {
 		f = &file{}
 		j.files[next.Place] = f
 	}
+	if t := j.tips[f.data]; t != nil && j.event.IsDisaster {
+		t.isStruck = true
+	}
 	f.File, f.isForeign = next, f.isForeign || j.event.ByHand || j.event.IsDisaster
 	if next.IsGone {
 		delete(j.files, next.Place)

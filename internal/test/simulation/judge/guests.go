@@ -2,7 +2,7 @@ package judge
 
 import "slices"
 
-// domain is a Domain with the time at which its guest last began to run.
+// domain is a Domain with the time at which its guest was last started.
 type domain struct {
 	Domain
 	since Time
@@ -25,7 +25,7 @@ func (j *Judge) takeDomains() {
 	}
 	for i, d := range changed {
 		is := &domain{d, before[i].since}
-		if d.Power == Running && before[i].Power != Running || !before[i].executes() {
+		if !before[i].executes() {
 			is.since = j.event.At
 		}
 		if j.domains[d.Key()] = is; d.Power == Gone {

@@ -154,8 +154,8 @@ type Consent struct {
 	Replaces []Disk `json:",omitempty"`
 	// Detaches has the disks that a running guest may lose.
 	Detaches []DiskID `json:",omitempty"`
-	// GivesUp is set if an attempt that fails needn't keep what the guest has written to the replaced disks.
-	GivesUp bool `json:",omitempty"`
+	// GivesUp has the disks that go to the trash, besides the replaced ones.
+	GivesUp []DiskID `json:",omitempty"`
 	// GivesBack is set if the files are no longer novaplan's afterwards.
 	GivesBack bool `json:",omitempty"`
 

@@ -82,6 +82,7 @@ type Judge struct {
 
 	event     Event // the present one
 	retention time.Duration
+	disaster  Time // the last one
 
 	files    map[Place]*file
 	domains  map[string]*domain    // by Key
@@ -111,7 +112,9 @@ func New() *Judge {
 func (j *Judge) Take(e Event) []Finding {
 	known := len(j.Findings)
 	j.event, j.retention = e, cmp.Or(e.Retention, j.retention)
-	j.Counts[Events]++
+	if j.Counts[Events]++; e.IsDisaster {
+		j.disaster = e.At
+	}
 	for _, f := range e.Files {
 		j.judgeFileChange(f)
 		j.takeFile(f)

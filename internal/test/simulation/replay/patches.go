@@ -47,7 +47,8 @@ var patches = []patch{
 	{"sync/pool.go", 1, "allPools = append(allPools, p)", ""},
 
 	// Addresses order nothing. A select starts the timers of its channels in the order of their locks, and a context
-	// keeps its children in a map. A table whose keys all have one hash can't be split, so tables may grow larger.
+	// keeps its children in a map. A table whose keys all have one hash can't be split, so tables may grow larger,
+	// as far as their counters of 16 bits allow.
 	{"runtime/chan.go", 1, "\tlock mutex", "$0; serial uintptr"},
 	{"runtime/chan.go", 1, "c.dataqsiz = uint(size)", "$0; replay.channels++; c.serial = replay.channels"},
 	{"runtime/select.go", 1, "return uintptr(unsafe.Pointer(c))", "return c.serial"},
@@ -56,7 +57,7 @@ var patches = []patch{
 	{mapsDir + "runtime.go", 3, " typ.Hasher(", " replayHash(typ, "},
 	{mapsDir + "runtime_fast32.go", 4, " typ.Hasher(", " replayHash(typ, "},
 	{mapsDir + "runtime_fast64.go", 4, " typ.Hasher(", " replayHash(typ, "},
-	{mapsDir + "table.go", 1, "maxTableCapacity = 1024", "maxTableCapacity = 32768"},
+	{mapsDir + "table.go", 1, "maxTableCapacity = 1024", "maxTableCapacity = 8192"},
 }
 
 // additions holds the code that the patches call, by the file to which it is appended.

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"time"
@@ -48,9 +49,34 @@ func (s *simulation) hangPool(host, at string, d time.Duration) {
 	s.schedule(d, func() { s.world.SetPoolHung(host, at, false) })
 }
 
-// mendPools ends all hangs on a host.
+// injectPoolTrouble sometimes fills the local pools of a host or the share, or unmounts the share on one host. Guests
+// that write to a full pool are paused by their host.
+func (s *simulation) injectPoolTrouble() {
+	host, lasts := hostName(s.random.IntN(hostCount)), s.randomDuration(10*time.Second, 4*time.Minute)
+	switch n := s.random.IntN(200); {
+	case !s.hasPoolTrouble:
+	case n < 4:
+		at := pick(s, []string{"", "", sharedFolder})
+		s.count(fullPools)
+		s.log("%s is full on %s for %s", cmp.Or(at, "each local pool"), host, lasts)
+		if s.world.SetPoolFull(host, at, true); n < 2 {
+			s.world.StallGuests(host)
+		}
+		s.schedule(lasts, func() { s.world.SetPoolFull(host, at, false) })
+	case n < 7:
+		s.count(unmountedPools)
+		s.log("%s isn't mounted on %s for %s", sharedFolder, host, lasts)
+		s.world.SetPoolUnmounted(host, sharedFolder, true)
+		s.schedule(lasts, func() { s.world.SetPoolUnmounted(host, sharedFolder, false) })
+	}
+}
+
+// mendPools ends all trouble with the pools of a host.
 func (s *simulation) mendPools(host string) {
 	s.world.SetStorageHung(host, false)
+	s.world.SetPoolFull(host, "", false)
+	s.world.SetPoolFull(host, sharedFolder, false)
+	s.world.SetPoolUnmounted(host, sharedFolder, false)
 	for _, at := range append(s.folderPools(), sharedFolder) {
 		s.world.SetPoolHung(host, at, false)
 	}
