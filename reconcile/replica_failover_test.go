@@ -104,7 +104,18 @@ func TestFailoverAndItsRevert(t *testing.T) {
 }
 
 func TestRevertOfAFailoverMindsAnExternalSnapshot(t *testing.T) {
-	inFailoverLab(t, replicatedOnFirst, func(l *lab, saved, _ []sim.Data) {
+	t.Run("with a volume", func(t *testing.T) { revertBelowOverlay(t, replicatedOnFirst) })
+	t.Run("only a root disk", func(t *testing.T) {
+		revertBelowOverlay(t, func(l *lab) {
+			l.wantInstances(1)
+			l.applyOnFirst()
+			l.replicateWrites()
+		})
+	})
+}
+
+func revertBelowOverlay(t *testing.T, setup func(*lab)) {
+	inFailoverLab(t, setup, func(l *lab, saved, newest []sim.Data) {
 		overlays, err := l.world.SnapshotDisks("kvm1", l.only().UUID, "nightly")
 		l.must(err)
 		_, err = l.world.WriteDisk("kvm1", l.only().UUID, 0, 999)
@@ -118,7 +129,7 @@ func TestRevertOfAFailoverMindsAnExternalSnapshot(t *testing.T) {
 		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm1"})
 		l.do(revertLatest)
 		l.checkFailedWith(state.Revert, overlays[0].To+" on kvm1 is an overlay on its disk")
-		l.checkSees("after the refused revert", saved)
+		l.checkSees("after the refused revert", saved[:len(newest)])
 		time.Sleep(2 * spec.DefaultTrashRetention)
 		if err := l.c.Housekeeping(l.t.Context()); err == nil || !strings.Contains(err.Error(), overlays[0].To) {
 			t.Errorf("emptying the trash gives %v", err)

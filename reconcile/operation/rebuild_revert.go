@@ -61,9 +61,10 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 			return false, err
 		}
 	}
-	for _, s := range r.op.Swaps {
-		if trash, ok := r.env.Record.State().Trash.Get(s.Trash); ok && !s.Copy {
-			if err := r.checkNoOverlayInTrash(ctx, trash, r.refOf(r.inst.Host, r.inst.Disks[s.Disk])); err != nil {
+	for n, d := range r.oldDisks() {
+		trash, ok := r.env.Record.State().Trash.Get(r.op.RevertedTrash()[n])
+		if ok && (len(r.op.Swaps) == 0 || !r.op.Swaps[n].Copy) { // The source of a copy was checked before it was read.
+			if err := r.checkNoOverlayInTrash(ctx, trash, r.refOf(r.inst.Host, d)); err != nil {
 				return false, err
 			}
 		}
