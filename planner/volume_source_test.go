@@ -75,3 +75,18 @@ func TestSourceTakesOnlyTheDigestOfAnAwaitedOne(t *testing.T) {
 		}
 	}
 }
+
+// A server holds back a snapshot that has just failed. A plan that ignored that would stop all other repairs.
+func TestCloneWaitsForItsHeldSnapshot(t *testing.T) {
+	s := withImport(fleetSpec(2), "")
+	w := newTestFleet(t, s)
+	w.converge(s)
+	s = edit(s, func(s *spec.Spec) {
+		s.Volumes = append(s.Volumes,
+			spec.Volume{Address: "volume.copy", Name: "copy", Size: 1024, Pool: "pool.p", SourceVolume: "volume.data"})
+	})
+	snapshot := w.plan(s, Options{}).Operations[0].Snapshot.Address
+	if p := w.plan(s, Options{Hold: []spec.Address{snapshot}}); len(p.Operations) > 0 {
+		t.Errorf("%+v", p.Changes)
+	}
+}

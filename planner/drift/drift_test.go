@@ -212,6 +212,15 @@ func TestTriesAreOfOneDeed(t *testing.T) {
 	}
 }
 
+func TestSnapshotOfAnAttachedVolumeBacksOff(t *testing.T) {
+	failed := at(0, state.Failed, planner.ReasonSnapshot, "it has failed")
+	failed.Action, failed.Kind, failed.Volume = state.TakeSnapshot, state.OfDisks, &state.Volume{Address: "volume.v"}
+	planned := &state.Operation{Action: failed.Action, Kind: failed.Kind, Volume: failed.Volume, Reason: failed.Reason}
+	if tries := TriesOf(recordWith(failed)).Of(planned); !tries.Waits(failed.Ended) {
+		t.Errorf("%+v", tries)
+	}
+}
+
 // An instance that an operation touched after its host was observed yields no report.
 func TestFindNothingHalfWay(t *testing.T) {
 	in := &state.Instance{Address: "instance.a", UUID: "u", Host: "host.h", Phase: state.Active, Domain: "np-a"}

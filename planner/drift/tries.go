@@ -45,18 +45,27 @@ type task struct {
 	key     string // the reason code of a repair, the image of a precache, or else the action
 }
 
+// plannedSubject returns the subject that an operation had in its plan. The snapshot of a volume gets that volume's
+// guest only when it starts.
+func plannedSubject(op *state.Operation) spec.Address {
+	if op.Kind == state.OfDisks && op.Volume != nil {
+		return op.Volume.Address
+	}
+	return op.Subject()
+}
+
 // taskOf returns the task that an operation attempts.
 func taskOf(op *state.Operation) task {
 	if op.Action == state.CacheImage { // Each image on a host is a task of its own.
-		return task{op.Subject(), string(op.Image)}
+		return task{plannedSubject(op), string(op.Image)}
 	}
 	if op.MakesBackup() { // That of an attached volume is not its guest's.
 		return task{op.BackedUp(), op.Reason.Code}
 	}
 	if KindOf(op.Reason.Code) == Unfinished {
-		return task{op.Subject(), string(op.Action)}
+		return task{plannedSubject(op), string(op.Action)}
 	}
-	return task{op.Subject(), op.Reason.Code}
+	return task{plannedSubject(op), op.Reason.Code}
 }
 
 // AllTries holds the unsuccessful attempts at each task, and the subjects whose last operation a user cancelled.
@@ -68,7 +77,7 @@ type AllTries struct {
 // Of returns the tries of an operation like op.
 func (a AllTries) Of(op *state.Operation) Tries {
 	t := a.tasks[taskOf(op)]
-	t.Withdrawn = KindOf(op.Reason.Code) == Unfinished && a.withdrawn[op.Subject()]
+	t.Withdrawn = KindOf(op.Reason.Code) == Unfinished && a.withdrawn[plannedSubject(op)]
 	return t
 }
 
@@ -111,8 +120,8 @@ func TriesOf(st state.State) AllTries {
 		if op.Background() || KindOf(op.Reason.Code) != Unfinished {
 			continue
 		}
-		if before := last[op.Subject()]; before == nil || state.CompareIDs(before.ID, op.ID) < 0 {
-			last[op.Subject()] = op
+		if before := last[plannedSubject(op)]; before == nil || state.CompareIDs(before.ID, op.ID) < 0 {
+			last[plannedSubject(op)] = op
 		}
 	}
 	all := AllTries{tasks: map[task]Tries{}, withdrawn: map[spec.Address]bool{}}

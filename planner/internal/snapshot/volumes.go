@@ -196,6 +196,9 @@ func (c *volumeCopier) fill(j *draft.Job, want *spec.Volume) error {
 	case s.Temporary:
 		s.Address = spec.NewAddress("snapshot", "clone-"+j.Op.Volume.UUID[:13]).In(source.Tenant())
 		reason := state.Reason{Code: plan.ReasonSnapshot, Message: "temporary, for " + string(want.Address)}
+		if c.holds.Lists(s.Address) {
+			return fmt.Errorf("this plan leaves out the snapshot of %s", source)
+		}
 		if c.out.SnapshotJob(s.Address) != nil {
 			return errors.New("an earlier copy for it is still under way: apply again afterwards")
 		}
