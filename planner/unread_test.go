@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -262,5 +263,41 @@ func TestMissingIsNotRestoredBesideItsSuccessor(t *testing.T) {
 	}
 	if p := w.plan(s, Options{}); len(p.Operations) != 1 {
 		t.Errorf("without it: %+v", p.Operations)
+	}
+}
+
+// TestOutdatedRecordLeavesVolumesAlone: since the archive, the new volume may have been made and the old one moved.
+func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
+	volume := func(name string) spec.Volume {
+		return spec.Volume{Address: spec.NewAddress("volume", name), Name: name, Size: 1024, Pool: "pool.p"}
+	}
+	s := edit(fleetSpec(2, inst("web", "small"), inst("db", "small")), func(s *spec.Spec) {
+		s.Volumes = []spec.Volume{volume("old")}
+	})
+	for sign, show := range map[string]func(*testFleet){
+		"":               func(*testFleet) {},
+		"an unread host": func(w *testFleet) { w.outdate("host.h3") },
+		"a guest ahead": func(w *testFleet) {
+			db, _ := w.st.Instances.Get("instance.db")
+			w.domain(db).Generation++
+		},
+	} {
+		for name, change := range map[string]func(*spec.Spec){
+			"create": func(s *spec.Spec) { s.Volumes = []spec.Volume{volume("old"), volume("new")} },
+			"delete": func(s *spec.Spec) { s.Volumes = nil },
+			"attach": func(s *spec.Spec) { s.Instances[0].Attach = []spec.Attach{{Volume: "volume.old"}} },
+			"snapshot": func(s *spec.Spec) {
+				s.Snapshots = []spec.Snapshot{{Address: "snapshot.s", Name: "s", Volume: "volume.old"}}
+			},
+		} {
+			w := newTestFleet(t, s)
+			w.converge(s)
+			show(w)
+			p := w.plan(edit(s, change), Options{})
+			isPlanned := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Volume != nil })
+			if isRefused := countCodes(p.Errors)[CodeUnread] > 0; isPlanned != (sign == "") || isRefused == isPlanned {
+				t.Errorf("%s, with %q: %+v\n%+v", name, sign, p.Changes, p.Errors)
+			}
+		}
 	}
 }
