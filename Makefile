@@ -94,9 +94,8 @@ test-race: ; @$(MAKE) --no-print-directory test-ci PART=race
 
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
 
-# AWS's SDK takes minutes to analyse, so only make test-all checks the tests that import it.
-CHECKED ?= $$(go list -e -tags lab ./... | grep -v /internal/test/clients/ec2)
-test-all: export CHECKED := ./...
+# UNCHECKED names a package to leave out.
+CHECKED = $(if $(UNCHECKED),$$(go list -e -tags lab ./... | grep -v '$(UNCHECKED)'),./...)
 
 vet:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these' >&2; exit 1; }
