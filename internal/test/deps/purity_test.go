@@ -26,6 +26,7 @@ var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "T
 func isPure(dir string) bool {
 	folder, _ := layerOf(dir)
 	return under(dir, "planner") || dir == "reconcile/disk/newest" || dir == "reconcile/firmware/choice" ||
+		dir == "internal/test/simulation/judge" ||
 		slices.Contains(folders("spec internal/{advise,attribute,phrase} cluster/state"), folder)
 }
 

@@ -1,7 +1,9 @@
 package simulation
 
 import (
+	"bytes"
 	"encoding/json"
+	"maps"
 	"path"
 	"slices"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/simulation/judge"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -53,6 +56,10 @@ func TestFindingsHaveTheirClass(t *testing.T) {
 			passes := m.want == remedied
 			if slices.Index(found, m.want) != 0 || r.failed() == passes || slices.Contains(found, remedied) != passes {
 				t.Errorf("want %s; the run has failed: %t, with:\n%s", m.want, r.failed(), r.Findings)
+			}
+			history, err := judge.Read(bytes.NewReader(r.History))
+			if again := judge.Run(history).Findings; err != nil || (len(again) > 0) != (m.want == safety) {
+				t.Errorf("its history is judged as %v: %v", again, err)
 			}
 		})
 	}
@@ -104,5 +111,21 @@ remedied         2  [2]`
 	}
 	if sumUp(results[3:]).shortfall() == "" {
 		t.Error("an hour without faults is enough")
+	}
+}
+
+func TestBatchMustJudgeEnough(t *testing.T) {
+	judged := judge.Counts{}
+	for name := range leastJudged {
+		judged[name] = 1e6
+	}
+	if too := findUnjudged(judged, 30); too != "" {
+		t.Error(too)
+	}
+	for name := range leastJudged {
+		blind := maps.Clone(judged)
+		if blind[name] = 1; findUnjudged(blind, 30) == "" {
+			t.Errorf("30 hours pass with hardly any %s", name)
+		}
 	}
 }
