@@ -57,6 +57,25 @@ func TestRestoreOnAReinstalledHost(t *testing.T) {
 	})
 }
 
+// The keys in a guest's TPM may unlock a volume that has outlived its host's disks.
+func TestRebuildOnAReinstalledHostKeepsTheFirmware(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		l.startController()
+		defer l.kill()
+		l.uefi()
+		l.spec.Images[0].Properties[spec.PropertyTPMVersion] = "2.0"
+		managedOnFirst(l)
+		time.Sleep(10 * time.Minute)
+		l.must(l.c.Housekeeping(l.t.Context()))
+		variables, tpms := l.firmware(), l.tpms()
+		onReinstalledHost(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		l.apply()
+		l.checkFirmwareKept(variables)
+		l.checkTPMsKept(tpms)
+	})
+}
+
 func TestRecoveryUnderFaults(t *testing.T) {
 	for _, method := range []string{"CreateVolume", "UploadVolume", "DefineDomain", "StartDomain"} {
 		for _, fault := range []string{"fail kvm1 %s x1", "lose kvm1 %s x3", "late kvm1 %s 1m x1"} {

@@ -24,8 +24,10 @@ func rebuildSteps() []Step {
 		wasOnStep(),
 		shutdownStep(wasStopped),
 		committedCutStep(),
+		inRecoveryOnly(giveTPMStep()),
 		{Name: "define", Does: "Define the domain with the new disks.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
+		inRecoveryOnly(giveFirmwareStep()),
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
 			Do: startGuest},
 		healthyStep(),
@@ -35,6 +37,18 @@ func rebuildSteps() []Step {
 		{Name: "clean", Does: "Delete the old config drive, which holds no guest data.",
 			Do: deleteOldFiles, Tidies: true},
 	}
+}
+
+// inRecoveryOnly skips a step unless the host has lost the guest's domain or disks.
+func inRecoveryOnly(s Step) Step {
+	is := s.Is
+	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		if r.op.Recovery == nil {
+			return true, nil
+		}
+		return is(ctx, r)
+	}
+	return s
 }
 
 // hasReplacements reports whether the new disks were committed. They are not created again then, because the guest may

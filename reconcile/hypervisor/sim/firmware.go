@@ -55,6 +55,7 @@ func (t *txn) putNVRAM(h *host, file string, v *volume) {
 		delete(p.volumes, name)
 	}
 	if v != nil {
+		t.touch(v)
 		p.volumes[name] = v
 		p.used += v.Allocated
 	}
