@@ -46,24 +46,54 @@ func (l *lab) checkNoDiskInTrash(host spec.Address) {
 	}
 }
 
+// migrateAnHourLate lets a live migration fail and leave its files in the trash. It takes effect an hour later.
+func (l *lab) migrateAnHourLate() {
+	l.kill()
+	l.startWithHook("migrate", operation.Before, func() {
+		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: time.Hour, Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DeleteVolume"})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // It needs its filters too.
+	})
+	drainFirst(l)
+	if l.apply(); len(l.trashedFiles()) != len(l.only().Disks) {
+		l.t.Fatalf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+	}
+	l.world.ClearFaults("kvm2")
+}
+
+// The guest moves while its termination waits, and then loses its power.
+func TestTerminationKeepsTheDisksOfALateMigration(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.migrateAnHourLate()
+		uuid := l.only().UUID
+		time.Sleep(40 * time.Minute)
+		l.kill()
+		l.startWithHook("shutdown", operation.Before, func() {
+			time.Sleep(25 * time.Minute)
+			if err := l.world.OpenDirect("kvm2").DestroyDomain(t.Context(), uuid); err != nil {
+				t.Error(err)
+			}
+		})
+		l.wantInstances(0)
+		l.apply()
+		l.resolve("instance.vm[0]", "kvm2")
+		l.apply()
+		if trash, ok := l.rec.State().Trash.Get(uuid); !ok || trash.Host != "host.kvm2" {
+			t.Errorf("the trash has %+v\n%s", trash, l.dump())
+		}
+	})
+}
+
 func TestLateMigrationTakesItsFilesOutOfTheTrash(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.wantInstances(1)
 		l.volumes(1024, 0)
 		l.applyOnFirst()
 		want := l.writeAll(1)
-		l.kill()
-		l.startWithHook("migrate", operation.Before, func() {
-			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: time.Hour, Times: 1})
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DeleteVolume"})
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // It needs its filters too.
-		})
-		drainFirst(l)
-		if l.apply(); len(l.trashedFiles()) != len(l.only().Disks) {
-			t.Fatalf("the trash has %v\n%s", l.trashedFiles(), l.dump())
-		}
-		l.world.ClearFaults("kvm2")
+		l.migrateAnHourLate()
 		time.Sleep(2 * time.Hour)
 		l.must(l.c.Housekeeping(t.Context()))
 		l.checkNoDiskInTrash("host.kvm2")

@@ -115,10 +115,24 @@ func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 		if err != nil {
 			return false, err
 		}
+		if d != nil && !d.Power.Active() && r.hasArrivedLate(d, address) { // Housekeeping records only one that runs.
+			return false, fmt.Errorf("%w: it is off on %s: a migration that was given up has moved it late",
+				ErrFrozen, r.hostName(address))
+		}
 		if d != nil && d.Power.Active() {
 			return false, fmt.Errorf("%w: it is on %s: a migration that was given up has moved it late; plan again",
 				ErrInvalid, r.hostName(address))
 		}
 	}
 	return true, nil
+}
+
+// hasArrivedLate reports whether a domain that is off has the guest's newest local disks. A live migration leaves a
+// definition only if the guest has arrived. An evacuation can't tell that from its own.
+func (r *Runner) hasArrivedLate(d *hypervisor.Domain, address spec.Address) bool {
+	isLiveMove := func(op *state.Operation) bool {
+		return op.Kind == state.Live && op.From == r.inst.Host && (op.To == address || slices.Contains(op.Tried, address))
+	}
+	return r.op.Action != state.Migrate && r.inst.HasLocalData() && d.Stamp.Generation > r.inst.Generation &&
+		slices.ContainsFunc(r.env.Record.State().EndedMigrations(r.inst.Address), isLiveMove)
 }
