@@ -114,7 +114,7 @@ func finishPlan(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
 ) *Plan {
 	guard.RefuseOneWayJobs(given, out)
-	guard.RefuseOutdatedVolumes(given, hosts, out)
+	guard.RefuseOutdatedDisks(given, hosts, out)
 	picker.AttachDecisions(out.Jobs)
 	picker.WarnSoftGroups(out)
 	out.Rollouts = order.Rollouts(given, out)

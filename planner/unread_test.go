@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -275,7 +276,13 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 		s.Volumes = []spec.Volume{volume("old")}
 	})
 	for sign, show := range map[string]func(*testFleet){
-		"":               func(*testFleet) {},
+		"none": func(*testFleet) {},
+		"none, as the guest ahead is busy": func(w *testFleet) {
+			w.approve(s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.db"}}})
+			w.start(w.pending()[0])
+			db, _ := w.st.Instances.Get("instance.db")
+			w.domain(db).Generation++
+		},
 		"an unread host": func(w *testFleet) { w.outdate("host.h3") },
 		"a guest ahead": func(w *testFleet) {
 			db, _ := w.st.Instances.Get("instance.db")
@@ -295,9 +302,23 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 			show(w)
 			p := w.plan(edit(s, change), Options{})
 			isPlanned := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Volume != nil })
-			if isRefused := countCodes(p.Errors)[CodeUnread] > 0; isPlanned != (sign == "") || isRefused == isPlanned {
+			if isRefused := countCodes(p.Errors)[CodeUnread] > 0; isPlanned != strings.HasPrefix(sign, "none") || isRefused == isPlanned {
 				t.Errorf("%s, with %q: %+v\n%+v", name, sign, p.Changes, p.Errors)
 			}
 		}
+	}
+}
+
+// TestOutdatedRecordStartsNoMissingGuest: it may have been shelved since the archive, and left an older disk behind.
+func TestOutdatedRecordStartsNoMissingGuest(t *testing.T) {
+	s := fleetSpec(2, inst("web", "small"), inst("db", "small"))
+	w := newTestFleet(t, s)
+	w.converge(s)
+	web, _ := w.st.Instances.Get("instance.web")
+	db, _ := w.st.Instances.Get("instance.db")
+	w.drop(web.Host, web.UUID)
+	w.domain(db).Generation++
+	if p := w.plan(s, Options{}); len(p.Operations) > 0 || countCodes(p.Errors)[CodeUnread] != 1 {
+		t.Errorf("%+v\n%+v", p.Changes, p.Errors)
 	}
 }

@@ -9,14 +9,13 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
-	"github.com/novaplan/novaplan/spec"
 )
 
-// RefuseOutdatedVolumes drops the jobs that rely on the record alone for a volume's file, while the record is behind
-// the hosts. A guest's generation shows that it has changed since, but a volume has none. It may have moved and left
-// older data in the recorded file, and a new one may exist already, with the same UUID.
-func RefuseOutdatedVolumes(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
-	isAtRisk := func(j *draft.Job) bool { return !j.Approved && !j.Dropped && findUncheckedVolume(&j.Op) != "" }
+// RefuseOutdatedDisks drops the jobs that rely on the record alone for a disk's file, while the record is behind the
+// hosts. A domain's generation shows that its guest has changed since, but a volume or a guest without a domain has
+// none. It may have moved and left older data in the recorded file, and a new one may exist already, with the same UUID.
+func RefuseOutdatedDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	isAtRisk := func(j *draft.Job) bool { return !j.Approved && !j.Dropped && reliesOnRecord(&j.Op) }
 	if !slices.ContainsFunc(out.Jobs, isAtRisk) || !hosts.Outdated && !hasGuestAhead(given.State, hosts) {
 		return
 	}
@@ -26,35 +25,31 @@ func RefuseOutdatedVolumes(given *input.Given, hosts *fleet.Hosts, out *draft.Dr
 		}
 		out.Fail(plan.Message{
 			Code: plan.CodeUnread, Address: j.Op.Subject(), Blocks: len(given.Options.Asks) > 0,
-			Summary: fmt.Sprintf("%s: its %s is left out, because the record may be out of date about %s",
-				j.Op.Subject(), j.Noun(), findUncheckedVolume(&j.Op)),
-			Detail: []string{"Run `novaplan takeover` first. It records what has changed on the hosts."},
-			Remedy: plan.Remedy{Kind: plan.RemedyTakeover},
+			Summary: fmt.Sprintf("%s: its %s is left out, because the record may be out of date", j.Op.Subject(), j.Noun()),
+			Detail:  []string{"Run `novaplan takeover` first. It records what has changed on the hosts."},
+			Remedy:  plan.Remedy{Kind: plan.RemedyTakeover},
 		})
 		dropWithFollowers(out, j)
 	}
 }
 
-// findUncheckedVolume returns a volume that an operation uses although no domain confirms its file, or "".
-func findUncheckedVolume(op *state.Operation) spec.Address {
-	switch {
-	case op.Action == state.Create && op.Build != nil && len(op.Build.AttachedVolumes()) > 0:
-		return op.Build.AttachedVolumes()[0].Volume.Address
-	case op.Volume == nil, op.Kind == state.Elsewhere && op.Volume.Instance != "":
-		return ""
-	case op.Instance == "", op.Action == state.Attach:
-		return op.Volume.Address
+// reliesOnRecord reports whether an operation uses a disk whose file no domain confirms.
+func reliesOnRecord(op *state.Operation) bool {
+	if op.Volume == nil {
+		return op.Action == state.Create || op.Action == state.RestoreDomain
 	}
-	return ""
+	isBackupOfAttached := op.Kind == state.Elsewhere && op.Volume.Instance != ""
+	return op.Action == state.Attach || op.Instance == "" && !isBackupOfAttached
 }
 
-// hasGuestAhead reports whether a domain has a later generation than the record, by more than a migration explains.
+// hasGuestAhead reports whether an idle guest has a later generation than the record, by more than a late migration
+// explains. A running operation may raise a generation before it records that.
 func hasGuestAhead(st state.State, hosts *fleet.Hosts) bool {
 	for _, h := range hosts.All {
 		for i := 0; h.Observed != nil && i < len(h.Observed.Domains); i++ {
 			d := &h.Observed.Domains[i]
 			in, ok := st.Instances.Get(string(d.Address))
-			if ok && in.UUID == d.UUID && d.Cluster == st.ClusterID &&
+			if ok && in.UUID == d.UUID && d.Cluster == st.ClusterID && st.Busy(in.Address) == nil &&
 				(d.Generation > in.Generation+1 || d.Generation > in.Generation && in.Host == h.Address()) {
 				return true
 			}
