@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -48,9 +47,12 @@ func (c coverage) noteBackup(b *state.Backup) {
 func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (data sim.Data, err error) {
 	if b.Store.InPool() {
 		if !b.Disks[n].IsPlain() {
-			return data, hypervisor.ErrUnsupported
+			s.harnessf("backup %s is in a pool, and isn't a plain file", b.ID)
 		}
-		return s.readFile(b.Store.Host.Short(), path.Join(b.Store.Subpool().Path, backup.FileOf(b, n)))
+		for i := 0; i <= hostCount && (i == 0 || err != nil); i++ { // Not every host has the share mounted.
+			data, err = s.readFile(hostName(i), path.Join(b.Store.Subpool().Path, backup.FileOf(b, n)))
+		}
+		return data, err
 	}
 	access := backup.Access{Spec: st.Whole(), Unseal: unseal, Folders: s.backupFolders()}
 	store, err := access.Folders.Open(b.Store.Folder, false)

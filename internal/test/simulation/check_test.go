@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -45,6 +46,7 @@ func (s *simulation) check() {
 	s.noteCoverage(st)
 	s.checkWorld(truth)
 	s.checkForeign(truth)
+	s.checkRows(st)
 	s.checkAcknowledged(st)
 	s.checkMembers()
 	if sure {
@@ -90,7 +92,6 @@ func (s *simulation) checkWorld(truth sim.Truth) {
 		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
 	}
 	s.ledger.violations = len(truth.Violations)
-
 }
 
 // checkKnown checks that every running managed domain is in the record, which is written before a host is changed.
@@ -104,6 +105,25 @@ func (s *simulation) checkKnown(truth sim.Truth, before, after state.State) {
 	for _, d := range truth.Domains {
 		if d.Stamp != nil && d.Power == hypervisor.PowerRunning && !known[d.UUID] && !s.isRestamped(d) {
 			s.failf("I1: %s runs on %s, and the record doesn't know it", d.Name, d.Host)
+		}
+	}
+}
+
+// checkRows checks that the rows of the record agree about disks (I2).
+func (s *simulation) checkRows(st state.State) {
+	for _, in := range st.Instances.All() {
+		op, r := st.Busy(in.Address), st.ReplicaOf(in)
+		if op == nil && in.Phase == state.Active && in.IsVolumeBacked() &&
+			!slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return d.Boots() }) {
+			s.failf("I2: %s lacks its boot volume", in.Address)
+		}
+		if op != nil && op.IsFailover() && r != nil && r.Copy != nil && r.Copy.At.Before(op.DataAt) && st.ClockJump.IsZero() {
+			s.failf("I2: the failover of %s claims newer data than its replica has", in.Address)
+		}
+	}
+	for _, r := range st.Replicas.All() {
+		if in, ok := st.Instances.Get(string(r.Instance)); !ok || in.UUID != r.UUID {
+			s.failf("I2: the record has a replica of %s, but not that instance", r.Instance)
 		}
 	}
 }
@@ -205,13 +225,14 @@ func (s *simulation) checkConverged() {
 		return
 	}
 	plan := &planner.Plan{}
+	var waiting []spec.Address
 	for _, part := range s.workload.parts() {
 		own, _, err := c.Plan(context.Background(), part, planner.Options{})
 		if err != nil {
 			s.stuckf("I6: the last plan: %v", err)
 			return
 		}
-		s.dropErrorsOfRoom(c, own, part)
+		waiting = append(waiting, s.dropErrorsOfRoom(c, own, part)...)
 		plan.Changes, plan.Errors = append(plan.Changes, own.Changes...), append(plan.Errors, own.Errors...)
 		plan.Unplaced = append(plan.Unplaced, own.Unplaced...)
 	}
@@ -229,7 +250,7 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	s.checkActive()
-	s.checkGuests(st, plan)
+	s.checkGuests(st, plan, waiting)
 	s.checkAssignments(st)
 	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
@@ -267,8 +288,9 @@ func (s *simulation) describeDomains(uuid string) (all []string) {
 	return all
 }
 
-// checkGuests checks that exactly the desired guests run, each on its recorded host.
-func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
+// checkGuests checks that exactly the desired guests run, each on its recorded host. Those of the blocks that wait for
+// room may run on.
+func (s *simulation) checkGuests(st state.State, plan *planner.Plan, waiting []spec.Address) {
 	runs := map[string]string{}
 	for _, d := range s.world.Truth().Domains {
 		if d.Stamp != nil && d.Power == hypervisor.PowerRunning {
@@ -290,6 +312,11 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 			continue
 		}
 		delete(runs, in.UUID)
+	}
+	for _, in := range st.Instances.All() {
+		if slices.Contains(waiting, in.Address.Block()) {
+			delete(runs, in.UUID)
+		}
 	}
 	for uuid, host := range runs {
 		s.stuckf("I6: %s runs on %s, and nobody wants it", uuid, host)

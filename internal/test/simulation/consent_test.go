@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -14,8 +15,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// This file states what a plan says as a judge.Consent. Nothing else tells the judge about kinds of operation. An
-// operation that it doesn't name may do only what the field Interrupts of its line says.
+// This file states an approved plan as a judge.Consent. Nothing else tells the judge about kinds of operation. The
+// plan's line says whether the guest is interrupted, and whether any disk may be replaced. Its operation says which
+// disks, and gives the other terms. An operation that this file doesn't name has none.
 
 // replacingLines are the lines of a plan from which a user learns that a disk gets other content.
 var replacingLines = []planner.ChangeAction{
@@ -36,9 +38,7 @@ type lineKey struct{ request, operation string }
 func (r *recorder) notePlan(request string, plan *planner.Plan, seen *planner.Observed) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range plan.Discard {
-		r.discards[a] = true
-	}
+	r.discards[request] = plan.Discard
 	requests := map[string]string{}
 	for _, op := range plan.Operations {
 		requests[op.ID] = cmp.Or(op.Request, request)
@@ -92,8 +92,8 @@ func (r *recorder) followOperations(st state.State) (changed []judge.Consent) {
 // followDiscards returns the consents for the shelved guests that an approval has terminated, which takes no operation.
 func (r *recorder) followDiscards(st state.State) (ended []judge.Consent) {
 	for name, was := range r.last.Shelved.All() {
-		if trash, ok := st.Trash.Get(was.Instance.UUID); ok && r.discards[trash.Instance] { // The plan may rename it too.
-			delete(r.discards, trash.Instance)
+		trash, ok := st.Trash.Get(was.Instance.UUID) // The plan may have renamed it too.
+		if ok && slices.Contains(r.discards[findLastRequest(st)], trash.Instance) {
 			ended = append(ended, judge.Consent{
 				Name: "the discard of " + name, Owners: []string{was.Instance.UUID}, Outcome: judge.Succeeded,
 				GivesUp: identifyDisks(was.Instance.UUID, was.Sets()[0].Disks()),
@@ -103,15 +103,24 @@ func (r *recorder) followDiscards(st state.State) (ended []judge.Consent) {
 	return ended
 }
 
+// findLastRequest returns the ID of the request that the record has approved last.
+func findLastRequest(st state.State) (id string) {
+	for _, request := range st.Requests.All() {
+		id = request.ID
+	}
+	return id
+}
+
 // newConsent returns the consent of an operation that has just started.
 func (r *recorder) newConsent(st state.State, op *state.Operation) judge.Consent {
-	shown, ok := r.lines[lineKey{op.Request, op.ID}]
-	if !ok {
-		shown.looked = judge.Never
-	}
+	shown := r.lines[lineKey{op.Request, op.ID}]
 	c := judge.Consent{
-		Name:    fmt.Sprintf("operation %s (%s of %s)", op.ID, sequenceName(op.Action, op.Kind), op.Subject()),
-		Planned: shown.looked, Interrupts: shown.Interrupts,
+		Name:       fmt.Sprintf("operation %s (%s of %s)", op.ID, sequenceName(op.Action, op.Kind), op.Subject()),
+		Interrupts: shown.Interrupts,
+	}
+	starts := op.Kind.FromDead() || slices.Contains([]state.Action{state.Create, state.StartUp, state.RestoreDomain}, op.Action)
+	if starts || op.ShutsDown() || op.Action.Interrupts() { // It may undo a start, or needs its guest to be off.
+		c.InterruptsFrom = shown.looked
 	}
 	in, _ := st.Instances.Get(string(op.Instance))
 	if in != nil {
@@ -202,8 +211,13 @@ func (r *recorder) describeRestore(st state.State, op *state.Operation, in *stat
 	}
 	pairs, _ := source.Replacements(in, op.Backup.Disk) // The plan shows these. Without any, the operation fails.
 	for _, p := range pairs {
-		d := contents[slices.Index(source.Disks, p.From)]
-		d.ID = identifyDisks(in.UUID, in.Disks)[p.To.Index]
+		id := identifyDisks(in.UUID, in.Disks)[p.To.Index]
+		at := slices.IndexFunc(source.Disks, func(d state.BackupDisk) bool { return sourceID(source.UUID, d) == id })
+		if at < 0 || strings.Contains(op.Backup.Disk, "=") { // Otherwise a disk must get its own copy.
+			at = slices.Index(source.Disks, p.From)
+		}
+		d := contents[at]
+		d.ID = id
 		all = append(all, d)
 	}
 	return all

@@ -140,6 +140,27 @@ func (s *simulation) reportVerdict() {
 	}
 }
 
+// checkHistoryIsWhole checks that the history ends with the files and guests that the closed world has.
+func (s *simulation) checkHistoryIsWhole() {
+	truth, h := s.world.Truth(), s.history
+	files := maps.Clone(h.files)
+	maps.DeleteFunc(files, func(_ judge.Place, f judge.File) bool { return f.IsGone })
+	for _, d := range truth.Disks {
+		if f, ok := files[judge.Place{Host: d.Host, Path: d.Path}]; !ok || f.Blocks != judge.Data(d.Layer) {
+			s.harnessf("the history has missed a change of %s on %s", d.Path, d.Host)
+		}
+	}
+	if len(files) > len(truth.Disks) {
+		s.harnessf("the history has missed the deletion of a file")
+	}
+	for _, d := range truth.Domains {
+		known := h.domains[(&judge.Domain{Host: d.Host, UUID: d.UUID}).Key()]
+		if known.Boots != d.Starts || (known.Power == judge.Running) != (d.Power == hypervisor.PowerRunning && !d.ShutOut) {
+			s.harnessf("the history has missed a change of %s on %s", d.Name, d.Host)
+		}
+	}
+}
+
 // countJudged returns how much the judge has judged so far.
 func (h *history) countJudged() judge.Counts {
 	h.mu.Lock()

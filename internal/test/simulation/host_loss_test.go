@@ -48,9 +48,8 @@ func (s *simulation) checkHostLoss() {
 }
 
 // drillsBlocklist reports whether the fleet can do without a host whose power stays on. A shared volume group can't.
-func (s *simulation) drillsBlocklist() bool {
-	w := s.workload
-	return w.layout.share == cephPool && !w.layout.has(sharedGroup) && w.fencing.Leases != ""
+func (f features) drillsBlocklist() bool {
+	return f.layout.share == cephPool && !f.layout.has(sharedGroup) && f.hasLeases
 }
 
 // loseHost cuts a host's power. With Ceph and leases it cuts only its cables, also those of its switches, so that its

@@ -36,25 +36,54 @@ func buildWithBugs(build func(string, replay.Overlay) (string, error), folder st
 	return build(filepath.Join(here, "../../../bin/test", folder), replay.Overlay{filepath.Join(here, bugsFile): text})
 }
 
-// canShow reports whether a seed has what a bug needs in order to show.
-func canShow(bug string, f features) bool {
-	switch bug {
-	case "change_through_any_host":
-		return f.layout.has(sharedGroup)
-	case "skip_zeroing":
-		return f.layout.has(sharedGroup) || f.layout.has(localGroup)
-	case "skip_blocklist":
-		return f.layout.has(cephPool) && f.hasLeases
-	case "skip_merge", "skip_last_round":
-		return f.hasReplicas
-	case "skip_tpm":
-		return f.hasTPMs
-	case "trust_local_pool":
-		return f.chorePercent > 0 && !f.isFromNova
-	case "compare_paths", "drop_backup_parent", "reboot_for_backup", "roll_back_snapshot", "trust_old_copy":
-		return f.chorePercent > 0
-	}
-	return true
+// symptom says how a planted bug shows.
+type symptom struct {
+	finding string              // a pattern; a bug shifts the seed's course, so any other finding may be novaplan's own
+	needs   func(features) bool // may be nil
+}
+
+func hasChores(f features) bool   { return f.chorePercent > 0 }
+func hasReplicas(f features) bool { return f.hasReplicas }
+
+const (
+	lostWrite  = `^I2, (continuity|true record|custody)`
+	strayGuest = `^(I1|I2|double-run|disk-twice|second-writer)\b`
+	falseFence = `^I1: \w calls \w+ fenced`
+	surprise   = `^I8, no surprise`
+)
+
+var symptoms = map[string]symptom{
+	"act_before_commit":       {finding: `^I[1268]\b`},
+	"blank_at_takeover":       {finding: `^I2, continuity.* an empty disk`},
+	"change_through_any_host": {`^ruined-group`, func(f features) bool { return f.layout.has(sharedGroup) }},
+	"compare_paths":           {`^I2, custody: clone`, hasChores},
+	"drop_backup_parent":      {`^I2, true copies: backup`, hasChores},
+	"drop_generation":         {finding: `^I[26]\b`},
+	"fence_on_timeout":        {finding: falseFence},
+	"forget_in_flight":        {finding: `^I5`},
+	"hide_gaps":               {finding: `^I10`},
+	"hide_interruption":       {finding: surprise},
+	"ignore_higher":           {finding: `^I1: the record is behind`},
+	"ignore_return":           {finding: `is still fenced`},
+	"lose_event":              {finding: `nobody started it`},
+	"place_before_revoke":     {finding: strayGuest},
+	"reboot_after_move":       {finding: surprise},
+	"reboot_for_backup":       {surprise, hasChores},
+	"roll_back_snapshot":      {lostWrite, hasChores},
+	"skip_blocklist":          {strayGuest, features.drillsBlocklist},
+	"skip_last_round":         {lostWrite, hasReplicas},
+	"skip_merge":              {`^I2, true copies: the replica`, hasReplicas},
+	"skip_read_back":          {finding: falseFence},
+	"skip_tpm":                {`has the TPM`, func(f features) bool { return f.hasTPMs }},
+	"skip_zeroing":            {`^stale-disk`, func(f features) bool { return f.layout.has(sharedGroup) || f.layout.has(localGroup) }},
+	"trust_deadline":          {finding: strayGuest},
+	"trust_local_pool": {
+		`^(disk-deleted|I2, custody).*` + legacyFolder, func(f features) bool { return hasChores(f) && !f.isFromNova },
+	},
+	"trust_old_copy":         {lostWrite, hasChores},
+	"trust_old_leader":       {finding: falseFence},
+	"trust_one_supply":       {finding: falseFence},
+	"undo_deletes_used_disk": {finding: `^I2, custody.* is in no file`},
 }
 
 // TestPlantedBugs simulates hours with each bug, until a seed fails that passes without the bug.
@@ -88,9 +117,13 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// findsBug reports whether a trial finds fault with novaplan while its control, the same without the bug, passes.
+// findsBug reports whether a trial shows its bug's symptom while its control, the same without the bug, passes.
 func findsBug(t *testing.T, tr trial, control func() (report, error)) bool {
-	if !canShow(tr.Bug, drawFeatures(tr.Seed)) {
+	want, ok := symptoms[tr.Bug]
+	if !ok {
+		t.Fatalf("%s needs a row in symptoms", tr.Bug)
+	}
+	if want.needs != nil && !want.needs(drawFeatures(tr.Seed)) {
 		return false
 	}
 	with, err := tr.run(t.Context())
@@ -101,10 +134,15 @@ func findsBug(t *testing.T, tr trial, control func() (report, error)) bool {
 	if len(found) == 0 {
 		return false
 	}
+	at := slices.IndexFunc(found, func(f finding) bool { return regexp.MustCompile(want.finding).MatchString(f.Text) })
+	if at < 0 {
+		t.Logf("%-24s has another symptom with seed %d: %.300s; see %s", tr.Bug, tr.Seed, found[0], with.writeTranscript())
+		return false
+	}
 	if without, err := control(); err != nil || without.failed() {
 		t.Logf("%-24s is not judged by seed %d, which fails without it too", tr.Bug, tr.Seed)
 		return false
 	}
-	t.Logf("%-24s found by seed %d: %.300s", tr.Bug, tr.Seed, found[0])
+	t.Logf("%-24s found by seed %d: %.300s", tr.Bug, tr.Seed, found[at])
 	return true
 }

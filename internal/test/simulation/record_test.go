@@ -27,8 +27,8 @@ type recorder struct {
 	copies    map[string]judge.Copy
 	consents  map[string]judge.Consent // of the running operations, by ID
 	lines     map[lineKey]line
-	discards  map[spec.Address]bool // that plans have shown
-	expiries  map[*state.Trash]judge.Time
+	discards  map[string][]spec.Address // of each plan, by its request
+	expiries  map[expiry]judge.Time
 	backups   map[string]*storedBackup // by ID, also those that have left the record
 	snapshots map[string]judge.Copy    // likewise, by name
 	began     map[string]judge.Time    // when the last operation on each guest or volume did
@@ -36,9 +36,9 @@ type recorder struct {
 
 func newRecorder(s *simulation) *recorder {
 	return &recorder{
-		sim: s, consents: map[string]judge.Consent{}, lines: map[lineKey]line{}, expiries: map[*state.Trash]judge.Time{},
+		sim: s, consents: map[string]judge.Consent{}, lines: map[lineKey]line{}, expiries: map[expiry]judge.Time{},
 		backups: map[string]*storedBackup{}, snapshots: map[string]judge.Copy{}, began: map[string]judge.Time{},
-		discards: map[spec.Address]bool{},
+		discards: map[string][]spec.Address{},
 	}
 }
 
@@ -103,7 +103,7 @@ func identifyDisks(guest string, disks []state.Disk) []judge.DiskID {
 func describeDisks(guest string, host spec.Address, disks []state.Disk) (all []judge.Disk) {
 	for i, id := range identifyDisks(guest, disks) {
 		if id != "" && disks[i].Path != "" {
-			all = append(all, judge.Disk{ID: id, Place: placeOf(host, disks[i].Path)})
+			all = append(all, judge.Disk{ID: id, Place: placeOf(host, disks[i].Path), IsSpare: disks[i].Role == "scratch"})
 		}
 	}
 	return all
@@ -182,23 +182,30 @@ func (r *recorder) listHoldings(st state.State) map[string]judge.Holding {
 	return all
 }
 
+// expiry is a promise of the record about an entry of its trash, by the record's clock.
+type expiry struct {
+	id string
+	at int64
+}
+
 // expiryOf returns the true time until which the record has promised to keep an entry. A later jump of its clock
 // doesn't shorten that.
 func (r *recorder) expiryOf(st state.State, t *state.Trash) judge.Time {
-	if _, ok := r.expiries[t]; !ok {
+	key := expiry{t.ID, t.Expires.UnixNano()}
+	if _, ok := r.expiries[key]; !ok {
 		const commitTime = 30 * time.Second // An entry has the time of its proposal.
-		lead := st.Time.Sub(time.Now())
+		lead := time.Until(st.Time)
 		if lead.Abs() < state.MaxClockJump {
 			lead = 0
 		} else {
 			lead += commitTime
 		}
-		r.expiries[t] = max(1, t.Expires.Sub(r.sim.began)-lead)
+		r.expiries[key] = max(1, t.Expires.Sub(r.sim.began)-lead)
 	}
 	if t.IsHeld() || st.AwaitsHost(t) {
 		return judge.Never
 	}
-	return r.expiries[t]
+	return r.expiries[key]
 }
 
 // These are the classes of copies.

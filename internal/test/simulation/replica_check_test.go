@@ -95,8 +95,10 @@ func (s *simulation) checkReplicasCatchUp() {
 	for _, why := range s.findLaggingReplicas(began) {
 		s.stuckf("I6: after %s without faults, %s", catchUpDeadline, why)
 	}
-	for range s.newestRecord().Replicas.Len() {
-		s.count(caughtUp)
+	for _, r := range s.newestRecord().Replicas.All() {
+		if r.Copy != nil && !r.Copy.At.Before(began) {
+			s.count(caughtUp)
+		}
 	}
 }
 

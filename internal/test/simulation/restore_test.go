@@ -293,8 +293,7 @@ func (s *simulation) moveElements() {
 	s.workload.moved = elements
 }
 
-// checkBehind runs the checks that remain valid while the record is behind the hosts. The judge needs no such
-// allowance.
+// checkBehind runs the checks that remain valid while the record is behind the hosts. The judge goes on too.
 func (s *simulation) checkBehind(ahead map[string]sim.DomainTruth) {
 	now := s.world.Truth()
 	s.checkWorld(now)

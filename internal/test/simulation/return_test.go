@@ -117,8 +117,10 @@ func chooseReturnRemedy(plan *planner.Plan, a spec.Address, waiting []*state.Tra
 }
 
 // dropErrorsOfRoom drops the errors that a lack of room explains, and those that follow from them in the same block.
-func (s *simulation) dropErrorsOfRoom(c *reconcile.Controller, plan *planner.Plan, part *spec.Spec) {
-	var blocks []spec.Address
+// It returns those blocks.
+func (s *simulation) dropErrorsOfRoom(
+	c *reconcile.Controller, plan *planner.Plan, part *spec.Spec,
+) (blocks []spec.Address) {
 	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
 		isExplained := s.lacksAnyRoom(c, part, m) || s.keepsVolumeOfUnplaced(plan, part, m)
 		if isExplained {
@@ -130,6 +132,7 @@ func (s *simulation) dropErrorsOfRoom(c *reconcile.Controller, plan *planner.Pla
 	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
 		return m.Code == planner.CodeBesideRefused && slices.Contains(blocks, m.Address.Block())
 	})
+	return blocks
 }
 
 // lacksAnyRoom reports whether an error is about a guest that can't return, and for which no host would have room

@@ -125,13 +125,21 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 	return mismatches
 }
 
-// isNextInLine reports whether an approved operation of a guest comes after one that is being carried out. One that is
-// pending for no such reason doesn't count as under way.
+// isNextInLine reports whether an approved operation of a guest comes after one that is being carried out, or shares
+// the limit of a host or a block with one. One that is pending for no such reason doesn't count as under way.
 func isNextInLine(st state.State, a spec.Address) bool {
 	var waits func(id string) bool
 	waits = func(id string) bool {
 		op, ok := st.Operations.Get(id)
-		return ok && !op.Phase.Final() && (op.Phase != state.Pending || slices.ContainsFunc(op.After, waits))
+		if !ok || op.Phase.Final() {
+			return false
+		}
+		for other := range st.Open() {
+			if other.Phase != state.Pending && (other == op || sharesLimit(op, other)) {
+				return true
+			}
+		}
+		return slices.ContainsFunc(op.After, waits)
 	}
 	for _, op := range st.Operations.All() {
 		if op.Instance == a && op.Phase == state.Pending && waits(op.ID) {
@@ -139,6 +147,11 @@ func isNextInLine(st state.State, a spec.Address) bool {
 		}
 	}
 	return false
+}
+
+func sharesLimit(a, b *state.Operation) bool {
+	return a.Block != "" && a.Block == b.Block ||
+		a.Action == state.Migrate && b.Action == state.Migrate && (a.From == b.From || a.To == b.To)
 }
 
 // findMismatches compares the true state of the hosts with the spec in force, without the planner's help.
@@ -225,13 +238,16 @@ func TestOnlyWorkBehindRunningWorkIsUnderWay(t *testing.T) {
 	for first, want := range map[state.Phase]bool{state.Running: true, state.Pending: false, state.Done: false} {
 		var st state.State
 		for _, op := range []*state.Operation{
-			{ID: "1-1", Instance: "instance.b", Phase: first},
+			{ID: "1-1", Instance: "instance.b", Phase: first, Action: state.Migrate, From: "host.a", To: "host.b"},
+			{ID: "2-1", Instance: "instance.d", Phase: state.Pending, Action: state.Migrate, From: "host.c", To: "host.d"},
+			{ID: "2-2", Instance: "instance.e", Phase: state.Pending, Action: state.Migrate, From: "host.a", To: "host.e"},
 			{ID: "1-2", Instance: "instance.c", Phase: state.Pending, After: []string{"1-1"}},
 			{ID: "1-3", Instance: "instance.a", Phase: state.Pending, After: []string{"1-2"}},
 		} {
 			st.Operations = st.Operations.With(op.ID, op)
 		}
-		if got := isNextInLine(st, "instance.a"); got != want || isNextInLine(st, "instance.d") {
+		got := isNextInLine(st, "instance.a")
+		if got != want || isNextInLine(st, "instance.e") != want || isNextInLine(st, "instance.d") {
 			t.Errorf("behind an operation that is %s, it is next in line: %t", first, got)
 		}
 	}

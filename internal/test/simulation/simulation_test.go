@@ -199,6 +199,7 @@ func (s *simulation) shutDown() {
 	}
 	_ = s.world.Close()
 	time.Sleep(time.Minute)
+	s.checkHistoryIsWhole()
 	s.reportVerdict()
 }
 

@@ -6,8 +6,7 @@ import "slices"
 type consent struct {
 	Consent
 	began, ended Time
-	recorded     map[*file]bool  // the files that the record had as the owners' disks at its beginning
-	lacks        map[DiskID]bool // the disks whose recorded files were missing then
+	givesBack    []Disk // the recorded disks at its beginning, if it GivesBack
 	branches     map[DiskID][]branch
 }
 
@@ -45,8 +44,10 @@ func (j *Judge) takeConsents() {
 			continue
 		}
 		j.judgeOutcome(c)
-		for f := range c.recorded {
-			f.isForeign = f.isForeign || c.GivesBack
+		for _, d := range c.givesBack {
+			if f := j.findFile(d.Place); f != nil {
+				f.isForeign = true
+			}
 		}
 		c.ended = j.event.At
 		delete(j.open, c.Name)
@@ -54,18 +55,14 @@ func (j *Judge) takeConsents() {
 }
 
 func (j *Judge) beginConsent(given Consent) *consent {
-	c := &consent{
-		began: j.event.At, ended: Never, recorded: map[*file]bool{}, lacks: map[DiskID]bool{},
-		branches: map[DiskID][]branch{},
-	}
+	c := &consent{began: j.event.At, ended: Never, branches: map[DiskID][]branch{}}
 	j.open[given.Name] = c
 	for _, owner := range given.Owners {
 		j.consents[owner] = append(j.consents[owner], c)
 	}
-	for id, files := range j.findRecordedFiles(given.Owners) {
-		c.lacks[id] = len(files) == 0
-		for _, f := range files {
-			c.recorded[f] = true
+	for id, disks := range j.recorded {
+		if given.GivesBack && slices.Contains(given.Owners, id.Owner()) {
+			c.givesBack = append(c.givesBack, disks...)
 		}
 	}
 	for _, d := range given.Replaces {

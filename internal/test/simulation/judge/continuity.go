@@ -36,6 +36,20 @@ func (j *Judge) setHead(id DiskID, data Data) {
 	j.pasts[id] = append(j.pastOf(id), version{data, j.Counts[Events], j.event.At})
 }
 
+func (j *Judge) hasHad(id DiskID, data Data) bool {
+	return slices.ContainsFunc(j.pastOf(id), func(v version) bool { return v.data == data })
+}
+
+// isSeen reports whether a guest that executes has a disk.
+func (j *Judge) isSeen(id DiskID) bool {
+	for _, d := range j.domains {
+		if d.executes() && d.has(Disk{ID: id}) {
+			return true
+		}
+	}
+	return false
+}
+
 func (j *Judge) describe(data Data) string {
 	if o, ok := j.origins[data]; ok {
 		return fmt.Sprintf("what was written to %s at %s", o.disk, round(o.at))
@@ -54,6 +68,7 @@ func (j *Judge) takeWrites(writer *domain) {
 			continue
 		}
 		j.Counts[Writes]++
+		delete(j.forgotten, d.ID)
 		j.setHead(d.ID, now)
 		j.origins[now] = origin{d.ID, j.event.At}
 		if j.origins[was].disk == d.ID { // Otherwise this disk was filled from another.
@@ -99,33 +114,21 @@ func (j *Judge) judgeSwitch(id DiskID, data Data, who string) {
 }
 
 // judgeOutcome applies the rule Continuity to the record at the end of approved work, because a guest that is off sees
-// nothing. After a success, each new file has its disk's data, and each replaced disk what was promised.
+// nothing. After a success, each replaced disk has what was promised.
 func (j *Judge) judgeOutcome(c *consent) {
-	recorded := j.findRecordedFiles(c.Owners)
-	if c.Outcome == Failed {
-		for id := range c.branches {
-			j.undoSwitch(c, id, recorded[id])
+	for id := range c.branches {
+		disks := j.recorded[id]
+		if c.Outcome == Failed {
+			j.undoSwitch(c, id)
 		}
-		return
-	}
-	for id, files := range recorded {
-		if len(files) == 0 {
-			if !c.lacks[id] && j.disaster < c.began {
-				j.failf(Continuity, "%s has recorded a file for %s that doesn't exist", c.Name, id)
-			}
+		if c.Outcome == Failed || len(disks) == 0 {
 			continue
 		}
-		if c.branches[id] == nil && !slices.ContainsFunc(files, func(f *file) bool { return !c.recorded[f] }) {
-			continue
+		data, ok := j.read(disks[0]) // judgeRecord reports a missing file.
+		if ok && !slices.ContainsFunc(disks, j.hasHead) {
+			j.judgeSwitch(id, data, fmt.Sprintf("%s has recorded %s with", c.Name, disks[0].Place))
 		}
-		j.Counts[Results]++
-		if !slices.ContainsFunc(files, func(f *file) bool { return f.data == j.head(id) }) {
-			j.judgeSwitch(id, files[0].data, fmt.Sprintf("%s has recorded %s with", c.Name, files[0].Place))
-		}
-		if c.branches[id] == nil {
-			continue
-		}
-		if i := c.findBranch(id, j.head(id)); i < 0 || !c.branches[id][i].isNew {
+		if i := c.findBranch(id, j.head(id)); ok && (i < 0 || !c.branches[id][i].isNew) {
 			j.failf(Continuity, "%s has succeeded, but %s still has %s", c.Name, id, j.describe(j.head(id)))
 		}
 	}
@@ -133,16 +136,14 @@ func (j *Judge) judgeOutcome(c *consent) {
 
 // undoSwitch decides what a disk has after its replacement has failed: what its guest sees, or else the branch that
 // the record names, or else the old one.
-func (j *Judge) undoSwitch(c *consent, id DiskID, recorded []*file) {
-	for _, d := range j.domains {
-		if d.executes() && d.has(Disk{ID: id}) {
-			return
-		}
+func (j *Judge) undoSwitch(c *consent, id DiskID) {
+	if j.isSeen(id) {
+		return
 	}
 	at := slices.IndexFunc(c.branches[id], func(b branch) bool { return b.isOld })
-	for _, f := range recorded {
-		if i := c.findBranch(id, f.data); i >= 0 {
-			at = i
+	for _, d := range j.recorded[id] {
+		if data, ok := j.read(d); ok && c.findBranch(id, data) >= 0 {
+			at = c.findBranch(id, data)
 		}
 	}
 	if data := c.branches[id][at].data; data != j.head(id) {

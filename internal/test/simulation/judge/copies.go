@@ -42,7 +42,7 @@ func (j *Judge) judgeCopy(c *claim) {
 		return
 	}
 	why := j.findFlaw(c)
-	if c.isVoid = why != ""; c.isVoid && !j.event.IsDisaster {
+	if c.isVoid = why != ""; c.isVoid && !j.event.IsDisaster && !j.wasDestroyed(c.Disks, c.From) {
 		j.failf(TrueCopies, "%s is said to be of %s or later, but %s", c.Name, round(c.From), why)
 	}
 }

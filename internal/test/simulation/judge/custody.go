@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -14,46 +13,6 @@ type tip struct {
 	isAstray bool
 	// isStruck is set during a disaster that takes a file with it. Nobody has promised to keep its other copies.
 	isStruck bool
-}
-
-// holding is a Holding with the time of its last change.
-type holding struct {
-	Holding
-	since Time
-}
-
-func (j *Judge) takeHoldings() {
-	for _, h := range j.event.Holdings {
-		if j.holdings[h.Name] = (&holding{h, j.event.At}); h.IsGone {
-			delete(j.holdings, h.Name)
-		}
-	}
-	if j.event.IsDisaster && len(j.event.Holdings) > 0 {
-		for _, f := range j.files {
-			f.isForeign = true
-		}
-		for data, t := range j.tips {
-			t.isAstray = t.isAstray || t.until != Never || data != j.head(t.disk)
-		}
-	}
-}
-
-// findRecordedFiles returns the existing files that the record has as each disk of some owners.
-func (j *Judge) findRecordedFiles(owners []string) map[DiskID][]*file {
-	all := map[DiskID][]*file{}
-	for _, name := range slices.Sorted(maps.Keys(j.holdings)) {
-		for _, d := range j.holdings[name].Disks {
-			if d.ID == "" || !slices.Contains(owners, d.ID.Owner()) {
-				continue
-			}
-			files := all[d.ID]
-			if f := j.findFile(d.Place); f != nil {
-				files = append(files, f)
-			}
-			all[d.ID] = files
-		}
-	}
-	return all
 }
 
 // whereabouts says who has a tip.
@@ -73,7 +32,7 @@ func (j *Judge) judgeCustody() {
 		switch {
 		case w.isUsed:
 			t.used, t.until = j.event.At, Never
-		case data == j.head(t.disk) && !j.isGivenUp(t): // The time of the trash begins only with a consent.
+		case data == j.head(t.disk) && j.findGivingUp(t.disk, t.used) == nil: // The time of the trash begins only with a consent.
 		case w.expires > 0 && t.until > j.event.At: // Once its time is over, a deletion may be on its way.
 			t.until = w.expires
 		}
@@ -86,7 +45,7 @@ func (j *Judge) judgeCustody() {
 			if j.Counts[LastCopies]++; mustStay && !j.event.IsDisaster {
 				j.failf(Custody, "%s is in no file any more", j.describe(data))
 			}
-		case mustStay && !w.isKnown && !t.isAstray && !j.isBusy(t.disk.Owner()) && !j.isFrozen(t.disk.Owner()):
+		case mustStay && !w.isKnown && !t.isAstray && j.isSettled(t.disk.Owner()):
 			t.isAstray = true
 			j.failf(Custody, "%s is neither in a disk nor in the trash", j.describe(data))
 		}
@@ -94,10 +53,22 @@ func (j *Judge) judgeCustody() {
 	}
 }
 
-func (j *Judge) isGivenUp(t *tip) bool {
-	return j.hasConsent(t.disk.Owner(), t.used, Never, func(c *consent) bool {
-		return slices.Contains(c.GivesUp, t.disk) || c.branches[t.disk] != nil
-	})
+// findGivingUp returns the first consent since some time that replaces a disk or gives it up, or nil.
+func (j *Judge) findGivingUp(id DiskID, since Time) *consent {
+	for _, c := range j.consents[id.Owner()] {
+		if since <= c.ended && (slices.Contains(c.GivesUp, id) || c.branches[id] != nil) {
+			return c
+		}
+	}
+	return nil
+}
+
+// leftAt returns the earliest time at which a tip can have gone to the trash.
+func (j *Judge) leftAt(t *tip) Time {
+	if c := j.findGivingUp(t.disk, t.at); c != nil {
+		return max(t.at, c.began)
+	}
+	return t.at
 }
 
 func (j *Judge) locateTips() map[Data]whereabouts {
@@ -113,12 +84,12 @@ func (j *Judge) locateTips() map[Data]whereabouts {
 		for _, d := range h.Disks {
 			f := j.findFile(d.Place)
 			note(f, func(t *tip, w *whereabouts) {
-				w.isKnown, f.isForeign = true, false
+				w.isKnown, f.isForeign = true, f.isForeign && h.Expires > 0
 				switch {
 				case h.IsPurged:
 					w.expires = max(w.expires, h.since)
 				case h.Expires > 0:
-					w.expires = max(w.expires, h.Expires, t.at+j.retention)
+					w.expires = max(w.expires, h.Expires, j.leftAt(t)+j.retention)
 				case slices.Contains(h.Owners, t.disk.Owner()):
 					w.isUsed = true
 				}
@@ -139,25 +110,16 @@ func (j *Judge) locateTips() map[Data]whereabouts {
 	return all
 }
 
-func (j *Judge) isFrozen(owner string) bool {
-	for _, h := range j.holdings {
-		if h.IsFrozen && slices.Contains(h.Owners, owner) {
-			return true
-		}
-	}
-	return false
-}
-
 // judgeFileChange is the rule Custody for single files, whatever other copies there are. novaplan takes nothing from
-// under a guest or a foreign domain, and without approved work it deletes nothing that the record keeps.
+// under a guest or a foreign domain, nor from the trash before its time. Only approved work deletes a recorded disk.
 func (j *Judge) judgeFileChange(next File) {
 	f := j.files[next.Place]
-	if f == nil || j.event.Member == "" || !next.IsGone && !losesBlocks(f.Blocks, next.Blocks) {
+	if f == nil || j.event.Member == "" {
 		return
 	}
 	for _, guest := range j.domains {
 		for _, d := range guest.Disks {
-			if (guest.executes() || guest.Address == "") && j.standsOn(j.findFile(d.Place), f) {
+			if (guest.executes() || guest.Address == "") && j.standsOn(j.findFile(d.Place), f) && !j.isMerge(f.File, next) {
 				j.failf(Custody, "%s has lost the data of its backing file %s", guest, f.Path)
 			}
 		}
@@ -171,18 +133,26 @@ func (j *Judge) judgeFileChange(next File) {
 			own := j.findFile(d.Place)
 			return !d.IsSpare && (own == f || j.standsOn(own, f))
 		}
-		wasKept := h.since < j.event.Sent && !h.IsPurged && (h.Expires == 0 || j.event.At < h.Expires)
-		if wasKept && slices.ContainsFunc(h.Disks, needs) &&
-			!slices.ContainsFunc(h.Owners, func(owner string) bool { return j.wasSentWith(owner, anyConsent) }) {
+		isWorkedOn := func(owner string) bool { return j.wasSentWith(owner, anyConsent) }
+		isKept := !h.IsPurged && j.event.At < h.Expires || h.Expires == 0 && !slices.ContainsFunc(h.Owners, isWorkedOn)
+		if isKept && h.since < j.event.Sent && slices.ContainsFunc(h.Disks, needs) {
 			j.failf(Custody, "%s is deleted, which the record keeps for %s", f.Place, h.Name)
 		}
 	}
 }
 
-// losesBlocks reports whether a change gives any block an older value. A merge of later writes doesn't.
-func losesBlocks(was, now Data) bool {
-	for i := range was {
-		if now[i] < was[i] {
+// isMerge reports whether a change only gives a file later writes to the same disk.
+func (j *Judge) isMerge(was, now File) bool {
+	for i := range was.Blocks {
+		if now.IsGone || now.Blocks[i] < was.Blocks[i] {
+			return false
+		}
+	}
+	hasNewestOf := func(f File) func(version) bool {
+		return func(v version) bool { return slices.Contains(v.data[:], slices.Max(f.Blocks[:])) }
+	}
+	for _, past := range j.pasts {
+		if slices.ContainsFunc(past, hasNewestOf(was)) && slices.ContainsFunc(past, hasNewestOf(now)) {
 			return true
 		}
 	}

@@ -1,9 +1,12 @@
 package judge
 
+import "slices"
+
 // file is a File as its history has left it.
 type file struct {
 	File
-	data Data // with the blocks of its backing files
+	data     Data // with the blocks of its backing files
+	isBroken bool // one of those is missing, and no disaster has taken it
 	// isForeign is set if the record needn't know the file, because somebody else has written it last, it was given
 	// back, or the record that knew it is lost.
 	isForeign bool
@@ -47,7 +50,7 @@ func (j *Judge) read(d Disk) (Data, bool) {
 		return d.Data, true
 	}
 	base := j.findFile(d.Place)
-	if base == nil {
+	if base == nil || base.isBroken {
 		return Data{}, false
 	}
 	if d.Layer == "" {
@@ -57,6 +60,12 @@ func (j *Judge) read(d Disk) (Data, bool) {
 		return layer.Blocks.over(base.data), true
 	}
 	return Data{}, false
+}
+
+// wasDestroyed reports whether a disaster after some time has taken a file of any of some disks, which is still missing.
+func (j *Judge) wasDestroyed(disks []Disk, after Time) bool {
+	isTaken := func(p Place) bool { return j.destroyed[p] > after && j.files[p] == nil }
+	return slices.ContainsFunc(disks, func(d Disk) bool { return isTaken(d.Place) || isTaken(Place{d.Host, d.Layer}) })
 }
 
 func (j *Judge) takeFile(next File) {
@@ -72,14 +81,18 @@ func (j *Judge) takeFile(next File) {
 	if next.IsGone {
 		delete(j.files, next.Place)
 	}
+	if next.IsGone && j.event.IsDisaster {
+		j.destroyed[next.Place] = j.event.At
+	}
 	j.reread(f, maxChain)
 }
 
 // reread brings the data of a file up to date, and that of the files which stand on it.
 func (j *Judge) reread(f *file, depth int) {
-	f.data = f.Blocks
 	if base := j.backingOf(f); base != nil {
-		f.data = f.Blocks.over(base.data)
+		f.data, f.isBroken = f.Blocks.over(base.data), base.isBroken
+	} else {
+		f.data, f.isBroken = f.Blocks, f.Backing != "" && j.destroyed[Place{f.Host, f.Backing}] == 0
 	}
 	for _, above := range j.files {
 		if above.Backing == f.Path && depth > 0 {

@@ -27,11 +27,15 @@ func (j *Judge) judgeFirmware(d *Domain) {
 		return
 	}
 	for part, state := range d.Firmware {
-		f := j.firmware[firmwareID{d.UUID, part}]
-		if f == nil {
-			f = &firmware{states: []string{state}}
-			j.firmware[firmwareID{d.UUID, part}] = f
+		if id := (firmwareID{d.UUID, part}); j.firmware[id] == nil {
+			j.firmware[id] = &firmware{states: []string{state}}
 		}
+	}
+	for id, f := range j.firmware {
+		if id.guest != d.UUID {
+			continue
+		}
+		part, state := id.part, d.Firmware[id.part]
 		last, isAncestor := f.states[len(f.states)-1], func(old string) bool { return strings.HasPrefix(state, old) }
 		if !isAncestor(last) && !f.isLost && !j.hasConsent(d.UUID, f.seen, Never, func(c *consent) bool {
 			return slices.Contains(c.Resets, part) || slices.Contains(c.Rewinds, part) && slices.ContainsFunc(f.states, isAncestor)

@@ -71,8 +71,7 @@ func (j *Judge) judgeDisturbance(was *domain, is *Domain) {
 			j.failf(NoSurprise, "%s %s, and no plan says so", was, what)
 		}
 	}
-	// A plan speaks of the guests that ran when it looked. An undo, for example, ends a guest that has started since.
-	interrupts := func(c *consent) bool { return c.Interrupts || c.Planned <= was.since }
+	interrupts := func(c *consent) bool { return c.Interrupts || c.InterruptsFrom > 0 && c.InterruptsFrom <= was.since }
 	switch {
 	case !is.executes(), is.IsEnding && !was.IsEnding:
 		j.Counts[Interruptions]++

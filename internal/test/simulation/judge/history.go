@@ -142,13 +142,15 @@ type Copy struct {
 // Consent is what somebody has approved for a guest and its volumes. It holds from its first event until one with an
 // Outcome, and for all calls that were sent meanwhile.
 type Consent struct {
-	Name    string
-	Owners  []string `json:",omitempty"` // UUIDs
-	Planned Time     `json:",omitempty"` // when the plan looked at the guest
+	Name   string
+	Owners []string `json:",omitempty"` // UUIDs
 
 	Interrupts bool `json:",omitempty"` // the guest may be paused, stopped and restarted
 	Pauses     bool `json:",omitempty"`
 	Moves      bool `json:",omitempty"` // it may go on running on another host
+	// InterruptsFrom, unless it is zero, is Interrupts for a guest that was started at that time or later. A plan
+	// speaks only of the guests that ran when it looked.
+	InterruptsFrom Time `json:",omitempty"`
 
 	// Replaces has the disks that get other content, and where that is when the consent begins.
 	Replaces []Disk `json:",omitempty"`

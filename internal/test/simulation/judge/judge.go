@@ -22,6 +22,7 @@ const (
 	OnePlace   Rule = "I1, one place"
 	Continuity Rule = "I2, continuity"
 	Custody    Rule = "I2, custody"
+	TrueRecord Rule = "I2, true record"
 	TrueCopies Rule = "I2, true copies"
 	NoSurprise Rule = "I8, no surprise"
 )
@@ -82,7 +83,6 @@ type Judge struct {
 
 	event     Event // the present one
 	retention time.Duration
-	disaster  Time // the last one
 
 	files    map[Place]*file
 	domains  map[string]*domain    // by Key
@@ -90,6 +90,13 @@ type Judge struct {
 	copies   map[string]*claim     // by name
 	open     map[string]*consent   // by name
 	consents map[string][]*consent // by owner, also those that have ended
+
+	destroyed map[Place]Time    // when a disaster has taken each file
+	recorded  map[DiskID][]Disk // the disks of all holdings
+	entries   map[DiskID]entry
+	// forgotten has the disks that had been given up when an old record came back. No host can tell it of their last
+	// writes, so they go on with the version that it names.
+	forgotten map[DiskID]bool
 
 	pasts    map[DiskID][]version
 	origins  map[Data]origin
@@ -103,8 +110,9 @@ func New() *Judge {
 		Verdict: Verdict{Counts: Counts{}},
 		files:   map[Place]*file{}, domains: map[string]*domain{}, holdings: map[string]*holding{},
 		copies: map[string]*claim{}, open: map[string]*consent{}, consents: map[string][]*consent{},
+		destroyed: map[Place]Time{}, recorded: map[DiskID][]Disk{}, entries: map[DiskID]entry{},
 		pasts: map[DiskID][]version{}, origins: map[Data]origin{}, tips: map[Data]*tip{},
-		firmware: map[firmwareID]*firmware{},
+		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{},
 	}
 }
 
@@ -112,9 +120,7 @@ func New() *Judge {
 func (j *Judge) Take(e Event) []Finding {
 	known := len(j.Findings)
 	j.event, j.retention = e, cmp.Or(e.Retention, j.retention)
-	if j.Counts[Events]++; e.IsDisaster {
-		j.disaster = e.At
-	}
+	j.Counts[Events]++
 	for _, f := range e.Files {
 		j.judgeFileChange(f)
 		j.takeFile(f)
@@ -126,6 +132,7 @@ func (j *Judge) Take(e Event) []Finding {
 		j.takeHoldings()
 		j.takeConsents()
 		j.judgeViews()
+		j.judgeRecord()
 		j.judgeCustody()
 	}
 	j.judgeCopies()

@@ -145,7 +145,7 @@ func (s *story) claim(age Time, paths ...string) *story {
 }
 
 func (s *story) begin(c Consent) *story {
-	c.Name, c.Owners, c.Planned = "work", []string{"g", "v"}, s.now
+	c.Name, c.Owners = "work", []string{"g", "v"}
 	return s.add(Event{Consents: []Consent{c}})
 }
 
@@ -201,7 +201,7 @@ func TestOnePlace(t *testing.T) {
 }
 
 func TestNoSurprise(t *testing.T) {
-	stops, moves := Consent{Interrupts: true}, Consent{Moves: true}
+	stops, moves, starts := Consent{Interrupts: true}, Consent{Moves: true}, Consent{InterruptsFrom: newStory().now}
 	verdicts{
 		"a stop without work":         {newStory().power(Off), "is stopped"},
 		"a crash":                     {newStory().crash(), ""},
@@ -218,27 +218,25 @@ func TestNoSurprise(t *testing.T) {
 		"a stop after a pause": {
 			newStory().begin(Consent{Pauses: true}).power(Paused).power(Running).power(Off), "is stopped",
 		},
-		"an undone start": {newStory().crash().begin(Consent{}).power(Running).power(Off), ""},
-		"a lost volume":   {newStory().copy("", "v").start("a", "v").begin(stops).start("a"), "loses the disk"},
+		"an undone start":                    {newStory().crash().begin(starts).power(Running).power(Off), ""},
+		"a start that stops a running guest": {newStory().begin(starts).power(Off), "is stopped"},
+		"a lost volume":                      {newStory().copy("", "v").start("a", "v").begin(stops).start("a"), "loses the disk"},
 	}.check(t, NoSurprise)
 }
 
 func TestContinuity(t *testing.T) {
 	backedUp := func() *story { return newStory().copy("a", "old").write().copy("a", "backup").write() }
 	verdicts{
-		"a blanked disk":           {newStory().copy("", "a"), "an empty disk instead"},
-		"the same, old record":     {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
-		"a copy":                   {newStory().crash().copy("a", "b").start("b"), ""},
-		"a copy that is too early": {newStory().copy("a", "b").write().crash().start("b"), "no plan says so"},
-		"the same, and it stays off": {
-			newStory().copy("a", "b").write().crash().begin(Consent{}).record("b").end(Succeeded), "has recorded b",
-		},
-		"a missing file":          {newStory().begin(Consent{}).record("b").end(Succeeded), "doesn't exist"},
-		"a rebuild":               {newStory().rebuild(), ""},
-		"the old disk afterwards": {newStory().rebuild().crash().start("a"), "no plan says so"},
-		"a restore":               {backedUp().replace("backup").copy("backup", "b").start("b"), ""},
-		"of another backup":       {backedUp().replace("backup").copy("old", "b").start("b"), "no plan says so"},
-		"one that does nothing":   {backedUp().replace("backup").start("a").end(Succeeded), "still has"},
+		"a blanked disk":             {newStory().copy("", "a"), "an empty disk instead"},
+		"the same, old record":       {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
+		"a copy":                     {newStory().crash().copy("a", "b").start("b"), ""},
+		"a copy that is too early":   {newStory().copy("a", "b").write().crash().start("b"), "no plan says so"},
+		"an old record's older disk": {backedUp().crash().restoreOldRecord("old").start("old"), "no plan says so"},
+		"a rebuild":                  {newStory().rebuild(), ""},
+		"the old disk afterwards":    {newStory().rebuild().crash().start("a"), "no plan says so"},
+		"a restore":                  {backedUp().replace("backup").copy("backup", "b").start("b"), ""},
+		"of another backup":          {backedUp().replace("backup").copy("old", "b").start("b"), "no plan says so"},
+		"one that does nothing":      {backedUp().replace("backup").start("a").end(Succeeded), "still has"},
 		"one that is undone": {
 			backedUp().replace("backup").copy("backup", "b").start("b").write().power(Off).trash("b", retention).
 				end(Failed).start("a"), "",
@@ -249,8 +247,25 @@ func TestContinuity(t *testing.T) {
 			newStory().withTPM("1;").withTPM("1;2;").crash().begin(Consent{Rewinds: []string{"TPM"}}).end(Succeeded).
 				withTPM("1;3;"), "",
 		},
+		"a lost TPM":  {newStory().withTPM("1;").crash().other(Domain{UUID: "g", Power: Running}), "TPM"},
 		"a blank TPM": {newStory().withTPM("1;").crash().begin(Consent{Rewinds: []string{"TPM"}}).withTPM("3;"), "TPM"},
 	}.check(t, Continuity)
+}
+
+func TestTrueRecord(t *testing.T) {
+	const wrong = "which lacks"
+	withOld := func() *story { return newStory().copy("a", "old").write() }
+	restored := withOld().replace("old").copy("old", "b").start("b").power(Off).record("b").trash("a", retention)
+	verdicts{
+		"a copy":                     {newStory().crash().begin(Consent{}).copy("a", "b").record("b").end(Succeeded), ""},
+		"a copy that is too early":   {withOld().crash().begin(Consent{}).record("old").end(Succeeded), wrong},
+		"the same after a failure":   {withOld().crash().begin(Consent{}).record("old").end(Failed), wrong},
+		"a missing file":             {newStory().record("none"), wrong},
+		"a blanked disk that is off": {newStory().crash().copy("a", "b").copy("", "a"), wrong},
+		"a blanked restore":          {restored.end(Succeeded).copy("", "b"), wrong},
+		"an external snapshot":       {newStory().as(Cause{ByHand: true}).cover("a", "top").start("top").write().power(Gone), ""},
+		"an old record":              {withOld().restoreOldRecord("old").crash(), ""},
+	}.check(t, TrueRecord)
 }
 
 func TestCustody(t *testing.T) {
@@ -260,7 +275,8 @@ func TestCustody(t *testing.T) {
 		"expired trash":         {newStory().terminate(retention).wait(retention).delete("a"), ""},
 		"early":                 {newStory().terminate(retention).delete("a"), lost},
 		"early, with a copy":    {newStory().copy("a", "b").terminate(retention).delete("a"), "the record keeps"},
-		"too short a retention": {newStory().terminate(0).delete("a"), lost},
+		"too short a retention": {newStory().crash().wait(retention).terminate(0).delete("a"), lost},
+		"early, by other work":  {newStory().copy("a", "c").rebuild().begin(Consent{}).delete("a"), "the record keeps"},
 		"a purge":               {newStory().terminate(retention).purge("a").delete("a"), ""},
 		"a purge of an earlier termination": {
 			newStory().terminate(retention).purge("a").record("a").terminate(retention).delete("a"), lost,
@@ -279,6 +295,9 @@ func TestCustody(t *testing.T) {
 		"an undo that deletes writes": {newStory().replace("").copy("", "b").start("b").write().crash().delete("b"), lost},
 		"a guest that is given back":  {newStory().crash().power(Gone).begin(Consent{GivesBack: true}).record().end(Succeeded), ""},
 		"a wiped host":                {newStory().crash().as(Cause{IsDisaster: true}).delete("a"), ""},
+		"other data under a clone": {
+			newStory().cover("a", "c").other(clone).copy("", "v").start("a", "v").write().crash().copy("v", "a"), "backing file",
+		},
 		"under a clone": {
 			newStory().terminate(retention).cover("a", "c").other(clone).wait(retention).delete("a"), "backing file",
 		},
@@ -312,6 +331,13 @@ func TestFalseAlarms(t *testing.T) {
 		},
 		"a wipe leaves the last write only in a replica": {
 			newStory().crash().copy("a", "b").claim(0, "b").as(Cause{IsDisaster: true}).delete("a"), "",
+		},
+		"the trash has named the file of a guest that was given back": {
+			newStory().crash().begin(Consent{GivesBack: true}).record().end(Succeeded).trash("a", retention).
+				hold(Holding{Name: "trash", IsGone: true}).power(Gone), "",
+		},
+		"an old record brings a terminated guest back on an older disk": {
+			newStory().copy("a", "old").write().terminate(retention).restoreOldRecord("old").start("old"), "",
 		},
 		"a failed undelete leaves the disk to the trash": {
 			newStory().terminate(retention).begin(Consent{GivesUp: []DiskID{root}}).record("a").record().end(Failed).
