@@ -283,6 +283,16 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 			db, _ := w.st.Instances.Get("instance.db")
 			w.domain(db).Generation++
 		},
+		"a guest that has moved": func(w *testFleet) {
+			db, _ := w.st.Instances.Get("instance.db")
+			moved, other := *w.domain(db), w.obs.Hosts["host.h1"]
+			if db.Host == "host.h1" {
+				other = w.obs.Hosts["host.h2"]
+			}
+			moved.Generation++
+			w.drop(db.Host, db.UUID)
+			other.Domains = append(other.Domains, moved)
+		},
 		"an unread host": func(w *testFleet) { w.outdate("host.h3") },
 		"a guest ahead": func(w *testFleet) {
 			db, _ := w.st.Instances.Get("instance.db")
@@ -302,7 +312,8 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 			show(w)
 			p := w.plan(edit(s, change), Options{})
 			isPlanned := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Volume != nil })
-			if isRefused := countCodes(p.Errors)[CodeUnread] > 0; isPlanned != strings.HasPrefix(sign, "none") || isRefused == isPlanned {
+			isRefused := countCodes(p.Errors)[CodeUnread] > 0
+			if isPlanned != strings.HasPrefix(sign, "none") || isRefused == isPlanned {
 				t.Errorf("%s, with %q: %+v\n%+v", name, sign, p.Changes, p.Errors)
 			}
 		}

@@ -42,7 +42,7 @@ func reliesOnRecord(op *state.Operation) bool {
 	return op.Action == state.Attach || op.Instance == "" && !isBackupOfAttached
 }
 
-// hasGuestAhead reports whether an idle guest has a later generation than the record, by more than a late migration
+// hasGuestAhead reports whether an idle guest has a later generation than the record, which no late migration
 // explains. A running operation may raise a generation before it records that.
 func hasGuestAhead(st state.State, hosts *fleet.Hosts) bool {
 	for _, h := range hosts.All {
@@ -50,7 +50,7 @@ func hasGuestAhead(st state.State, hosts *fleet.Hosts) bool {
 			d := &h.Observed.Domains[i]
 			in, ok := st.Instances.Get(string(d.Address))
 			if ok && in.UUID == d.UUID && d.Cluster == st.ClusterID && st.Busy(in.Address) == nil &&
-				(d.Generation > in.Generation+1 || d.Generation > in.Generation && in.Host == h.Address()) {
+				d.Generation > in.Generation && !fleet.MigratedLate(st, in, h.Address(), d.Generation) {
 				return true
 			}
 		}
