@@ -50,7 +50,8 @@ func TestSimulationReadsCodes(t *testing.T) {
 	}
 	loader := newLoader(t, path, slices.Concat(p.Imports, p.TestImports)...)
 	loader.check(t, path, names)
-	checkMessageUses(t, loader, "testdata/prose.go", nil, proseFields)
+	readers := map[string]string{"simulation.findsBug": "it reads the simulation's own findings, and fails if none fits"}
+	checkMessageUses(t, loader, "testdata/prose.go", readers, proseFields)
 }
 
 // checkMessageUses fails if a loaded function that isn't among readers inspects a message, or if the findings in the

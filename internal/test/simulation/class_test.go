@@ -124,7 +124,8 @@ func TestBatchMustJudgeEnough(t *testing.T) {
 	}
 	for name := range leastJudged {
 		blind := maps.Clone(judged)
-		if blind[name] = 1; findUnjudged(blind, 30) == "" {
+		blind[name] = 1
+		if findUnjudged(blind, 30) == "" {
 			t.Errorf("30 hours pass with hardly any %s", name)
 		}
 	}

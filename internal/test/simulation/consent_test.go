@@ -118,7 +118,8 @@ func (r *recorder) newConsent(st state.State, op *state.Operation) judge.Consent
 		Name:       fmt.Sprintf("operation %s (%s of %s)", op.ID, sequenceName(op.Action, op.Kind), op.Subject()),
 		Interrupts: shown.Interrupts,
 	}
-	starts := op.Kind.FromDead() || slices.Contains([]state.Action{state.Create, state.StartUp, state.RestoreDomain}, op.Action)
+	starts := op.Kind.FromDead() ||
+		slices.Contains([]state.Action{state.Create, state.StartUp, state.RestoreDomain}, op.Action)
 	if starts || op.ShutsDown() || op.Action.Interrupts() { // It may undo a start, or needs its guest to be off.
 		c.InterruptsFrom = shown.looked
 	}
@@ -249,7 +250,8 @@ func (r *recorder) addVolumeTerms(c *judge.Consent, op *state.Operation) {
 	case state.CreateVolume, state.RestoreVolume:
 		source, contents := r.findSource(op)
 		for n, d := range contents {
-			if d.ID = id; len(contents) == 1 || source.Disks[n].Name == op.Backup.Disk {
+			d.ID = id
+			if len(contents) == 1 || source.Disks[n].Name == op.Backup.Disk {
 				c.Replaces = []judge.Disk{d}
 			}
 		}
@@ -285,7 +287,8 @@ func (s *simulation) consentToResolve(in *state.Instance, kept wire.Copy) (end f
 	}
 	s.history.add(judge.Event{Consents: []judge.Consent{c}})
 	return func(err error) {
-		if c.Outcome = judge.Succeeded; err != nil {
+		c.Outcome = judge.Succeeded
+		if err != nil {
 			c.Outcome = judge.Failed
 		}
 		s.history.add(judge.Event{Consents: []judge.Consent{c}})

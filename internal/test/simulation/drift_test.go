@@ -117,12 +117,15 @@ func (s *simulation) stillOff(
 	return off, reports
 }
 
-// cutPower powers off one guest on each host without delivering an event.
+// cutPower powers off one guest of the spec on each host without delivering an event.
 func (s *simulation) cutPower() (cut []sim.DomainTruth) {
 	defer s.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
-	done := map[string]bool{}
+	done, wanted := map[string]bool{}, map[string]bool{}
+	for _, in := range s.newestRecord().Instances.All() {
+		wanted[in.UUID] = s.newestRecord().Desired.Index.Instances[in.Address] != nil
+	}
 	for _, d := range s.world.Truth().Domains {
-		if d.Stamp == nil || d.Power != hypervisor.PowerRunning || done[d.Host] {
+		if d.Stamp == nil || d.Power != hypervisor.PowerRunning || done[d.Host] || !wanted[d.UUID] {
 			continue
 		}
 		if err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID); err != nil {

@@ -75,8 +75,10 @@ var symptoms = map[string]symptom{
 	"skip_merge":              {`^I2, true copies: the replica`, hasReplicas},
 	"skip_read_back":          {finding: falseFence},
 	"skip_tpm":                {`has the TPM`, func(f features) bool { return f.hasTPMs }},
-	"skip_zeroing":            {`^stale-disk`, func(f features) bool { return f.layout.has(sharedGroup) || f.layout.has(localGroup) }},
-	"trust_deadline":          {finding: strayGuest},
+	"skip_zeroing": {
+		`^stale-disk`, func(f features) bool { return f.layout.has(sharedGroup) || f.layout.has(localGroup) },
+	},
+	"trust_deadline": {finding: strayGuest},
 	"trust_local_pool": {
 		`^(disk-deleted|I2, custody).*` + legacyFolder, func(f features) bool { return hasChores(f) && !f.isFromNova },
 	},

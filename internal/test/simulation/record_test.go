@@ -57,7 +57,8 @@ func (r *recorder) follow(st state.State) {
 		return judge.Copy{Name: name, IsGone: true}
 	})
 	e.Consents = append(r.followOperations(st), r.followDiscards(st)...)
-	if r.last = st; len(e.Holdings)+len(e.Copies)+len(e.Consents) > 0 {
+	r.last = st
+	if len(e.Holdings)+len(e.Copies)+len(e.Consents) > 0 {
 		r.sim.history.add(e)
 	}
 }
@@ -86,7 +87,8 @@ func placeOf(host spec.Address, file string) judge.Place {
 func identifyDisks(guest string, disks []state.Disk) []judge.DiskID {
 	views := make([]sim.DiskView, len(disks))
 	for i, d := range disks {
-		if views[i].Role = hypervisor.DiskSwap; !d.CDROM && d.Role != string(hypervisor.DiskConfig) && !d.IsVolume() {
+		views[i].Role = hypervisor.DiskSwap
+		if !d.CDROM && d.Role != string(hypervisor.DiskConfig) && !d.IsVolume() {
 			views[i].Role = hypervisor.DiskRole(d.Role)
 		}
 	}

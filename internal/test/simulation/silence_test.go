@@ -41,7 +41,8 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 	s.silence = silence{c, time.Now(), map[spec.Address]time.Duration{}}
 	isTimed := was.leader == c
 	if !s.healed {
-		if s.counts.Looks++; isTimed && st.Roll == nil {
+		s.counts.Looks++
+		if isTimed && st.Roll == nil {
 			s.counts.Timed++
 		}
 	}
@@ -54,7 +55,8 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 		if wasSilent && isTimed {
 			lasted += time.Since(was.checked)
 		}
-		if s.silence.lasted[a] = lasted; lasted >= lookDeadline {
+		s.silence.lasted[a] = lasted
+		if lasted >= lookDeadline {
 			s.failf("I10: %s %s, and for %s nothing has needed attention or been under way", a, unshown[a], lookDeadline)
 		}
 	}

@@ -40,7 +40,8 @@ func (j *Judge) takeConsents() {
 		if c == nil {
 			c = j.beginConsent(next)
 		}
-		if c.Consent = next; next.Outcome == "" {
+		c.Consent = next
+		if next.Outcome == "" {
 			continue
 		}
 		j.judgeOutcome(c)
@@ -89,7 +90,8 @@ func (c *consent) followWrite(id DiskID, was, now Data) {
 		if b.data != was {
 			continue
 		}
-		if b.data = now; i == 0 && b.isNew {
+		b.data = now
+		if i == 0 && b.isNew {
 			c.branches[id] = append(all, b)
 		} else {
 			all[i] = b

@@ -14,8 +14,9 @@ type version struct {
 
 // origin is the write that has made some data.
 type origin struct {
-	disk DiskID
-	at   Time
+	disk  DiskID
+	guest string
+	at    Time
 }
 
 // pastOf returns all versions of a disk. Every disk begins empty.
@@ -52,7 +53,7 @@ func (j *Judge) isSeen(id DiskID) bool {
 
 func (j *Judge) describe(data Data) string {
 	if o, ok := j.origins[data]; ok {
-		return fmt.Sprintf("what was written to %s at %s", o.disk, round(o.at))
+		return fmt.Sprintf("what %s wrote to %s at %s", o.guest, o.disk, round(o.at))
 	}
 	if data == (Data{}) {
 		return "an empty disk"
@@ -70,7 +71,7 @@ func (j *Judge) takeWrites(writer *domain) {
 		j.Counts[Writes]++
 		delete(j.forgotten, d.ID)
 		j.setHead(d.ID, now)
-		j.origins[now] = origin{d.ID, j.event.At}
+		j.origins[now] = origin{d.ID, writer.Name, j.event.At}
 		if j.origins[was].disk == d.ID { // Otherwise this disk was filled from another.
 			delete(j.tips, was)
 		}

@@ -42,7 +42,8 @@ func (j *Judge) judgeCopy(c *claim) {
 		return
 	}
 	why := j.findFlaw(c)
-	if c.isVoid = why != ""; c.isVoid && !j.event.IsDisaster && !j.wasDestroyed(c.Disks, c.From) {
+	c.isVoid = why != ""
+	if c.isVoid && !j.event.IsDisaster && !j.wasDestroyed(c.Disks, c.From) {
 		j.failf(TrueCopies, "%s is said to be of %s or later, but %s", c.Name, round(c.From), why)
 	}
 }
@@ -52,7 +53,8 @@ func (j *Judge) findFlaw(c *claim) string {
 	held := make([]Data, len(c.Disks))
 	for i, d := range c.Disks {
 		var ok bool
-		if held[i], ok = j.read(d); !ok {
+		held[i], ok = j.read(d)
+		if !ok {
 			return fmt.Sprintf("%s or its layer is missing", d.Place)
 		}
 	}

@@ -32,7 +32,8 @@ func (j *Judge) judgeCustody() {
 		switch {
 		case w.isUsed:
 			t.used, t.until = j.event.At, Never
-		case data == j.head(t.disk) && j.findGivingUp(t.disk, t.used) == nil: // The time of the trash begins only with a consent.
+		case data == j.head(t.disk) && j.findGivingUp(t.disk, t.used) == nil:
+			// The time of the trash begins only with a consent.
 		case w.expires > 0 && t.until > j.event.At: // Once its time is over, a deletion may be on its way.
 			t.until = w.expires
 		}
@@ -42,7 +43,8 @@ func (j *Judge) judgeCustody() {
 			delete(j.tips, data)
 		case !w.exists:
 			delete(j.tips, data)
-			if j.Counts[LastCopies]++; mustStay && !j.event.IsDisaster {
+			j.Counts[LastCopies]++
+			if mustStay && !j.event.IsDisaster {
 				j.failf(Custody, "%s is in no file any more", j.describe(data))
 			}
 		case mustStay && !w.isKnown && !t.isAstray && j.isSettled(t.disk.Owner()):

@@ -28,7 +28,8 @@ func (j *Judge) takeDomains() {
 		if !before[i].executes() {
 			is.since = j.event.At
 		}
-		if j.domains[d.Key()] = is; d.Power == Gone {
+		j.domains[d.Key()] = is
+		if d.Power == Gone {
 			delete(j.domains, d.Key())
 		}
 	}

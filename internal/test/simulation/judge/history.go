@@ -197,7 +197,7 @@ func Read(r io.Reader) (history []Event, err error) {
 		if err := in.Decode(&e); err == io.EOF {
 			return history, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("line %d: %w", len(history)+1, err)
+			return nil, fmt.Errorf("line %d is no event of a history: %w", len(history)+1, err)
 		}
 		history = append(history, e)
 	}

@@ -57,7 +57,7 @@ const (
 func (c Counts) String() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		all = append(all, fmt.Sprint(c[name], " ", name))
+		all = append(all, fmt.Sprint(name, " ", c[name]))
 	}
 	return "judged: " + strings.Join(all, ", ")
 }

@@ -34,8 +34,10 @@ func newStory() *story {
 
 func (s *story) add(e Event) *story {
 	s.now += time.Second
-	if e.At = s.now; e.Cause == (Cause{}) && len(e.Domains)+len(e.Files) > 0 {
-		if e.Cause = s.cause; e.Sent == 0 {
+	e.At = s.now
+	if e.Cause == (Cause{}) && len(e.Domains)+len(e.Files) > 0 {
+		e.Cause = s.cause
+		if e.Sent == 0 {
 			e.Sent = s.now
 		}
 	}
@@ -220,7 +222,9 @@ func TestNoSurprise(t *testing.T) {
 		},
 		"an undone start":                    {newStory().crash().begin(starts).power(Running).power(Off), ""},
 		"a start that stops a running guest": {newStory().begin(starts).power(Off), "is stopped"},
-		"a lost volume":                      {newStory().copy("", "v").start("a", "v").begin(stops).start("a"), "loses the disk"},
+		"a lost volume": {
+			newStory().copy("", "v").start("a", "v").begin(stops).start("a"), "loses the disk",
+		},
 	}.check(t, NoSurprise)
 }
 
@@ -263,8 +267,10 @@ func TestTrueRecord(t *testing.T) {
 		"a missing file":             {newStory().record("none"), wrong},
 		"a blanked disk that is off": {newStory().crash().copy("a", "b").copy("", "a"), wrong},
 		"a blanked restore":          {restored.end(Succeeded).copy("", "b"), wrong},
-		"an external snapshot":       {newStory().as(Cause{ByHand: true}).cover("a", "top").start("top").write().power(Gone), ""},
-		"an old record":              {withOld().restoreOldRecord("old").crash(), ""},
+		"an external snapshot": {
+			newStory().as(Cause{ByHand: true}).cover("a", "top").start("top").write().power(Gone), "",
+		},
+		"an old record": {withOld().restoreOldRecord("old").crash(), ""},
 	}.check(t, TrueRecord)
 }
 
@@ -293,8 +299,10 @@ func TestCustody(t *testing.T) {
 			newStory().replace("").copy("", "b").start("b").record("b").end(Succeeded), "neither in a disk nor in the trash",
 		},
 		"an undo that deletes writes": {newStory().replace("").copy("", "b").start("b").write().crash().delete("b"), lost},
-		"a guest that is given back":  {newStory().crash().power(Gone).begin(Consent{GivesBack: true}).record().end(Succeeded), ""},
-		"a wiped host":                {newStory().crash().as(Cause{IsDisaster: true}).delete("a"), ""},
+		"a guest that is given back": {
+			newStory().crash().power(Gone).begin(Consent{GivesBack: true}).record().end(Succeeded), "",
+		},
+		"a wiped host": {newStory().crash().as(Cause{IsDisaster: true}).delete("a"), ""},
 		"other data under a clone": {
 			newStory().cover("a", "c").other(clone).copy("", "v").start("a", "v").write().crash().copy("v", "a"), "backing file",
 		},

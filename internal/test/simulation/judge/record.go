@@ -23,7 +23,8 @@ func (j *Judge) takeHoldings() {
 		return
 	}
 	for _, h := range j.event.Holdings {
-		if j.holdings[h.Name] = (&holding{h, j.event.At}); h.IsGone {
+		j.holdings[h.Name] = &holding{h, j.event.At}
+		if h.IsGone {
 			delete(j.holdings, h.Name)
 		}
 	}
@@ -80,7 +81,8 @@ func (j *Judge) judgeRecord() {
 				e.isVoid = true
 				j.failf(TrueRecord, "the record has %s for %s, which lacks %s", disks[0].Place, id, j.describe(j.head(id)))
 			}
-			if e.paths = nil; isNew {
+			e.paths = nil
+			if isNew {
 				j.Counts[Results]++
 			}
 			for _, d := range disks {
