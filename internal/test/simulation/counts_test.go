@@ -171,7 +171,7 @@ var leastJudged = map[string]struct {
 	count int
 	hours float64
 }{
-	judge.Writes: {1000, 1}, judge.Starts: {25, 1}, judge.Interruptions: {15, 1}, judge.Results: {15, 1},
+	judge.Writes: {1000, 1}, judge.Starts: {25, 1}, judge.Interruptions: {10, 1}, judge.Results: {15, 1},
 	judge.Deletions: {50, 1}, judge.Moves: {15, 5}, judge.Switches: {10, 5}, judge.LastCopies: {20, 5},
 	backupCopies: {30, 10}, snapshotCopies: {8, 10}, keptCopies: {4, 10}, replicaCopies: {200, 20},
 	judge.FirmwareStates: {50, 20},

@@ -74,6 +74,7 @@ func (j *Judge) judgeDisturbance(was *domain, is *Domain) {
 	}
 	interrupts := func(c *consent) bool { return c.Interrupts || c.InterruptsFrom > 0 && c.InterruptsFrom <= was.since }
 	switch {
+	case was.IsEnding && !is.executes(): // The press of its power button was judged, however long ago.
 	case !is.executes(), is.IsEnding && !was.IsEnding:
 		j.Counts[Interruptions]++
 		require("is stopped", interrupts)

@@ -100,6 +100,8 @@ func (s *story) crash() *story {
 	return s.as(Cause{}).power(Off).as(cause)
 }
 
+func (s *story) press() *story { s.guest.IsEnding = true; return s.power(s.guest.Power) }
+
 func (s *story) reboot() *story { s.guest.Boots++; return s.power(Running) }
 
 func (s *story) withTPM(state string) *story {
@@ -206,6 +208,7 @@ func TestNoSurprise(t *testing.T) {
 	stops, moves, starts := Consent{Interrupts: true}, Consent{Moves: true}, Consent{InterruptsFrom: newStory().now}
 	verdicts{
 		"a stop without work":         {newStory().power(Off), "is stopped"},
+		"the power button":            {newStory().press(), "is stopped"},
 		"a crash":                     {newStory().crash(), ""},
 		"an approved stop":            {newStory().begin(stops).power(Off), ""},
 		"a stop after its work":       {newStory().begin(stops).end(Failed).power(Off), "is stopped"},
@@ -346,6 +349,9 @@ func TestFalseAlarms(t *testing.T) {
 		},
 		"an old record brings a terminated guest back on an older disk": {
 			newStory().copy("a", "old").write().terminate(retention).restoreOldRecord("old").start("old"), "",
+		},
+		"a paused guest obeys its power button when it is resumed": {
+			newStory().begin(Consent{Interrupts: true}).power(Paused).press().end(Failed).power(Running).power(Off), "",
 		},
 		"a failed undelete leaves the disk to the trash": {
 			newStory().terminate(retention).begin(Consent{GivesUp: []DiskID{root}}).record("a").record().end(Failed).
