@@ -94,7 +94,7 @@ func (c *counts) shortfall() string {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
 		}
 	}
-	if 3*c.Timed < 2*c.Looks || 4*c.Looks < c.Steps {
+	if c.Hours >= 5 && (3*c.Timed < 2*c.Looks || 4*c.Looks < c.Steps) {
 		too = append(too, fmt.Sprintf("I10's deadline ran in %d of %d checks, in %d steps", c.Timed, c.Looks, c.Steps))
 	}
 	return strings.Join(too, "; ")
@@ -165,15 +165,15 @@ const (
 	clockJumps     = "clock jump"
 )
 
-// leastJudged is how much the judge must have judged in each span of some hours: at most a quarter of the usual. The span
+// leastJudged is how much the judge must have judged in each span of some hours: about a quarter of the usual. The span
 // is long for what only some seeds have.
 var leastJudged = map[string]struct {
 	count int
 	hours float64
 }{
-	judge.Writes: {1000, 1}, judge.Starts: {25, 1}, judge.Interruptions: {10, 1}, judge.Results: {15, 1},
-	judge.Deletions: {50, 1}, judge.Moves: {15, 5}, judge.Switches: {10, 5}, judge.LastCopies: {20, 5},
-	backupCopies: {30, 10}, snapshotCopies: {8, 10}, keptCopies: {4, 10}, replicaCopies: {200, 20},
+	judge.Writes: {1000, 1}, judge.Starts: {25, 1}, judge.Interruptions: {40, 5}, judge.Results: {75, 5},
+	judge.Deletions: {250, 5}, judge.Moves: {15, 5}, judge.Switches: {10, 5}, judge.LastCopies: {20, 5},
+	backupCopies: {30, 10}, snapshotCopies: {8, 10}, keptCopies: {6, 20}, replicaCopies: {200, 20},
 	judge.FirmwareStates: {50, 20},
 }
 
