@@ -116,6 +116,32 @@ func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
 	})
 }
 
+// A revert that is abandoned on a fenced host leaves such a definition, and so does one that arrives late.
+func TestTrashKeepsAChangedFileThatItsOwnerNames(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		def := strangerWithOneDisk()
+		def.Name = "vm"
+		l.wantAdopted(def)
+		l.keepBackups()
+		l.do(backUp)
+		l.do(restoreLatest)
+		in, _ := l.rec.State().Instances.Get("instance.vm")
+		restored, former := in.Disks[0].Path, def.Disks[0].Path
+		h := l.world.OpenDirect("kvm1")
+		l.must(h.DestroyDomain(t.Context(), def.UUID))
+		def.Stamp = l.domainOf(def).Definition.Stamp
+		def.Stamp.Adopted = false // so that the driver takes the definition as it is
+		l.must(h.DefineDomain(t.Context(), def))
+		l.workByHand("kvm1", def.UUID, 7)
+		if said := l.emptyTrashBothWays(); !strings.Contains(said, "novaplan resolve instance.vm") {
+			t.Errorf("nothing names the way out: %s", said)
+		}
+		if st := l.rec.State(); restored == former || st.FormerDisk(in, []state.Disk{{Path: former}}) == "" {
+			t.Errorf("%s has left the trash\n%s", former, l.dump())
+		}
+	})
+}
+
 func TestTrashInAFolderThatBecameShared(t *testing.T) {
 	for _, declared := range []bool{false, true} {
 		inLab(t, func(t *testing.T, l *lab) {

@@ -225,8 +225,35 @@ func (p *purge) open(ctx context.Context, at hostPool) disk.Viewer {
 // leaves that file alone.
 func (p *purge) check(ctx context.Context, trash *state.Trash) error {
 	for _, f := range p.files[trash.ID] {
-		if err := p.batch.Check(ctx, f); err != nil && !errors.Is(err, disk.ErrReplaced) {
+		err := p.batch.Check(ctx, f)
+		if errors.Is(err, disk.ErrReplaced) {
+			err = p.checkOwnerLetGo(ctx, trash, f.Path())
+		}
+		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkOwnerLetGo fails if an adopted guest's domain still names a file that it has given up. Only the trash entry
+// keeps the record from following that definition, which would drop the guest's current disks.
+func (p *purge) checkOwnerLetGo(ctx context.Context, trash *state.Trash, file string) error {
+	for _, in := range p.st.Instances.All() {
+		if in.UUID != trash.UUID || p.st.FormerDisk(in, []state.Disk{{Path: file}}) == "" {
+			continue
+		}
+		var d hypervisor.Domain
+		h, err := p.bin.OpenClaimed(ctx, p.st, in.Host)
+		if err == nil {
+			d, err = h.GetDomain(ctx, in.UUID)
+		}
+		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+			return fmt.Errorf("%s: %w: %w", file, disk.ErrUnread, err)
+		}
+		if slices.Contains(d.Disks, file) || d.Next != nil && slices.Contains(d.Next.Disks, file) {
+			return fmt.Errorf("%s is %w by the domain of %s; %s",
+				file, disk.ErrInUse, in.Address, advise.Resolve(in.Address))
 		}
 	}
 	return nil
