@@ -27,7 +27,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: desiredHosts(st),
 		Hold: true, NewServers: now == nil,
 		Why: "the record was restored from an archive that was saved while this was under way: " +
-			"see what became of it with `novaplan takeover`"}
+			state.OutcomeUnknown}
 	commands := []state.Command{{Outdate: outdate}}
 	level, term := max(st.Level, state.LevelDrift), st.Term+1
 	st.JoinTokens = state.Map[*state.JoinToken]{} // They may have been used since.

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -70,7 +72,7 @@ func (l *lab) restore(old state.State) {
 	l.t.Helper()
 	worked := l.rec.State().WorkedIn()
 	l.useOldRecord(old)
-	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
+	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: state.OutcomeUnknown, Incomplete: true}})
 	l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})
 	l.startController()
 }
@@ -179,6 +181,27 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTakeoverOfARebuildThatWasUnderWay(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.apply()
+		l.kill()
+		var old state.State
+		l.startWithHook("define", operation.Before, func() { old = l.rec.State() })
+		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"})
+		rebuilt := l.only().Disks[0].Path
+		l.kill()
+		l.restore(old)
+		l.takeover()
+		if root := l.only().Disks[0].Path; root != rebuilt {
+			t.Errorf("%s is recorded, and the guest runs on %s", root, rebuilt)
+		}
+		if p := l.plan(); len(p.Operations)+len(p.Errors) > 0 {
+			t.Errorf("the plan has %+v %+v", p.Operations, p.Errors)
+		}
+	})
 }
 
 // TestDriftControllerReadsHosts: after a restore, a reachable host with nothing unknown on it is marked read by its

@@ -30,6 +30,9 @@ type Outdate struct {
 	Lifted []string                `json:"lifted,omitempty"`
 }
 
+// OutcomeUnknown ends Outdate.Why, and so the error of each abandoned operation. Takeovers look for it there.
+const OutcomeUnknown = "see what became of it with `novaplan takeover`"
+
 func (t *transition) outdate(c *Outdate) *Refusal {
 	if refused := t.requireServed(); refused != nil {
 		return refused

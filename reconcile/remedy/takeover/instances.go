@@ -44,7 +44,7 @@ func (t *takeover) collectInstance(s *spec.Host, h domainHost, d *hypervisor.Dom
 	asRecorded, movedFrom := false, ""
 	if recorded := t.recorded[inst.UUID]; recorded != nil {
 		frozen := recorded.Phase == state.Frozen && t.isFree(recorded.Address)
-		older := recorded.Generation >= inst.Generation && !frozen
+		older := recorded.Generation >= inst.Generation && !frozen && !t.hasFinishedSince(recorded, inst, d)
 		if older && hasGuest(d) {
 			if asRecorded = recorded.Host == s.Address; !asRecorded {
 				movedFrom = t.Hosts.Name(t.st, recorded.Host)

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -10,6 +11,23 @@ import (
 // hasGuest reports whether a domain is running or paused. That proves the guest's location, however old the stamp is.
 func hasGuest(d *hypervisor.Domain) bool {
 	return d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused
+}
+
+// hasFinishedSince reports whether a guest runs on the result of an operation that was open when an archive was saved.
+// Such an operation has already raised the recorded generation, so only the disks show that the stamp is newer.
+func (t *takeover) hasFinishedSince(recorded, stamped *state.Instance, d *hypervisor.Domain) bool {
+	runsAsStamped := hasGuest(d) && stamped.HasDisks(d.Disks) && (d.Next == nil || stamped.HasDisks(d.Next.Disks))
+	if !runsAsStamped || recorded.HasDisks(d.Disks) || !t.isFree(recorded.Address) ||
+		stamped.Host != recorded.Host || stamped.Generation != recorded.Generation {
+		return false
+	}
+	for _, op := range t.st.Operations.All() {
+		if op.Instance == recorded.Address && op.Phase == state.Failed &&
+			strings.HasSuffix(op.Error, state.OutcomeUnknown) {
+			return true
+		}
+	}
+	return false
 }
 
 // mergeMovedByHand returns the recorded instance with the host and disks of the domain that was found. A manual

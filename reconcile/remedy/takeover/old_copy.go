@@ -26,7 +26,7 @@ func (e Env) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string
 	}
 	outdate := state.Outdate{By: by, Incomplete: true,
 		Why: "this record was an old copy, and this was under way in it: " +
-			"see what became of it with `novaplan takeover`"}
+			state.OutcomeUnknown}
 	if st := e.Record.State(); st.Level >= state.LevelDrift {
 		outdate.Hold = st.Restoration == nil // Its specs are as old as those of an archive.
 	}
