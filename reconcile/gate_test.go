@@ -118,28 +118,37 @@ func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
 
 // A revert that is abandoned on a fenced host leaves such a definition, and so does one that arrives late.
 func TestTrashKeepsAChangedFileThatItsOwnerNames(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		def := strangerWithOneDisk()
-		def.Name = "vm"
-		l.wantAdopted(def)
-		l.keepBackups()
-		l.do(backUp)
-		l.do(restoreLatest)
-		in, _ := l.rec.State().Instances.Get("instance.vm")
-		restored, former := in.Disks[0].Path, def.Disks[0].Path
-		h := l.world.OpenDirect("kvm1")
-		l.must(h.DestroyDomain(t.Context(), def.UUID))
-		def.Stamp = l.domainOf(def).Definition.Stamp
-		def.Stamp.Adopted = false // so that the driver takes the definition as it is
-		l.must(h.DefineDomain(t.Context(), def))
-		l.workByHand("kvm1", def.UUID, 7)
-		if said := l.emptyTrashBothWays(); !strings.Contains(said, "novaplan resolve instance.vm") {
-			t.Errorf("nothing names the way out: %s", said)
-		}
-		if st := l.rec.State(); restored == former || st.FormerDisk(in, []state.Disk{{Path: former}}) == "" {
-			t.Errorf("%s has left the trash\n%s", former, l.dump())
-		}
-	})
+	for kept := range 2 {
+		inLab(t, func(t *testing.T, l *lab) {
+			def := strangerWithOneDisk()
+			def.Name = "vm"
+			l.wantAdopted(def)
+			l.keepBackups()
+			l.do(backUp)
+			l.do(restoreLatest)
+			written := map[string]sim.Data{l.only().Disks[0].Path: l.workByHand("kvm1", def.UUID, 6)}
+			h, former := l.world.OpenDirect("kvm1"), def.Disks[0].Path
+			l.must(h.DestroyDomain(t.Context(), def.UUID))
+			stamp := l.domainOf(def).Definition.Stamp
+			l.must(h.DefineDomain(t.Context(), def))
+			l.must(h.SetStamp(t.Context(), def.UUID, stamp))
+			written[former] = l.workByHand("kvm1", def.UUID, 7)
+			l.must(h.DestroyDomain(t.Context(), def.UUID))
+			if said := l.emptyTrashBothWays(); !strings.Contains(said, "novaplan resolve instance.vm") {
+				t.Fatalf("nothing names the way out: %s", said)
+			}
+			copies := l.copiesOf("instance.vm").Copies
+			if len(copies) != 2 {
+				t.Fatalf("resolve offers %+v", copies)
+			}
+			l.resolve("instance.vm", copies[kept].Name)
+			l.apply()
+			l.checkGuestSees("instance.vm", written[copies[kept].Files[0].Path])
+			if other := copies[1-kept].Files[0].Path; !l.isInTrash(written[other]) {
+				t.Errorf("the trash lacks the writes to %s\n%s", other, l.dump())
+			}
+		})
+	}
 }
 
 func TestTrashInAFolderThatBecameShared(t *testing.T) {
