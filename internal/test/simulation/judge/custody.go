@@ -133,7 +133,7 @@ func (j *Judge) judgeFileChange(next File) {
 	for _, h := range j.holdings {
 		needs := func(d Disk) bool {
 			own := j.findFile(d.Place)
-			return !d.IsSpare && (own == f || j.standsOn(own, f))
+			return !d.IsSpare && (own == f || j.standsOn(own, f)) && !j.wasDestroyed([]Disk{d}, h.named)
 		}
 		isWorkedOn := func(owner string) bool { return j.wasSentWith(owner, anyConsent) }
 		isKept := !h.IsPurged && j.event.At < h.Expires || h.Expires == 0 && !slices.ContainsFunc(h.Owners, isWorkedOn)

@@ -77,11 +77,13 @@ func (j *Judge) takeFile(next File) {
 	if t := j.tips[f.data]; t != nil && j.event.IsDisaster {
 		t.isStruck = true
 	}
+	shared := f.File // A file that is moved to shared storage isn't destroyed.
+	shared.Host = ""
 	f.File, f.isForeign = next, f.isForeign || j.event.ByHand || j.event.IsDisaster
 	if next.IsGone {
 		delete(j.files, next.Place)
 	}
-	if next.IsGone && j.event.IsDisaster {
+	if next.IsGone && j.event.IsDisaster && !slices.Contains(j.event.Files, shared) {
 		j.destroyed[next.Place] = j.event.At
 	}
 	j.reread(f, maxChain)

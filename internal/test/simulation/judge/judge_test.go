@@ -177,6 +177,17 @@ func (s *story) terminate(keep time.Duration) *story {
 	return s.begin(Consent{Interrupts: true, GivesUp: []DiskID{root}}).power(Gone).trash("a", keep).record().end(Succeeded)
 }
 
+// shareFolder gives kvm1 and kvm2 different files "x", and has that of one host in the trash. Their folder then becomes
+// a shared one, with the file of kvm1.
+func (s *story) shareFolder(trashed string) *story {
+	first, second := Place{"kvm1", "x"}, Place{"kvm2", "x"}
+	s.add(Event{Files: []File{{Place: first, Blocks: Data{91}}, {Place: second, Blocks: Data{92}}}})
+	s.hold(Holding{Name: "trash", Disks: []Disk{{Place: Place{trashed, "x"}}}, Expires: s.now + retention})
+	return s.add(Event{Cause: Cause{IsDisaster: true}, Files: []File{
+		{Place: Place{Path: "x"}, Blocks: Data{91}}, {Place: first, IsGone: true}, {Place: second, IsGone: true},
+	}})
+}
+
 // verdicts has a part of the first finding of each story, or "" if it must have none.
 type verdicts map[string]struct {
 	story *story
@@ -286,6 +297,7 @@ func TestCustody(t *testing.T) {
 		"early, with a copy":    {newStory().copy("a", "b").terminate(retention).delete("a"), "the record keeps"},
 		"too short a retention": {newStory().crash().wait(retention).terminate(0).delete("a"), lost},
 		"early, by other work":  {newStory().copy("a", "c").rebuild().begin(Consent{}).delete("a"), "the record keeps"},
+		"early, on a share":     {newStory().shareFolder("kvm1").delete("x"), "the record keeps"},
 		"a purge":               {newStory().terminate(retention).purge("a").delete("a"), ""},
 		"a purge of an earlier termination": {
 			newStory().terminate(retention).purge("a").record("a").terminate(retention).delete("a"), lost,
@@ -337,6 +349,7 @@ func TestFalseAlarms(t *testing.T) {
 	layer := Holding{Name: "g", Disks: append(disks("a"), Disk{ID: root, Place: Place{Path: "top"}, IsSpare: true})}
 	verdicts{
 		"a merged layer is deleted before the record drops it": {newStory().cover("a", "top").hold(layer).delete("top"), ""},
+		"a destroyed file has a namesake on a share":           {newStory().shareFolder("kvm2").delete("x"), ""},
 		"a takeover forgets what a lost record had in its trash": {
 			newStory().rebuild().restoreOldRecord("a").record("b"), "",
 		},

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// holding is a Holding with the time of its last change.
+// holding is a Holding with the times of its last change, and of the last change of its disks.
 type holding struct {
 	Holding
-	since Time
+	since, named Time
 }
 
 // entry is what the record said about a disk when its owner was last idle.
@@ -23,7 +23,11 @@ func (j *Judge) takeHoldings() {
 		return
 	}
 	for _, h := range j.event.Holdings {
-		j.holdings[h.Name] = &holding{h, j.event.At}
+		named := j.event.At
+		if was := j.holdings[h.Name]; was != nil && slices.Equal(was.Disks, h.Disks) {
+			named = was.named
+		}
+		j.holdings[h.Name] = &holding{h, j.event.At, named}
 		if h.IsGone {
 			delete(j.holdings, h.Name)
 		}
