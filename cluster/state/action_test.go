@@ -50,7 +50,8 @@ func TestEarlierLevelsGetNoNewActions(t *testing.T) {
 			got[row.level]++
 		}
 	}
-	want := map[uint32]int{LevelMain: 15, LevelLifecycle: 15, LevelAdoption: 2, LevelTeams: 2, LevelRealSize: 1}
+	want := map[uint32]int{LevelMain: 15, LevelLifecycle: 15, LevelAdoption: 2, LevelTeams: 2, LevelRealSize: 1,
+		LevelDrift: 2}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("a new action needs an unreleased level; actions by level (-want +got):\n%s", diff)
 	}

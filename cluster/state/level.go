@@ -11,7 +11,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 13
+const Level uint32 = 14
 
 // The levels.
 const (
@@ -54,6 +54,9 @@ const (
 	// For servers that are left alone it adds ConfigBlocks, recorded stops, the hold of restored stacks, and the sealed
 	// password of an instance. Routine events get their own parts of the history. Local disks get replicas.
 	LevelDrift uint32 = 13
+	// LevelFailover adds what a guest needs to fail over unattended: the disks of a dead host are held until somebody
+	// decides, replicas are compared with their disks and kept when in doubt, and shared pools have an identity.
+	LevelFailover uint32 = 14
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
