@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -77,6 +78,10 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 
 func describeTrash(t *state.Trash) string {
 	switch {
+	case t.Newer && t.Revertible():
+		return t.DiskName() + " with its last writes"
+	case t.Newer:
+		return "disks with its last writes"
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeld():
@@ -137,6 +142,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 		return "", "it is being deleted"
 	case t.Doubted:
 		return "", "`novaplan takeover` first"
+	case t.Newer:
+		return RestoreBeside(w.st, t), ""
 	case t.Revertible():
 		return w.commandForReplaced(t)
 	case w.alive[t.RestoredOver] != "":
@@ -162,4 +169,18 @@ func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason str
 		return fmt.Sprintf("novaplan revert -disk %s %s", t.Name(), advise.Quote(address)), ""
 	}
 	return "novaplan revert " + advise.Quote(address), ""
+}
+
+// RestoreBeside returns the command that copies the replaced disks of an entry into a new guest.
+func RestoreBeside(st state.State, t *state.Trash) string {
+	of := t.Instance
+	if in := st.GuestOf(t); in != nil {
+		of = in.Address
+	}
+	for n, suffix := 2, ""; ; n, suffix = n+1, strconv.Itoa(n) {
+		a := spec.NewAddress("instance", of.Label()+"_held"+suffix).In(of.Tenant())
+		if !st.Exists(a) && (st.Desired == nil || st.Desired.Index.Instances[a] == nil) {
+			return "novaplan restore " + advise.Quote(a) + " -trash " + t.Name()
+		}
+	}
 }

@@ -199,8 +199,8 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestDisksLostWithTheirHost: the lost disks go to the trash when their instance is recreated. They are deleted when
-// the host returns, although an instance with the same UUID exists.
+// TestDisksLostWithTheirHost: the lost disks go to the trash when their instance is recreated. The root disk is held,
+// and can be purged when the host returns, although an instance with the same UUID exists.
 func TestDisksLostWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -212,13 +212,16 @@ func TestDisksLostWithTheirHost(t *testing.T) {
 		l.killHost(1)
 		l.apply()
 		l.checkConverged()
-		if on, trash := l.runningByHost(), l.rec.State().Trash.Len(); on["kvm2"] != 2 || trash != 1 {
+		if on, trash := l.runningByHost(), l.rec.State().Trash.Len(); on["kvm2"] != 2 || trash != 2 {
 			t.Errorf("guests run on %v, %d in the trash\n%s", on, trash, l.dump())
 		}
 		l.world.SetCondition("kvm1", sim.Up)
 		l.setMode(1, spec.ModeActive)
 		l.apply()
 		l.passDays(2)
+		l.expectHeld("trash delete")
+		_, err := l.purge("default")
+		l.must(err)
 		l.checkPlanEmpty()
 		if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
 			t.Errorf("%d in the trash, %d guests", trash, l.runningTotal())

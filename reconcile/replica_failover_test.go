@@ -130,9 +130,8 @@ func revertBelowOverlay(t *testing.T, setup func(*lab)) {
 		l.do(revertLatest)
 		l.checkFailedWith(state.Revert, overlays[0].To+" on kvm1 is an overlay on its disk")
 		l.checkSees("after the refused revert", saved[:len(newest)])
-		time.Sleep(2 * spec.DefaultTrashRetention)
-		if err := l.c.Housekeeping(l.t.Context()); err == nil || !strings.Contains(err.Error(), overlays[0].To) {
-			t.Errorf("emptying the trash gives %v", err)
+		if answer := l.emptyTrashBothWays(); !strings.Contains(answer, overlays[0].To) {
+			t.Errorf("emptying the trash gives %s", answer)
 		}
 		if data, err := l.world.ReadFile("kvm1", overlays[0].To); err != nil || !slices.Contains(data[:], 999) {
 			t.Errorf("the overlay has %v: %v", data, err)

@@ -221,6 +221,7 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 		t.indexOperation(fresh[ops[i].ID], 1)
 	}
 	t.markTrashSucceeded(ops)
+	t.noteAwaited(ops)
 	return t.checkAddressConflicts(ops)
 }
 

@@ -168,6 +168,13 @@ type BackupJob struct {
 	Into map[string]int `json:"into,omitempty"`
 	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups. It needs LevelDrift.
 	Released *Released `json:"released,omitempty"`
+	// Awaited replaces its stack's part of State.Awaited when the operation is approved.
+	Awaited []spec.Address `json:"awaited,omitempty"`
+}
+
+// needsLevelFailover reports whether the job, which may be nil, has something that older members would ignore.
+func (j *BackupJob) needsLevelFailover() bool {
+	return j != nil && (j.Snapshot != nil && j.Snapshot.Trash != "" || len(j.Awaited) > 0)
 }
 
 // BackupNews lists the backups that a step has added, verified or deleted.

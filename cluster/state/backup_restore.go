@@ -63,16 +63,22 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
-			Parts: parts, PoolLost: op.Recovery.Relocates(d),
+			Parts: parts, PoolLost: op.Recovery.Relocates(d), Newer: t.Level >= LevelFailover && op.Kind.LeavesDisks(),
 		})
 	}
 }
 
-// trashRestoredElsewhere moves to the trash the disks that an instance no longer uses after a restore on another host.
-// The disks with its data can be reverted to, should their host come back.
+// leavesRevertibleDisks reports whether an operation gives a guest other disks than those on its dead host, in a way
+// that a revert can undo.
+func (t *transition) leavesRevertibleDisks(op *Operation) bool {
+	return op.Kind == RestoreElsewhere || op.Kind == RebuildElsewhere && t.Level >= LevelFailover
+}
+
+// trashRestoredElsewhere moves to the trash the disks that an instance no longer uses after a restore or a rebuild on
+// another host. The disks with its data can be reverted to, should their host come back.
 func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || built == nil || op.Kind != RestoreElsewhere {
+	if !ok || built == nil || !t.leavesRevertibleDisks(op) {
 		return
 	}
 	rest, data := *in, []Disk(nil)

@@ -67,3 +67,29 @@ func (t *transition) checkRevival(op *Operation, uuid string) *Refusal {
 	}
 	return nil
 }
+
+// noteAwaited keeps State.Awaited up to date with approved operations.
+func (t *transition) noteAwaited(ops []Operation) {
+	if t.Level < LevelFailover {
+		return
+	}
+	for i := range ops {
+		op := &ops[i]
+		if (op.Action == Create || op.Action == CreateVolume || op.Action == Adopt) && t.Awaited.Len() > 0 {
+			t.Awaited = t.Awaited.Without(string(op.Subject()))
+		}
+		if op.Backup == nil || len(op.Backup.Awaited) == 0 {
+			continue
+		}
+		for a := range t.Awaited.All() {
+			if spec.Address(a).Tenant() == op.Backup.Awaited[0].Tenant() {
+				t.Awaited = t.Awaited.Without(a)
+			}
+		}
+		for _, a := range op.Backup.Awaited {
+			if !t.Exists(a) {
+				t.Awaited = t.Awaited.With(string(a), t.Index)
+			}
+		}
+	}
+}

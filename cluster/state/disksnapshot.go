@@ -46,6 +46,8 @@ type DiskSnapshot struct {
 	Temporary bool `json:"temporary,omitempty"`
 	// Guest describes Instance at that time. It needs LevelRealSize.
 	Guest *BackupGuest `json:"guest,omitempty"`
+	// Trash is set if the snapshot only describes disks in the trash, and is their Trash.Name. It needs LevelFailover.
+	Trash string `json:"trash,omitempty"`
 }
 
 // needsBlock reports whether only a block can have asked for the snapshot, which may be nil.

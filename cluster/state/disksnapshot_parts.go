@@ -75,8 +75,15 @@ func (s *DiskSnapshot) Part(name string) (SnapshotPart, error) {
 	return SnapshotPart{}, fmt.Errorf("%s has no disk %q, but %s", s.Address, name, strings.Join(names, ", "))
 }
 
-// SnapshotIn returns the snapshot of a stack that a user calls by its name or its address, and that address.
+// SnapshotIn returns the snapshot of a stack that a user calls by its name or its address, and that address. See
+// also TrashPrefix.
 func (st State) SnapshotIn(tenant, name string) (*DiskSnapshot, spec.Address) {
+	if inTrash, ok := strings.CutPrefix(name, TrashPrefix); ok {
+		if s := st.TrashAsSnapshots()[inTrash]; s != nil && s.Address.Tenant() == tenant {
+			return s, spec.Address(name)
+		}
+		return nil, spec.Address(name)
+	}
 	address, err := spec.ParseAddress(name)
 	if err != nil || address.Kind() != "snapshot" {
 		address = spec.NewAddress("snapshot", name)

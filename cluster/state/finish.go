@@ -118,6 +118,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.trashReplacedDisks(op, found)
 	}
 	t.trashRestoredElsewhere(op, found)
+	t.releaseCopied(op)
 	if op.Action == MoveDisks {
 		t.recordDiskMove(op, found, t.holdOnlyCopies(op, c.Left))
 	}
@@ -147,7 +148,9 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.trashMigrationSource(op, before)
 	}
 	if op.Kind == RebuildElsewhere && before != nil {
-		t.trashLeftDisks(op, before)
+		if found == nil || !t.leavesRevertibleDisks(op) {
+			t.trashLeftDisks(op, before)
+		}
 		t.pinBackups(op.Instance)
 		t.clearTakenBack(op)
 	}
@@ -333,29 +336,6 @@ func (t *transition) recordTermination(op *Operation) {
 	}
 	t.Trash = t.Trash.With(in.UUID, trash)
 	t.retireAbandonedMigrations(in)
-}
-
-// trashLeftDisks moves to the trash the disks that an instance leaves behind on a host, as when it is shelved or its
-// host is dead. The UUID may still be in use, so the entry gets an id of its own.
-func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
-	id, disks := fmt.Sprintf("%s@%s-%d", in.UUID, op.ID, len(op.Tried)), in.OwnDisks()
-	if in.Kept != nil {
-		disks = append(disks, in.Kept.Disks...)
-	}
-	// A host that never returns must not keep the disks of a shared pool from being deleted.
-	if i := slices.IndexFunc(disks, in.IsLooseDrive); i >= 0 && in.Pool.Shared {
-		t.Trash = t.Trash.With(id+".config", &Trash{
-			ID: id + ".config", Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(disks[i]),
-			Disks: []Disk{disks[i]}, Operation: op.ID, At: t.Time, Expires: t.Time,
-		})
-		if disks = slices.Concat(disks[:i], disks[i+1:]); len(disks) == 0 {
-			return
-		}
-	}
-	t.Trash = t.Trash.With(id, &Trash{
-		ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: disks,
-		Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention),
-	})
 }
 
 // trashPartialCreate moves to the trash the disks that an unfinished create made on a fenced host, where they cannot be

@@ -169,6 +169,9 @@ func (st State) FirmwareIn(s *DiskSnapshot) *Firmware {
 	if s == nil || len(s.Parts) == 0 {
 		return nil
 	}
+	if s.Trash != "" { // The state that a dead host had is unknown, and the guest has gone on with the last saved one.
+		return cmp.Or(st.KeptFirmware(s.UUID, FirmwareReplaced, s.Trash), st.FirmwareOf(s.UUID))
+	}
 	return st.KeptFirmware(s.UUID, FirmwareOfSnapshot, path.Base(s.Parts[0].Disk.Path))
 }
 

@@ -97,6 +97,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			ops[i].OntoReplica {
 			level = max(level, LevelDrift)
 		}
+		if ops[i].Backup.needsLevelFailover() {
+			level = max(level, LevelFailover)
+		}
 		if ops[i].Recovery != nil {
 			level = max(level, LevelRealSize)
 		}

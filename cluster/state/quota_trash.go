@@ -12,10 +12,11 @@ const maxTrashEntries = 10_000
 // trashEntries is the key of their number in a QuotaUsage.
 const trashEntries spec.Resource = "trash_entries"
 
-// countTrash counts the virtual size of the disks that are being kept, like the quota of disk.
+// countTrash counts the virtual size of the disks that are being kept, like the quota of disk. What a dead host has
+// left is not the tenant's doing, and counting it would keep the tenant from copying its data out.
 func (st State) countTrash(u QuotaUsage) {
 	for _, trash := range st.Trash.All() {
-		if trash.Over(st.Time) {
+		if trash.Over(st.Time) || trash.Newer {
 			continue
 		}
 		u.add(trash.Instance, trashEntries, 1)

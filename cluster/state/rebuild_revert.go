@@ -41,7 +41,8 @@ func (trash *Trash) Replaced() bool {
 
 // makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.
 func (t *transition) makeRootRestorable(op *Operation, in *Instance) {
-	if t.Level < LevelContent || in == nil || op.Action != Rebuild && op.Kind != Rebuilt && op.Kind != RestoreElsewhere {
+	if t.Level < LevelContent || in == nil ||
+		op.Action != Rebuild && op.Kind != Rebuilt && !t.leavesRevertibleDisks(op) {
 		return
 	}
 	old, ok := t.Trash.Get(in.UUID + "-" + op.ID)

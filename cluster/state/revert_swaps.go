@@ -165,7 +165,7 @@ func (t *transition) recordSwaps(op *Operation) {
 		t.Trash = t.Trash.Without(s.Trash)
 		if ok && s.Copy {
 			left := *trash
-			left.ID, left.Was, left.Parts, left.PoolLost = trash.ID+".copied", nil, 0, false
+			left.ID, left.Was, left.Parts, left.PoolLost, left.Newer = trash.ID+".copied", nil, 0, false, false
 			t.Trash = t.Trash.With(left.ID, &left)
 		}
 	}

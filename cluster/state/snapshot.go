@@ -156,6 +156,7 @@ func tables() []table {
 		tableOf("host_keys", func(st *State) *Map[string] { return &st.HostKeys }),
 		tableOf("config_block", func(st *State) *Map[*ConfigBlock] { return &st.ConfigBlocks }),
 		tableOf("replica", func(st *State) *Map[*Replica] { return &st.Replicas }),
+		tableOf("awaited", func(st *State) *Map[uint64] { return &st.Awaited }),
 	}
 }
 

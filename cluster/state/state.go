@@ -66,6 +66,9 @@ type State struct {
 	PoolManagers Map[*PoolManager]
 	// Replicas is keyed by the UUID of the instance. It needs LevelDrift.
 	Replicas Map[*Replica]
+	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that have
+	// not been created since, each with the index of that approval. It needs LevelFailover.
+	Awaited Map[uint64]
 	// Firmware is keyed by Firmware.Key.
 	Firmware Map[*Firmware]
 	// RevokedCertificates is keyed by serial number.
@@ -425,6 +428,9 @@ type Trash struct {
 	// Layers are those that a move onto a replica had laid over its disks, the latest last. Disks ends with their files.
 	// They need LevelDrift.
 	Layers []Layer `json:"layers,omitempty"`
+	// Newer is set if the guest went on with older or empty disks after its host had died, so that the entry may have
+	// writes that exist nowhere else. It needs LevelFailover.
+	Newer bool `json:"newer,omitempty"`
 }
 
 // Event is one line of the history.

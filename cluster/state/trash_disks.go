@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -101,4 +102,27 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 		return
 	}
 	t.trashDisks(op, &there, disks)
+}
+
+// trashLeftDisks moves to the trash the disks that an instance leaves behind on a host, as when it is shelved or its
+// host is dead. The UUID may still be in use, so the entry gets an id of its own.
+func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
+	id, disks := fmt.Sprintf("%s@%s-%d", in.UUID, op.ID, len(op.Tried)), in.OwnDisks()
+	if in.Kept != nil {
+		disks = append(disks, in.Kept.Disks...)
+	}
+	// A host that never returns must not keep the disks of a shared pool from being deleted.
+	if i := slices.IndexFunc(disks, in.IsLooseDrive); i >= 0 && in.Pool.Shared {
+		t.Trash = t.Trash.With(id+".config", &Trash{
+			ID: id + ".config", Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(disks[i]),
+			Disks: []Disk{disks[i]}, Operation: op.ID, At: t.Time, Expires: t.Time,
+		})
+		if disks = slices.Concat(disks[:i], disks[i+1:]); len(disks) == 0 {
+			return
+		}
+	}
+	t.Trash = t.Trash.With(id, &Trash{
+		ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: disks,
+		Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention),
+	})
 }

@@ -13,8 +13,58 @@ const heldSuffix = "+held"
 // OriginalUnread is the TrashFile.Why of a complete copy whose original is missing or unreadable. Its entry is held.
 const OriginalUnread = "its original can't be read"
 
-// IsHeld reports whether an entry never expires, and stays until a user purges it; see MayHaveOnlyCopies.
-func (trash *Trash) IsHeld() bool { return trash.PoolLost || strings.HasSuffix(trash.ID, heldSuffix) }
+// IsHeld reports whether an entry never expires, and stays until a user decides; see Newer and MayHaveOnlyCopies.
+func (trash *Trash) IsHeld() bool {
+	return trash.Newer || trash.PoolLost || strings.HasSuffix(trash.ID, heldSuffix)
+}
+
+// holdEarlierLosses holds the disks that guests have left on dead hosts before the record reaches a level.
+func (t *transition) holdEarlierLosses(level uint32) {
+	if t.Level >= LevelFailover || level < LevelFailover {
+		return
+	}
+	for id, old := range t.Trash.All() {
+		if (!old.Over(t.Time) || t.AwaitsHost(old)) && t.seemsLeftBehind(old) {
+			trash := *old
+			trash.Newer = true
+			t.Trash = t.Trash.With(id, &trash)
+		}
+	}
+}
+
+// seemsLeftBehind reports whether an entry has data that a guest has left on a dead host. If the record has forgotten
+// the operation, that is assumed of a replaced disk on another host than its guest's.
+func (st State) seemsLeftBehind(trash *Trash) bool {
+	if op, known := st.Operations.Get(trash.Operation); known {
+		return op.Kind.LeavesDisks() && op.Moved() && trash.Host == op.From && len(trash.dataDisks()) > 0 &&
+			(op.Kind == RebuildElsewhere || trash.Revertible())
+	}
+	in := st.GuestOf(trash)
+	return in != nil && in.Host != trash.Host && trash.Parts > 0 && !trash.Pool.Shared && !trash.IsFromResolve()
+}
+
+// dataDisks returns the disks of the entry that a backup would have. Their layers are not among them.
+func (trash *Trash) dataDisks() (all []Disk) {
+	for _, d := range (&Instance{Disks: trash.Disks}).BackedUpDisks() {
+		if !slices.ContainsFunc(trash.Layers, func(l Layer) bool { return l.Top == d.Path }) {
+			all = append(all, d.Disk)
+		}
+	}
+	return all
+}
+
+// GuestOf returns the instance that had the disks of an entry, whatever its address is by now, or nil if it is gone.
+func (st State) GuestOf(trash *Trash) *Instance {
+	if in, ok := st.Instances.Get(string(trash.Instance)); ok && in.UUID == trash.UUID {
+		return in
+	}
+	for _, in := range st.Instances.All() {
+		if in.UUID == trash.UUID {
+			return in
+		}
+	}
+	return nil
+}
 
 // MayHaveOnlyCopies reports whether the copies of a cold migration or of a move between pools may be all that is left
 // of its disks, because those are local to a fenced host and the copies are not.

@@ -37,7 +37,7 @@ type restoreCommand struct {
 func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore ADDRESS|-all",
-		Short: "Bring an instance, or some of its disks, back from a backup or a snapshot",
+		Short: "Bring an instance, or some of its disks, back from a backup, a snapshot or the trash",
 		Long: `Restore replaces the disks of a guest, or a volume, with those of a backup or a snapshot. By default it
 takes the newest undamaged backup. It asks first. A running guest is shut down once the restored disks
 are ready, and then started on them. The replaced disks go to the trash.
@@ -46,6 +46,9 @@ If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
 guest whose host is fenced is restored on another host. With -replica it starts on its replica instead,
 whatever its on_host_loss and max_age say.
+
+With -trash, restore copies the disks that a failover, a restore or a rebuild has replaced. Use this to
+read the last writes of a dead host in a second guest or in a volume, while the first guest runs on.
 
 After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans
 every place that the backup blocks name, or only that of -from, and brings back every guest and volume
@@ -59,6 +62,8 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db -snapshot before_pg17
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
+  novaplan restore instance.db_held -trash 12-1    # read a dead host's disks
+  novaplan restore volume.db_held -trash 12-1 -disk root
   novaplan restore instance.db -from /mnt/backups
   novaplan restore instance.db -replica
   novaplan restore -all
@@ -71,6 +76,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 	cmd.Flags().StringVar(&ask.Name, "backup", "",
 		"restore the backup with this `ID`, instead of the newest undamaged one")
 	cmd.Flags().StringVar(&ask.Snapshot, "snapshot", "", "restore the snapshot with this `NAME`, instead of a backup")
+	trash := cmd.Flags().String("trash", "", "restore the replaced disks with this `NAME` in novaplan trash list")
 	cmd.Flags().BoolVar(&ask.Replica, "replica", false, "start a guest whose host is fenced on its replica")
 	disks := cmd.Flags().StringArray("disk", nil,
 		"restore only the disk `NAME` from backup list -o wide; NAME=OTHER writes it to another disk; repeatable")
@@ -82,7 +88,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		"if restore creates the instance, connect it to the network with this `NAME`")
 	r.addSiteFlags()
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
-		switch err = cmp.Or(r.checkSiteFlags(args), checkPlace(ask.From)); {
+		switch err = cmp.Or(r.checkSiteFlags(args), checkPlace(ask.From), r.chooseTrash(*trash)); {
 		case err != nil:
 			return err
 		case ask.Replica && (r.site.all || len(*disks) > 0 || ask.Name+ask.Snapshot+ask.From != ""):
@@ -197,7 +203,8 @@ func (r *restoreCommand) run() (err error) {
 		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup",
 			r.at.Address)
 	}
-	if !r.isRecorded(r.at.Status) && (r.request.Snapshot == "" || r.at.Address.Kind() == "instance") {
+	if !r.isRecorded(r.at.Status) &&
+		(r.request.Snapshot == "" || state.IsInTrash(r.request.Snapshot) || r.at.Address.Kind() == "instance") {
 		return r.createAndRestore()
 	}
 	if err := r.checkPlaceUnnamed(); err != nil {
@@ -288,6 +295,9 @@ func (r *restoreCommand) load() error {
 // declare drafts the blocks for the instance of a backup, and returns the name of their file.
 func (r *restoreCommand) declare(backup wire.Backup) (_ string, err error) {
 	var text string
+	if state.IsInTrash(backup.ID) && len(r.at.Spec.Pools) > 1 {
+		r.at.Pool = cmp.Or(r.at.Pool, r.at.poolAt(backup.Where))
+	}
 	if r.at.isVolume() {
 		text, err = declareVolume(backup, r.request.Disk, r.at)
 	} else {
@@ -321,9 +331,8 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 	if file != "" && r.at.isVolume() {
 		r.c.Notef("Its block goes into %s. A second plan then fills %s from %s.\n", file, r.at.Address, backup.ID)
 	} else if file != "" {
-		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, a %s of %s, and stays "+
-			"stopped until that file says otherwise.\n",
-			file, r.at.Address, backup.ID, sourceNoun(backup), (*state.BackupOrigin)(backup.Origin))
+		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, and stays "+
+			"stopped until that file says otherwise.\n", file, r.at.Address, describeSource(backup))
 	}
 	flags := r.flags
 	flags.Target = []string{r.request.Instance}

@@ -157,7 +157,7 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 		network := at.networkFor(n)
 		fmt.Fprintf(&text, "nic { # was on %s\nnetwork = %s\n", hcltext.Quote(strings.TrimSpace(n.Network+" "+n.IP)),
 			hcltext.Reference(network))
-		if !slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
+		if n.MAC != "" && !slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
 			return slices.ContainsFunc(in.NICs, func(other wire.NIC) bool { return other.MAC == n.MAC })
 		}) {
 			text.WriteString("mac = " + hcltext.Quote(n.MAC) + "\n")

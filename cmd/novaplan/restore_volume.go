@@ -50,8 +50,9 @@ func declareVolume(b wire.Backup, disk string, at restoreTarget) (string, error)
 	if d.Name != string(at.Address) {
 		settings += noBackups
 	}
-	return fmt.Sprintf("# Written by novaplan restore for the backup %s.\n\nvolume %s {\n%ssize = %s\n%s}\n",
-		hcltext.Quote(b.ID), hcltext.Quote(at.Address.Label()), at.volumeName(d), sizeLiteral(d.Bytes), settings), err
+	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nvolume %s {\n%ssize = %s\n%s}\n",
+		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(at.Address.Label()),
+		at.volumeName(d), sizeLiteral(d.Bytes), settings), err
 }
 
 // checkVolumeFits is checkBackupFits for a volume.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -235,8 +234,11 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries})); err != nil {
 		return err
 	}
-	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
-		phrase.Count(len(entries), "thing is", "things are"))); err != nil {
+	warning := phrase.Count(len(entries), "thing is", "things are") + " deleted now. Nothing brings that back."
+	if slices.ContainsFunc(entries, func(t wire.TrashItem) bool { return t.Held }) {
+		warning += " What is kept until it is purged may have data that exists nowhere else."
+	}
+	if err := c.ConfirmName(ctx, name, confirmed, warning); err != nil {
 		return err
 	}
 	return apply.PurgeTrash(ctx, c, s, entries, name)

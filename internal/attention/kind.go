@@ -94,7 +94,7 @@ var kinds = []traits{
 	{Stalled, warning, shortDelay, "the operation goes on, or has ended"},
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
 	{PoolFilling, warning, shortDelay, "the pool has room again"},
-	{CopyHeld, warning, shortDelay, "the copy was purged"},
+	{CopyHeld, warning, shortDelay, "the trash no longer holds it"},
 	{CannotStart, warning, longDelay, "nothing is known to keep it from starting again"},
 	{BackupFailing, warning, longDelay, "nothing is known to keep it from being backed up"},
 	{BackupOverdue, warning, shortDelay, "no backup is overdue any more"},

@@ -3,6 +3,8 @@ package attention
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // addHeldCopies lists the entries of the trash that take room until somebody purges them.
@@ -10,6 +12,8 @@ func (f *finder) addHeldCopies() {
 	for _, trash := range f.State.Trash.All() {
 		switch {
 		case trash.Purged != nil:
+		case trash.Newer:
+			f.addNewerDisks(trash)
 		case trash.PoolLost:
 			f.addLostOriginal(trash)
 		case trash.IsHeld():
@@ -30,4 +34,34 @@ func (f *finder) addLostOriginal(trash *state.Trash) {
 	}
 	f.add(keyOf(CopyHeld, trash.Instance, trash.ID), "its pool was lost, and the trash keeps its original disk "+
 		trash.Disks[0].Path+", which may have data that the new one lacks", remedy)
+}
+
+// addNewerDisks lists the disks that a guest has left on a dead host. Those of one operation share an item.
+func (f *finder) addNewerDisks(trash *state.Trash) {
+	st, subject, host := f.State, trash.Instance, trash.Host.Short()
+	h, isKnown := st.Hosts.Get(string(trash.Host))
+	if isKnown && h.Name != "" {
+		host = h.Name
+	}
+	remedy := "`" + planner.RestoreBeside(st, trash) + "` copies them into a second guest, "
+	if in := st.GuestOf(trash); in != nil {
+		if subject = in.Address; trash.Revertible() {
+			remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
+		}
+	}
+	purge := advise.Command("trash delete %s", trash.Name())
+	switch mode := st.HostMode(trash.Host); {
+	case trash.Pool.Shared:
+	case st.IsRetired(trash.Host) || isKnown && h.Gone:
+		remedy = ""
+	case mode == "" || mode == spec.ModeFenced:
+		remedy = "once " + host + " is back, " + remedy
+	}
+	if remedy == "" {
+		remedy = host + " is off for good, so run " + purge
+	} else {
+		remedy += "and " + purge + " gives them up"
+	}
+	f.add(keyOf(CopyHeld, subject, trash.Name()),
+		"the trash holds the disks that it had when "+host+" died, whose last writes may exist nowhere else", remedy)
 }

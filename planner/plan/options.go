@@ -63,6 +63,8 @@ type Options struct {
 	// EmptyFor is the ID of the backup that a restore will put into the instance or volume which this plan creates. An
 	// instance at the backup's own address gets the IP addresses that it had, where they are free.
 	EmptyFor string `json:"empty_for,omitempty"`
+	// Awaited lists the instances and volumes whose backups a scan is to find; see state.State.Awaited.
+	Awaited []spec.Address `json:"awaited,omitempty"`
 }
 
 // RestoreAll says from which backups the guests and volumes of a lost fleet come back.
@@ -72,6 +74,8 @@ type RestoreAll struct {
 	Of   string       // the beginning of the lost fleet's cluster ID; needed only if several fleets have backups
 	// IgnoreLocked goes on although a scan has left out newer backups that no key opens.
 	IgnoreLocked bool `json:",omitempty"`
+	// IgnoreUnread takes older data although a place that may have newer backups is empty or was not read.
+	IgnoreUnread bool `json:",omitempty"`
 }
 
 // FreshAll stands in Options.Fresh for every instance and volume.
@@ -119,7 +123,7 @@ type Ask struct {
 	Host spec.Address
 	// From is, for restore, the folder or the address of the pool that the backup must be in.
 	From string
-	// Snapshot is, for restore, the name of a snapshot to bring back instead of a backup.
+	// Snapshot is, for restore, the name of a snapshot to bring back instead of a backup; see state.TrashPrefix.
 	Snapshot string
 	// AllDisks makes a snapshot take all disks and volumes of its instance.
 	AllDisks bool

@@ -52,7 +52,9 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 
 // checkNoOverlayInTrash is checkNoOverlay for the disk of a trash entry that a dead host has left. All others were
 // compared with the guest's domain before they went there.
-func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, at disk.Ref) error {
+func (r *Runner) checkNoOverlayInTrash(
+	ctx context.Context, trash *state.Trash, owner *state.Instance, at disk.Ref,
+) error {
 	op, isKnown := r.env.Record.State().Operations.Get(trash.Operation) // The record forgets it after a day.
 	if isKnown && !op.Kind.FromDead() || !disk.TraitsOf(at.Pool).Overlays {
 		return nil
@@ -63,12 +65,12 @@ func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, 
 	}
 	all, err := h.SelectVolumes(ctx, at.Pool, func(name string) bool {
 		isOurs := slices.ContainsFunc(trash.Layers, func(l state.Layer) bool { return disk.NameOf(l.Top) == name })
-		return disk.MayBeOverlay(name) && !isOurs && !isRootOfAnother(name, r.inst)
+		return disk.MayBeOverlay(name) && !isOurs && !isRootOfAnother(name, owner)
 	})
 	for i := 0; i < len(trash.Disks) && err == nil; i++ {
 		err = r.checkLayersAbove(ctx, at.Host, all, trash.Disks[i].Path)
 	}
-	if err == nil && r.inst.Found != nil {
+	if err == nil && owner.Found != nil {
 		err = r.checkLayersBelow(ctx, at.Host, all, at.Path())
 	}
 	// Their advice is to change the disk, after which the trash wouldn't know it again.
@@ -78,7 +80,7 @@ func (r *Runner) checkNoOverlayInTrash(ctx context.Context, trash *state.Trash, 
 	switch {
 	case errors.As(err, &above):
 		return fmt.Errorf("%w: %s on %s is an overlay on its disk %s, as after an external snapshot. %s. If the guest "+
-			"doesn't need the overlay, move that to another folder, and revert again",
+			"doesn't need the overlay, move that to another folder, and run the command again",
 			errOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice)
 	case errors.Is(err, errOtherDisks):
 		return fmt.Errorf("%w: a backing file of %s on %s was written after it, as when a snapshot is merged. %s",

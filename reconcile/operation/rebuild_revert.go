@@ -64,7 +64,7 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 	for n, d := range r.oldDisks() {
 		trash, ok := r.env.Record.State().Trash.Get(r.op.RevertedTrash()[n])
 		if ok && (len(r.op.Swaps) == 0 || !r.op.Swaps[n].Copy) { // The source of a copy was checked before it was read.
-			if err := r.checkNoOverlayInTrash(ctx, trash, r.refOf(r.inst.Host, d)); err != nil {
+			if err := r.checkNoOverlayInTrash(ctx, trash, r.inst, r.refOf(r.inst.Host, d)); err != nil {
 				return false, err
 			}
 		}
@@ -142,14 +142,7 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d st
 	if trash.Pool.Shared {
 		from.Host = r.inst.Host
 	}
-	if err := r.checkNoOverlayInTrash(ctx, trash, from); err != nil {
-		return err
-	}
-	top, err := r.findTopInTrash(ctx, trash, from)
-	if err != nil {
-		return err
-	}
-	v, err := r.readOldDisk(ctx, top, old)
+	top, v, err := r.openInTrash(ctx, trash, r.inst, from, old)
 	if err != nil {
 		return err
 	}
@@ -168,6 +161,19 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d st
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return err
+}
+
+// openInTrash returns the file with the newest data of the disk d that owner has left in the trash.
+func (r *Runner) openInTrash(
+	ctx context.Context, trash *state.Trash, owner *state.Instance, at disk.Ref, d state.Disk,
+) (top disk.Ref, v hypervisor.Volume, err error) {
+	if err = r.checkNoOverlayInTrash(ctx, trash, owner, at); err == nil {
+		top, err = r.findTopInTrash(ctx, trash, at)
+	}
+	if err == nil {
+		v, err = r.readOldDisk(ctx, top, d)
+	}
+	return top, v, err
 }
 
 // provideOldImage makes the previous root disk's backing image available in the instance's pool.

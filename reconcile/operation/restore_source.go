@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,9 @@ func snapshotSource(s *state.DiskSnapshot, p state.SnapshotPart) transfer.Source
 func (r *Runner) copySnapshotPart(
 	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, req transfer.Request,
 ) error {
+	if s.Trash != "" {
+		return r.copyTrashedPart(ctx, s, p, req)
+	}
 	req.From = snapshotSource(s, p)
 	switch err := r.transfers().Run(ctx, req); {
 	case errors.Is(err, transfer.ErrGone):
@@ -70,6 +74,42 @@ func (r *Runner) copySnapshotPart(
 	default:
 		return err
 	}
+}
+
+// copyTrashedPart is copySnapshotPart for a disk in the trash. Its layers and its backing files are merged into the
+// copy.
+func (r *Runner) copyTrashedPart(
+	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, req transfer.Request,
+) error {
+	find := func() (*state.Trash, error) {
+		st := r.env.Record.State()
+		if trash := st.TrashOfPart(s, p); trash != nil && st.ComesBack()(trash) == nil {
+			return trash, nil
+		}
+		return nil, fmt.Errorf("%w: it has left the trash, or a revert is taking it out", ErrInvalid)
+	}
+	trash, err := find()
+	if err != nil {
+		return err
+	}
+	from := disk.At(trash.Host, p.Pool, p.Disk.Path)
+	if p.Pool.Shared {
+		from.Host = req.To.Host
+	}
+	owner := cmp.Or(r.env.Record.State().GuestOf(trash), trash.Was, &state.Instance{UUID: trash.UUID})
+	if err := r.checkIdentities(ctx, trash, from.Host); err != nil {
+		return err
+	}
+	top, v, err := r.openInTrash(ctx, trash, owner, from, p.Disk)
+	if err != nil {
+		return err
+	}
+	req.From = sourceOf(top, v, p.Disk)
+	if err := r.transfers().Run(ctx, req); err != nil {
+		return err
+	}
+	_, err = find() // Its guest may have run on it meanwhile.
+	return err
 }
 
 // backupFile is the file of the n-th disk of a backup.

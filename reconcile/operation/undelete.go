@@ -46,20 +46,28 @@ func checkSameFiles(ctx context.Context, r *Runner) error {
 		if trash.Pool.Shared {
 			at = r.inst.Host
 		}
-		h, err := r.host(ctx, at)
+		if err := r.checkIdentities(ctx, trash, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkIdentities fails if a host sees that a file of an entry is no longer the one that went to the trash.
+func (r *Runner) checkIdentities(ctx context.Context, trash *state.Trash, at spec.Address) error {
+	h, err := r.host(ctx, at)
+	if err != nil {
+		return err
+	}
+	for _, id := range trash.Identities {
+		infos, err := h.StatFiles(ctx, []string{id.Path})
 		if err != nil {
 			return err
 		}
-		for _, id := range trash.Identities {
-			infos, err := h.StatFiles(ctx, []string{id.Path})
-			if err != nil {
-				return err
-			}
-			if now, exists := infos[id.Path]; exists &&
-				(now.Bytes != id.Bytes || disk.VersionOf(id.Path, now) != id.Modified) {
-				return fmt.Errorf("%w: %s on %s was changed or replaced after it went to the trash: if it is the "+
-					"right disk, give it to a domain with virsh, and adopt that", ErrInvalid, id.Path, r.hostName(at))
-			}
+		if now, exists := infos[id.Path]; exists &&
+			(now.Bytes != id.Bytes || disk.VersionOf(id.Path, now) != id.Modified) {
+			return fmt.Errorf("%w: %s on %s was changed or replaced after it went to the trash: if it is the "+
+				"right disk, give it to a domain with virsh, and adopt that", ErrInvalid, id.Path, r.hostName(at))
 		}
 	}
 	return nil

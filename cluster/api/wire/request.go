@@ -36,6 +36,7 @@ type Options struct {
 	// These two need level 13.
 	RestoreAll *RestoreAll `json:"restore_all,omitempty" doc:"create what is missing from a lost fleet's backups; whoever approves this vouches that the originals are off"`
 	EmptyFor   string      `json:"empty_for,omitempty" doc:"the ID of the backup that a restore will put into the new guest or volume"`
+	Awaited    []string    `json:"awaited,omitempty" doc:"of a scan: the instances and volumes of a lost site, which are not created empty while a place of their backups is unread"`
 }
 
 // RestoreAll says from which backups the guests and volumes of a lost fleet come back.
@@ -45,6 +46,7 @@ type RestoreAll struct {
 	Of   string `json:"of,omitempty" doc:"the beginning of the lost fleet's cluster ID, if several fleets have backups"`
 
 	IgnoreLocked bool `json:"ignore_locked,omitempty" doc:"go on although no key opens some newer backups"`
+	IgnoreUnread bool `json:"ignore_unread,omitempty" doc:"take older data although a place that may have newer backups is empty or was not read"`
 }
 
 // Ask requests a one-off action on an instance, such as a reboot.
@@ -57,7 +59,7 @@ type Ask struct {
 	Disk     string `json:"disk,omitempty" doc:"of a restore: the only disks to bring back, separated by commas; A=B puts the backup's disk A into the instance's B"`
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses. Of a scan or restore: the one that has the local pool"`
 	From     string `json:"from,omitempty" doc:"of a restore: the folder, or the address of the pool, in which a scan has found the backup"`
-	Snapshot string `json:"snapshot,omitempty" doc:"of a restore: the snapshot to bring back instead of a backup"`
+	Snapshot string `json:"snapshot,omitempty" doc:"of a restore: the snapshot to bring back instead of a backup, or trash.NAME for replaced disks in the trash"`
 	AllDisks bool   `json:"all_disks,omitempty" doc:"of a snapshot: take all disks and volumes of the instance at one instant"`
 	Record   bool   `json:"record,omitempty" doc:"of a stop: keep the guest off, whatever its block says, until it is started"`
 	Reason   string `json:"reason,omitempty" doc:"of a recorded stop: why; one line of up to 200 characters"`

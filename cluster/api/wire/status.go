@@ -299,6 +299,8 @@ type Trash struct {
 	Disks    []string  `json:"disks"`
 	Expires  time.Time `json:"expires"`
 	Held     bool      `json:"held,omitempty" doc:"it doesn't expire, and stays until it is purged"`
+	// Source is set on one of the entries that a restore can copy together. Its address stands for a snapshot there.
+	Source *DiskSnapshot `json:"source,omitempty"`
 }
 
 // Hosts is the response to GET /v1/hosts.

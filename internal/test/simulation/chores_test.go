@@ -49,6 +49,7 @@ func (s *simulation) chores() []func() {
 		func() { s.tendBackup(planner.AskVerifyBackup) }, func() { s.tendBackup(planner.AskDiscardBackup) },
 		s.backUpOrRestoreVolume, s.backUpOrRestoreVolume, s.backUpAroundMove, s.backUpAroundMove,
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
+		s.restoreFromTrash, s.restoreFromTrash,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
 		s.startByHand, s.undefineByHand, s.unstampByHand, s.snapshotByHand, s.cloneDisk, s.cloneDisk,
 		s.deleteImageByHand,

@@ -228,7 +228,11 @@ func (r *recorder) describeRestore(st state.State, op *state.Operation, in *stat
 func (r *recorder) findSource(op *state.Operation) (source *state.Backup, contents []judge.Disk) {
 	if s := op.SourceSnapshot(); s != nil {
 		for _, part := range s.AllParts() {
-			contents = append(contents, judge.Disk{Place: placeOf(s.Host, part.Disk.Path)})
+			top := part.Disk.Path
+			if trash := r.last.TrashOfPart(s, part); s.Trash != "" && trash != nil && trash.Layers != nil {
+				top = trash.Layers[len(trash.Layers)-1].Top
+			}
+			contents = append(contents, judge.Disk{Place: placeOf(s.Host, top)})
 		}
 		return s.AsBackup(), contents
 	}

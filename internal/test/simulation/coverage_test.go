@@ -17,9 +17,11 @@ func sequenceName(action state.Action, kind state.Kind) string {
 	return strings.TrimSpace(string(kind) + " " + string(action))
 }
 
+const fromTrash = "restore from the trash"
+
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
-	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration}
+	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration, fromTrash}
 	names = append(names, replicaCoverage()...)
 	sequences := operation.Steps()
 	for _, seq := range sequences {
@@ -64,6 +66,8 @@ func (s *simulation) noteCoverage(st state.State) {
 			count(id, revertedMigration)
 		} else if op.Phase == state.Done && op.OntoReplica {
 			count(id, ontoReplica(op.Kind))
+		} else if source := op.SourceSnapshot(); op.Phase == state.Done && source != nil && source.Trash != "" {
+			count(id, fromTrash)
 		} else if op.Phase == state.Done {
 			count(id, sequenceName(op.Action, op.Kind))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // rebuildOrRevert requests a rebuild of a random instance, or a revert to its previous root disk, without waiting for
@@ -34,4 +35,32 @@ func (s *simulation) purge() {
 	one := all[s.random.IntN(len(all))]
 	done, err := c.EmptyTrash(ctx, planner.PurgeRequest{Trash: []string{one.ID}, Confirmed: st.Fleet, By: "simulated"})
 	s.log("%s was asked to purge %s of %s: %+v, %v", m.id, one.ID, one.Instance, done, err)
+}
+
+// restoreFromTrash copies replaced disks into their own guest, or into a guest or a lone volume that was made later. It
+// prefers those that a dead host has left.
+func (s *simulation) restoreFromTrash() {
+	st := s.newestRecord()
+	sources := st.TrashAsSnapshots()
+	fits := func(t *state.Trash) bool { return sources[t.Name()] != nil && t.Instance.Tenant() != clientStack }
+	trash := pickFrom(s, st.Trash.All(), func(t *state.Trash) bool { return fits(t) && t.Newer })
+	if trash == nil {
+		trash = pickFrom(s, st.Trash.All(), fits)
+	}
+	if trash == nil {
+		return
+	}
+	source := sources[trash.Name()]
+	ask := planner.Ask{Action: planner.AskRestore, Snapshot: state.TrashPrefix + trash.Name()}
+	isLater := func(a spec.Address, at time.Time) bool {
+		return a.Tenant() == trash.Instance.Tenant() && at.After(source.At)
+	}
+	if v := pickFrom(s, st.Volumes.All(), func(v *state.Volume) bool {
+		return v.Instance == "" && isLater(v.Address, v.CreatedAt)
+	}); v != nil && s.random.IntN(2) == 0 {
+		ask.Instance, ask.Disk = v.Address, pick(s, source.Parts).Of.Name
+		s.ask(ask)
+		return
+	}
+	s.askOfAny(ask, func(in *state.Instance) bool { return in.UUID == source.UUID || isLater(in.Address, in.CreatedAt) })
 }

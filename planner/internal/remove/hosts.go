@@ -165,9 +165,13 @@ func adviseOnImages(given *input.Given, h *fleet.Host, held []string) (advice []
 func warnTrash(
 	given *input.Given, hosts *fleet.Hosts, out *draft.Draft, kept []*fleet.Host, trashed map[spec.Address]bool,
 ) {
-	last := given.Now
+	last, held := given.Now, 0
 	for _, trash := range given.State.Trash.All() {
-		if h := hosts.Get(trash.Host); h != nil && h.Spec == nil && trash.Expires.After(last) {
+		switch h := hosts.Get(trash.Host); {
+		case h == nil || h.Spec != nil:
+		case trash.IsHeld() && trash.Purged == nil:
+			held++
+		case trash.Expires.After(last):
 			last = trash.Expires
 		}
 	}
@@ -192,6 +196,10 @@ func warnTrash(
 	if given.Options.Destroy {
 		m.Detail[0] = strings.Replace(m.Detail[0], "an apply", "a destroy", 1)
 		m.Detail = append(m.Detail, "To have the "+noun+" back now, `novaplan destroy -purge` deletes them at once.")
+	}
+	if held > 0 {
+		m.Detail = append(m.Detail, fmt.Sprintf("%s may have data that exists nowhere else, and no apply deletes that.",
+			phrase.Count(held, "held entry", "held entries")))
 	}
 	for _, h := range kept[:min(len(kept), phrase.MaxNames)] {
 		if isSilent(h) {

@@ -104,7 +104,9 @@ func (r *restorer) restoreLost() bool {
 
 func (r *restorer) describeLeaving() string {
 	text := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", r.inst.Host.Name())
-	if r.inst.NewPools == nil {
+	if r.given.HasLevel(state.LevelFailover) {
+		text += ", and is held there"
+	} else if r.inst.NewPools == nil {
 		text += " for " + phrase.Duration(r.inst.Have.TrashRetention)
 	}
 	return text
@@ -281,12 +283,18 @@ func (r *restorer) snapshotHint() []string {
 func (r *restorer) findSnapshot() bool {
 	s, address := r.given.State.SnapshotIn(r.inst.Address().Tenant(), r.ask.Snapshot)
 	switch {
+	case s == nil && state.IsInTrash(r.ask.Snapshot):
+		return r.refuse(plan.CodeNotInTrash, input.NoSuchTrash(r.ask.Snapshot).Error())
 	case s == nil:
 		return r.refuse(plan.CodeNoInstance, "there is no "+string(address), r.snapshotHint()...)
 	case s.Instance != r.inst.Address() && !r.isOfItsVolume(s) && !r.isYoungerThan(s):
 		return r.refuse(plan.CodeTransition, fmt.Sprintf("%s is of %s", address, s.Of()), r.snapshotHint()...)
 	case slices.ContainsFunc(r.chosenParts(s), func(p state.SnapshotPart) bool { return r.isOff(s.Host, p.Pool) }):
 		return r.refuse(plan.CodeFenced, fmt.Sprintf("%s is on %s, which is fenced", address, r.given.HostName(s.Host)))
+	case s.Trash != "" && !s.Pool.Shared && r.given.State.HostMode(s.Host) == "":
+		return r.refuse(plan.CodeMissing,
+			fmt.Sprintf("%s is on %s, which has left the spec", address, r.given.HostName(s.Host)),
+			`Apply its block again, with mode = "drain" to keep guests off it.`)
 	}
 	r.job.Snapshot, r.source = s, s.AsBackup()
 	return true

@@ -16,7 +16,7 @@ import (
 // restore plans to give an unattached volume the content of a snapshot or a backup, or that from before a restore. An
 // attached one is restored with its instance.
 func (c *volumeCopier) restore(ask *plan.Ask) error {
-	if ask.Action == plan.AskRestore && ask.Snapshot == "" {
+	if ask.Action == plan.AskRestore && (ask.Snapshot == "" || state.IsInTrash(ask.Snapshot)) {
 		c.volumes.CreateUnattached(ask.Instance)
 	}
 	v, host, err := c.locate(ask.Instance)

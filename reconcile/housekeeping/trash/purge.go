@@ -138,7 +138,7 @@ func (p *purge) waitsForRepair(trash *state.Trash) bool {
 		return false
 	}
 	for _, other := range p.st.Trash.All() {
-		if other.Host == trash.Host && p.st.AwaitsHost(other) {
+		if other.Host == trash.Host && (p.st.AwaitsHost(other) || other.Newer && other.Purged == nil) {
 			return true
 		}
 	}

@@ -388,9 +388,11 @@ func trashSection(s *wire.Status, o Options) string {
 		return ""
 	}
 	if !o.Wide {
-		return fmt.Sprintf(
-			"\nTrash: %s, deleted %s or later. `novaplan trash list` says how to bring them back.\n",
-			trashOwners(s), s.Trash[0].Expires.Local().Format("2006-01-02 15:04"))
+		fate := "kept until purged"
+		if i := slices.IndexFunc(s.Trash, func(t wire.Trash) bool { return !t.Held }); i >= 0 {
+			fate = "deleted " + s.Trash[i].Expires.Local().Format("2006-01-02 15:04") + " or later"
+		}
+		return fmt.Sprintf("\nTrash: %s, %s. `novaplan trash list` says how to bring them back.\n", trashOwners(s), fate)
 	}
 	t := o.Table()
 	t.Row("TRASH", "HOST", "EXPIRES", "DISKS")

@@ -35,6 +35,8 @@ var sinceRelease = map[string]string{
 	"RestoreAll.host":                       "it is sent only from level 13 on",
 	"RestoreAll.ignore_locked":              "it is sent only from level 13 on",
 	"RestoreAll.of":                         "it is sent only from level 13 on",
+	"RestoreAll.ignore_unread":              "only a new flag sends it",
+	"Options.awaited":                       "it is sent only from level 14 on",
 	"Ask.record":                            "it is sent only from level 13 on",
 	"Ask.replica":                           "only a new flag sends it",
 	"Ask.reason":                            "it is sent only from level 13 on",

@@ -65,15 +65,24 @@ func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Opti
 	for _, v := range st.Volumes.All() {
 		s.Volumes = append(s.Volumes, view.describeVolume(v))
 	}
-	for _, t := range st.Trash.All() {
+	view.addTrash(s)
+	return s
+}
+
+func (v *fleetView) addTrash(s *wire.Status) {
+	sources := v.st.TrashAsSnapshots()
+	for _, t := range v.st.Trash.All() {
 		trash := wire.Trash{Instance: string(t.Instance), Host: string(t.Host), Expires: t.Expires, Disks: []string{}}
 		trash.Held = t.IsHeld()
 		for _, d := range t.Disks {
 			trash.Disks = append(trash.Disks, d.Path)
 		}
+		if source := sources[t.Name()]; source != nil && source.UUID == t.UUID {
+			trash.Source = new(v.describeSnapshot(source))
+			delete(sources, t.Name())
+		}
 		s.Trash = append(s.Trash, trash)
 	}
-	return s
 }
 
 func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
