@@ -1,6 +1,9 @@
 package hypervisor
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // Backups copies disks for backups. A mark is a dirty bitmap of a disk: it tells which blocks were written since
 // it was set. A mark may be lost at any time, and never keeps a domain from being moved, resized or undefined. Its name
@@ -42,8 +45,15 @@ type DiskCopy struct {
 	// SkipHoles lets BackUpDisks leave out the holes of a qcow2 disk without a backing file, if it copies the whole disk.
 	// Otherwise To notes each as zeros, which takes minutes and 128 MiB for each TiB.
 	SkipHoles bool
+	// NoQuiesce leaves the guest's file systems unfrozen, if any disk of the call has it.
+	NoQuiesce bool
 	// BytesPerSecond limits the data that BackUpDisks writes, unless it is 0. The disks of a call share their sum.
 	BytesPerSecond int64
+}
+
+// Quiesces reports whether a call for these disks freezes the guest's file systems.
+func Quiesces(disks []DiskCopy) bool {
+	return !slices.ContainsFunc(disks, func(d DiskCopy) bool { return d.NoQuiesce })
 }
 
 // Copied is the result of BackUpDisks.

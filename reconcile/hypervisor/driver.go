@@ -50,6 +50,7 @@ type Host interface {
 	Migration
 	DiskMoves
 	Layers
+	Ranges
 	Console
 	Claims
 	Guests

@@ -62,6 +62,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"Copy", testCopy},
 		{"Send", testSend},
 		{"Backup", testBackup},
+		{"Ranges", testRanges},
 		{"StreamDisks", testStreamDisks},
 		{"StreamDifferences", testStreamDifferences},
 		{"StoredFiles", testStoredFiles},

@@ -98,6 +98,14 @@ type hasher func(disk int, offset int64, length int) (string, error)
 func (h *host) withHasher(
 	ctx context.Context, id string, disks []domainxml.CopierSource, lengths []int64, fn func(hasher) error,
 ) error {
+	return h.onHasher(ctx, id, disks, lengths, func(_ golibvirt.Domain, hash hasher) error { return fn(hash) })
+}
+
+// onHasher is withHasher for a caller that needs the copier itself too.
+func (h *host) onHasher(
+	ctx context.Context, id string, disks []domainxml.CopierSource, lengths []int64,
+	fn func(golibvirt.Domain, hasher) error,
+) error {
 	var frames []byte
 	for _, length := range lengths {
 		frames = append(frames, storagexml.Frame(length)...)
@@ -108,7 +116,7 @@ func (h *host) withHasher(
 		if err != nil {
 			return err
 		}
-		return fn(func(disk int, offset int64, length int) (string, error) {
+		return fn(dom, func(disk int, offset int64, length int) (string, error) {
 			return monitor.HashPiece(nodes[disk], offset, nodes[len(disks)], length)
 		})
 	}

@@ -34,7 +34,7 @@ func (h *host) BackUpDisks(
 		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vetSkipping(copies, disks) }); err != nil {
 			return err
 		}
-		done.Quiesced, err = h.whileQuiesced(ctx, dom, func() error {
+		done.Quiesced, err = h.atInstant(ctx, dom, disks, func() error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
 				return bitmaps{rpc: rpc, dom: dom}.begin(copies, mark)
 			})

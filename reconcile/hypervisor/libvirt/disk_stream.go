@@ -77,7 +77,7 @@ type streaming struct {
 // sendFromDomain sends all disks from the QEMU that has them open.
 func (s *streaming) sendFromDomain(ctx context.Context, dom golibvirt.Domain) error {
 	begin := func(server string) (err error) {
-		s.quiesced, err = s.h.whileQuiesced(ctx, dom, func() error {
+		s.quiesced, err = s.h.atInstant(ctx, dom, hypervisor.CopiesOf(s.disks), func() error {
 			return s.h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
 				return bitmaps{rpc, dom}.beginPull(s.copies, s.mark, server)
 			})

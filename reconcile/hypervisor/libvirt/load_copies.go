@@ -54,7 +54,7 @@ func (h *host) withServedVolume(
 		}
 		opened := false
 		if err == nil {
-			err = h.withExport(ctx, copier.String(), socket, storagexml.WritableExport, nil, func(c *nbd.Client) error {
+			err = h.withExport(ctx, copier.String(), socket, storagexml.Export, nil, func(c *nbd.Client) error {
 				opened = true
 				return fn(c)
 			})

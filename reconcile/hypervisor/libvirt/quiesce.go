@@ -25,6 +25,16 @@ const (
 	silentAgentTries = 3
 )
 
+// atInstant makes the call that begins a copy of disks, through whileQuiesced unless they ask for no freeze.
+func (h *host) atInstant(
+	ctx context.Context, dom golibvirt.Domain, disks []hypervisor.DiskCopy, call func() error,
+) (quiesced bool, err error) {
+	if !hypervisor.Quiesces(disks) {
+		return false, call()
+	}
+	return h.whileQuiesced(ctx, dom, call)
+}
+
 // whileQuiesced makes a call with the guest's file systems frozen if it has an agent, and reports whether they were.
 // Unless it fails, the guest is thawed when it returns, and no freeze is under way.
 func (h *host) whileQuiesced(ctx context.Context, dom golibvirt.Domain, call func() error) (bool, error) {

@@ -161,7 +161,7 @@ func (s *sending) carry(ctx context.Context, p uploadPart) error {
 	u := newComparedUpload(s.h, s.to, content, p.size, nil)
 	var sum maphash.Hash
 	sum.SetSeed(u.seed)
-	if err := u.sendPart(ctx, s.dest, p, io.TeeReader(u.source, &sum)); err != nil {
+	if err := u.sendPart(ctx, s.dest, p, io.TeeReader(u.source, &sum)); err != nil || s.SkipComparison {
 		return err
 	}
 	p.sum = sum.Sum64()

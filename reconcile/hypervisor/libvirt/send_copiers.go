@@ -47,7 +47,7 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 		}
 	}
 	s.advances.Add(1)
-	if err := s.mirror(ctx, dom, to, length); err != nil {
+	if err := s.mirror(ctx, dom, to, length); err != nil || s.SkipComparison {
 		return err
 	}
 	return s.compare(ctx, dom, to, offset, length)

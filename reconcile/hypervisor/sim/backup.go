@@ -17,9 +17,12 @@ func (c *conn) BackUpDisks(
 	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
 	const method = "BackUpDisks"
-	quiesced, err := c.quiesce(ctx, uuid)
-	if err != nil {
-		return hypervisor.Copied{}, err
+	quiesced := false
+	if hypervisor.Quiesces(disks) {
+		var err error
+		if quiesced, err = c.quiesce(ctx, uuid); err != nil {
+			return hypervisor.Copied{}, err
+		}
 	}
 	begun, err := call(ctx, c.withoutFaults(), method, func(t *txn) (b backupInstant, err error) {
 		for _, d := range disks {

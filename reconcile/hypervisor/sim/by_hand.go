@@ -71,6 +71,24 @@ func (w *World) DeleteFiles(hostName, pattern string) error {
 	})
 }
 
+// TouchFiles acts like touch on the files that match a pattern.
+func (w *World) TouchFiles(hostName, pattern string) error {
+	return w.actOnFiles(hostName, pattern, func(t *txn, f file) {
+		t.touch(f.volume)
+		t.logVolume(f.pool, f.name)
+	})
+}
+
+// DecayFiles changes a block of the files that match a pattern, as a failing disk does: no mark sees it, and they keep
+// their lengths and times. The value determines the block.
+func (w *World) DecayFiles(hostName, pattern string, value uint32) error {
+	return w.actOnFiles(hostName, pattern, func(t *txn, f file) {
+		data := f.layer().With(value)
+		f.Data = data[:]
+		t.logVolume(f.pool, f.name)
+	})
+}
+
 // actOnFiles acts on the files that match a pattern of path.Match, whose folder must be spelled out.
 func (w *World) actOnFiles(hostName, pattern string, act func(*txn, file)) error {
 	err := fmt.Errorf("%s on %s: %w", pattern, hostName, hypervisor.ErrNotFound)
@@ -103,6 +121,8 @@ func (w *World) doByHand(verb string, args []string) error {
 		return fmt.Errorf("wrong number of words; the language is:\n%s", Usage)
 	case verb == "delete":
 		return w.DeleteFiles(args[0], args[1])
+	case verb == "touch":
+		return w.TouchFiles(args[0], args[1])
 	}
 	w.SetStartup(args[0], args[1], Startup(verb))
 	return nil

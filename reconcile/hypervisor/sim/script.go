@@ -30,6 +30,7 @@ manual|transient HOST NAME          a libvirt network, or the pool that mounts a
 inactive|autostart HOST NAME        such a network is stopped; either is started, and has autostart again
 resize HOST GLOB MIB                the files that match get that virtual size
 delete HOST GLOB                    the files that match are deleted
+touch HOST GLOB                     the files that match get a new mtime
 switch HOST[/PLUG] FAULT            its BMC or outlet: works, silent, dies (with the host), stuck, late, lies (says off)
 lease HOST cut|back                 the host can't renew its lease; can again
 watchdog HOST off|on                its guests would outlive its lease; wouldn't
@@ -78,7 +79,7 @@ func (w *World) do(verb string, args []string) error {
 			w.Inject(f)
 		}
 		return err
-	case "resize", "delete", string(Manual), string(Transient), string(Inactive), string(Autostart):
+	case "resize", "delete", "touch", string(Manual), string(Transient), string(Inactive), string(Autostart):
 		return w.doByHand(verb, args)
 	}
 	return w.doToHost(verb, args)
