@@ -64,6 +64,7 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) 
 		}
 	}
 	req.ReadOnly, req.EditHeader = t.From.ReadOnly, t.rebase(f)
+	req.SkipComparison = t.BySums && req.EditHeader == nil
 	source, err := t.Pool(ctx, f.At.Host, f.At.Pool)
 	if err == nil {
 		err = t.commitCopiers(ctx, f.At.Host, to.Host)
@@ -74,10 +75,14 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) 
 	if err != nil {
 		return err
 	}
-	return f.At.Send(ctx, source, t.Copier, to, req, t.copyProgress(verb, t.From.Name))
+	err = f.At.Send(ctx, source, t.Copier, to, req, t.copyProgress(verb, t.From.Name))
+	if err != nil || !req.SkipComparison {
+		return err
+	}
+	return t.compareSums(ctx, f.At, to)
 }
 
-// relay streams a volume through this process, and reads the copy back.
+// relay streams a volume through this process, and verifies the copy.
 func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 	if f.FileBytes == 0 {
 		found, err := t.describe(ctx, f.At)
@@ -107,7 +112,7 @@ func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 		}
 	}
 	progress := t.Progress("copying " + t.From.Name)
-	err = to.Upload(ctx, dest, t.paced(content), f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
+	err = t.uploadVerified(ctx, dest, to, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
 	if err != nil {
 		return errors.Join(d.failure(), err)
 	}
@@ -117,10 +122,10 @@ func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 	return nil
 }
 
-// Receive fills a volume of a host with the file of that length that write produces, and reads it back. Once ctx ends,
+// Receive fills a volume of a host with the file of that length that write produces, and verifies it. Once ctx ends,
 // it doesn't wait for that host.
 func (e *Env) Receive(
-	ctx context.Context, h disk.Host, to disk.Ref, name string, length int64, write func(io.Writer) error,
+	ctx context.Context, h hypervisor.Host, to disk.Ref, name string, length int64, write func(io.Writer) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -128,7 +133,7 @@ func (e *Env) Receive(
 	defer context.AfterFunc(ctx, func() { _ = reader.CloseWithError(ctx.Err()) })()
 	progress, uploaded := e.Progress("sending "+name), make(chan error, 1)
 	go func() {
-		err := to.Upload(ctx, h, e.paced(reader), length, func(n int64) { progress(n, length) })
+		err := e.uploadVerified(ctx, h, to, reader, length, func(n int64) { progress(n, length) })
 		uploaded <- err
 		_ = reader.CloseWithError(err)
 	}()
