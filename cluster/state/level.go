@@ -71,6 +71,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if !s.Instances[i].AdminPass.IsZero() || s.Instances[i].KeepsForeignHardware() {
 			level = max(level, LevelDrift)
 		}
+		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
+			level = max(level, LevelFailover)
+		}
 		if len(s.Instances[i].Attach) > maxOlderVolumes {
 			level = max(level, LevelRealSize)
 		}
@@ -97,7 +100,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			ops[i].OntoReplica {
 			level = max(level, LevelDrift)
 		}
-		if ops[i].Backup.needsLevelFailover() {
+		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" {
 			level = max(level, LevelFailover)
 		}
 		if ops[i].Recovery != nil {

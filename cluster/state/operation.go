@@ -142,6 +142,10 @@ type Operation struct {
 	// cold one sends the difference first, and a RestoreElsewhere takes them as they are. Size lacks those disks, whose
 	// room is held already. It needs LevelDrift.
 	OntoReplica bool `json:"onto_replica,omitempty"`
+	// Compares makes a live or cold migration compare all of that replica with the disks first. Doubt is what a person
+	// has accepted with a failover; see State.StartableReplica. Both need LevelFailover.
+	Compares bool   `json:"compares,omitempty"`
+	Doubt    string `json:"doubt,omitempty"`
 	// DataAt is the time of the replica on which a failover starts its guest. It is set when the operation starts.
 	DataAt time.Time `json:"data_at,omitzero"`
 	// Firmware names the FirmwareAside copy that a reboot gives its guest. It needs LevelRealSize.

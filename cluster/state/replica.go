@@ -48,6 +48,15 @@ type ReplicaDisk struct {
 	// Fingerprint changes with any write to Layer, or to Base if there is no Layer. It is "" if it isn't known.
 	// After an undo that couldn't read the file, it lists all that the file may have, separated by spaces.
 	Fingerprint string `json:"fingerprint,omitempty"`
+
+	// These need LevelFailover.
+
+	// Doubt says in a clause why the files may not be what the guest's disk was. They stay as they are until a full copy
+	// replaces them, and only a person can start the guest on them.
+	Doubt string `json:"doubt,omitempty"`
+	// Compared is when the last complete comparison with the guest's disk, or the last full copy, has begun.
+	Compared  time.Time         `json:"compared,omitzero"`
+	Comparing ReplicaComparison `json:"comparing,omitzero"`
 }
 
 // ReplicaRound is the names that one attempt at a round may use.
@@ -199,37 +208,6 @@ func (d NamedDisk) phrase() string {
 		return d.Name
 	}
 	return "its " + d.Name + " disk"
-}
-
-// UsableReplica returns the copy on which an instance could start, by what the record knows. Otherwise it returns nil,
-// and the reason as a clause. A disk of the copy may be smaller than the guest's has become since.
-func (st State) UsableReplica(in *Instance) (c *ReplicaCopy, why string) {
-	r := st.ReplicaOf(in)
-	if r == nil {
-		return nil, "it has no replica"
-	}
-	if r.Copy == nil {
-		return nil, "the first copy of its replica isn't complete"
-	}
-	if why := in.WhyNoReplica(); why != "" {
-		return nil, why
-	}
-	for _, d := range in.ReplicatedDisks() {
-		if has := r.Copy.DiskOf(d.Path); has == nil || has.Pool.Dir() != in.PoolOf(d.Disk).Dir() {
-			return nil, fmt.Sprintf("its replica lacks %s, which was added, replaced or moved after the last round",
-				d.phrase())
-		}
-	}
-	host := r.Copy.Host
-	switch h, known := st.Hosts.Get(string(host)); {
-	case st.HostMode(host) == "":
-		return nil, fmt.Sprintf("its replica is on %s, which has left the spec", host)
-	case st.HostMode(host) == spec.ModeFenced, known && h.Gone:
-		return nil, fmt.Sprintf("its replica is on %s, which is fenced or gone", host)
-	case known && h.Unread:
-		return nil, fmt.Sprintf("its replica is on %s, which nobody has read since the record was restored", host)
-	}
-	return r.Copy, ""
 }
 
 // ReplicaRoom returns the room that a replica of the instance takes on its host, for each pool.

@@ -9,6 +9,15 @@ import (
 // IsFailover reports whether the operation starts the guest of a fenced host on its replica.
 func (o *Operation) IsFailover() bool { return o.OntoReplica && o.Kind == RestoreElsewhere }
 
+// ReplicaFor returns the copy that an operation may take, or nil and the reason as a clause. The copy may have no other
+// flaw than the operation's Doubt.
+func (st State) ReplicaFor(op *Operation, in *Instance) (c *ReplicaCopy, why string) {
+	if c, why = st.StartableReplica(in); c == nil || why != "" && why != op.Doubt {
+		return nil, why
+	}
+	return c, ""
+}
+
 // checkReplicaUse validates a new operation that places a replica or moves onto one.
 func (t *transition) checkReplicaUse(op *Operation) *Refusal {
 	switch {
@@ -35,7 +44,7 @@ func (t *transition) checkReplica(op *Operation) *Refusal {
 	why := in.WhyNoReplica()
 	if op.IsFailover() {
 		var c *ReplicaCopy
-		if c, why = t.UsableReplica(in); c != nil {
+		if c, why = t.ReplicaFor(op, in); c != nil {
 			host = c.Host
 		}
 	} else if r := t.ReplicaOf(in); r != nil { // The move makes whatever the copy lacks.

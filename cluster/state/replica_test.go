@@ -340,7 +340,7 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 				id := m.begin(Operation{Action: Migrate, Kind: RebuildElsewhere, Instance: web0, To: h2})
 				m.end(id, "np-a", "np-b")
 			},
-			unusable: "first copy", retention: time.Hour, trash: []string{"np-eph-base", "np-layer", "np-root-base"},
+			unusable: "no complete copy", retention: time.Hour, trash: []string{"np-eph-base", "np-layer", "np-root-base"},
 		},
 		"block removed": {
 			do: func(m replicaMachine) {
@@ -372,7 +372,7 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 					m.t.Errorf("the trash has %v", got)
 				}
 			},
-			unusable: "first copy", retention: spec.DefaultTrashRetention, trash: []string{"np-layer"},
+			unusable: "no complete copy", retention: spec.DefaultTrashRetention, trash: []string{"np-layer"},
 		},
 		"record from an archive": {
 			do:       func(m replicaMachine) { m.must(Command{Outdate: &Outdate{Why: "restored"}}) },

@@ -23,6 +23,7 @@ type Roll struct {
 	AllowForeign bool `json:"allow_foreign,omitempty"` // a host counts as empty although foreign guests run on it
 	NoReboot     bool `json:"no_reboot,omitempty"`
 	NoRebalance  bool `json:"no_rebalance,omitempty"`
+	NoCompare    bool `json:"no_compare,omitempty"` // no move compares a replica first; it needs LevelFailover
 }
 
 // RollHost is the progress of one host.

@@ -26,6 +26,15 @@ var replicaTable = newBodyTable("replica block",
 				a.invalid("Every replica lacks something. Leave max_age out for no limit.")
 			}
 		}),
+	durationField("compare_interval", func(r *spec.Replica) *time.Duration { return &r.CompareInterval }).
+		withDefaultDoc(`"30d"`).withDoc("how often all of the replica is compared with the disks; at least `interval`").
+		withCheck(func(a *arg, r *spec.Replica) {
+			if r.CompareInterval <= 0 {
+				a.invalid("Write how often the replica is compared, such as \"7d\".")
+			}
+		}),
+	boolField("quiesce", func(r *spec.Replica) *bool { return &r.Quiesce }).withDefaultDoc("false").
+		withDoc("the guest's agent freezes its file systems for the instant of each round"),
 )
 
 var replicaBlock = nestBlock(blockInfo{name: "replica", max: 1, doc: "keeps a copy of the local disks on another host"},
@@ -36,6 +45,10 @@ var replicaBlock = nestBlock(blockInfo{name: "replica", max: 1, doc: "keeps a co
 		if r.MaxAge > 0 && r.MaxAge < r.Interval {
 			a.invalid("max_age is below the interval, so the replica would often be too old. Raise max_age, or " +
 				"write a shorter interval.")
+		}
+		if r.CompareInterval > 0 && r.CompareInterval < r.Interval {
+			a.invalid("compare_interval is below the interval, but only a round can compare. Raise " +
+				"compare_interval, or write a shorter interval.")
 		}
 	})
 
