@@ -65,6 +65,8 @@ type RoundStatus struct {
 	Waits    string // why a round that is due doesn't begin
 	Error    string // why the last round has failed
 	Failures int    // in a row
+	// CompareError says why the last attempt to compare the replica with the disks has failed. That fails no round.
+	CompareError string
 
 	// Began is zero unless a round runs. The other fields describe that round.
 	Began       time.Time

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,9 @@ import (
 
 // takeBases makes the bases of the replica fit to be the guest's disks, and commits which disk becomes which.
 func (r *Runner) takeBases(ctx context.Context) error {
-	if c, _ := r.env.Record.State().UsableReplica(r.inst); c == nil || c.Host != r.op.To {
-		return fmt.Errorf("%w: %s has no usable replica on %s", ErrInvalid, r.inst.Address, r.hostName(r.op.To))
+	if c, why := r.env.Record.State().ReplicaFor(&r.op, r.inst); c == nil || c.Host != r.op.To {
+		return fmt.Errorf("%w: %s has no usable replica on %s: %s", ErrInvalid, r.inst.Address, r.hostName(r.op.To),
+			cmp.Or(why, "it has moved"))
 	}
 	settled, err := r.settleReplica(ctx)
 	if err != nil {
@@ -30,7 +32,10 @@ func (r *Runner) takeBases(ctx context.Context) error {
 		}
 	}
 	for _, d := range r.inst.ReplicatedDisks() {
-		base := settled.DiskOf(d.Path)
+		base := settled.CopyOf(r.inst, d)
+		if base == nil { // The operation's Doubt says so, and the disk is made empty.
+			continue
+		}
 		if err := r.growTo(ctx, disk.At(r.op.To, base.Pool, base.Base), d.Disk); err != nil {
 			return err
 		}

@@ -223,6 +223,14 @@ func (r *Runner) bootOn(ctx context.Context, host spec.Address) error {
 		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
 			return err
 		}
+		err := r.callOnMemory(ctx, h, h.StartDomain)
+		if !errors.Is(err, hypervisor.ErrLocked) || r.checkLeader() != nil || h.EndCopy(ctx, r.inst.UUID) != nil {
+			return err
+		}
+		// A copier outlives a crash of libvirt, and keeps its guest's disks locked. Any other holder is still there.
+		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
+			return err
+		}
 		return r.callOnMemory(ctx, h, h.StartDomain)
 	})
 }

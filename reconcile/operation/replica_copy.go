@@ -17,8 +17,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// smallLayer is the largest file that goes through the controller, because that costs less than two copiers.
-const smallLayer = 16 * mib
+// After a send from host to host has failed, files of up to smallLayer go through the controller for relayPeriod.
+const (
+	smallLayer  = 16 * mib
+	relayPeriod = time.Hour
+)
 
 // errMarkLost means that a disk had to be copied whole although its changes had just been measured.
 var errMarkLost = errors.New("a bitmap of the guest's changes was lost during the round")
@@ -55,6 +58,9 @@ func (rd *round) copyDisks(ctx context.Context) error {
 	if !fitsBeside && !errors.As(err, new(roomError)) {
 		return err
 	}
+	if !fitsBeside && rd.comparison != nil {
+		rd.giveUpComparison(err)
+	}
 	if err := rd.reserveNames(ctx); err != nil {
 		return err
 	}
@@ -68,7 +74,9 @@ func (rd *round) copyDisks(ctx context.Context) error {
 		return err
 	}
 	rd.hasCopied = true
-	rd.deleteScratch(ctx)
+	if rd.comparison == nil { // Otherwise they are deleted as spent files.
+		rd.deleteScratch(ctx)
+	}
 	return nil
 }
 
@@ -102,6 +110,9 @@ func (rd *round) nameRound(token string) *state.ReplicaRound {
 			next.Files = append(next.Files, replicaFile(rd.targetRef(token, n)))
 		}
 	}
+	if rd.comparison != nil && !rd.hasCopied {
+		next.Files = append(next.Files, replicaFile(rd.rangeRef(token)))
+	}
 	return next
 }
 
@@ -132,12 +143,17 @@ type readFunc func(ctx context.Context, h hypervisor.Host, copies []hypervisor.D
 // as they were while empty.
 func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (empty []hypervisor.Volume, err error) {
 	next := rd.replica.Next
-	err = rd.readGuest(ctx, func(ctx context.Context) error {
+	rules := rd.rules()
+	err = rd.readGuest(ctx, func(ctx context.Context) (err error) {
 		h, err := rd.checkDomain(ctx)
 		if err == nil {
-			err = rd.dropSpentMarks(ctx, h)
+			err = rd.beginReading(ctx)
 		}
 		if err != nil {
+			return err
+		}
+		defer func() { rd.endReading(ctx, err) }()
+		if err := rd.dropSpentMarks(ctx, h); err != nil {
 			return err
 		}
 		rd.slot.unused = ""
@@ -153,17 +169,29 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 			empty = append(empty, v)
 			copies = append(copies, hypervisor.DiskCopy{
 				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since, SkipHoles: true,
+				NoQuiesce: rules == nil || !rules.Quiesce,
 			})
 		}
-		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = false })
-		err = rd.whileRoomLasts(ctx, h, rooms, !rd.isOff, func(ctx context.Context) error {
+		return rd.whileRoomLasts(ctx, h, rooms, !rd.isOff, func(ctx context.Context) error {
+			if err := rd.copyRange(ctx, h); err != nil {
+				return err
+			}
 			rd.at = time.Now().UTC()
 			return fn(ctx, h, copies, next.Mark())
 		})
-		rd.endReading(ctx, err)
-		return err
 	})
+	if err == nil {
+		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.gaveWay = false })
+	}
 	return empty, err
+}
+
+// rules returns the guest's replica block, or nil.
+func (rd *round) rules() *spec.Replica {
+	if block := rd.env.Record.State().Desired.Index.Instances[rd.inst.Address]; block != nil {
+		return block.Replica
+	}
+	return nil
 }
 
 // dropSpentMarks removes the marks of earlier rounds. A disk that needs a full copy may also have some that the record
@@ -194,10 +222,22 @@ func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 	return nil
 }
 
+// beginReading notes that the guest may get a block job or a copier. For a guest that is off, it first ends the copier
+// that an earlier controller may have left, even one that the record knows nothing of.
+func (rd *round) beginReading(ctx context.Context) error {
+	if rd.isOff {
+		if err := rd.endAbandonedReading(ctx); err != nil {
+			return err
+		}
+	}
+	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = false })
+	return nil
+}
+
 // endReading leaves the guest without a block job. An operation that has interrupted the round sees to that itself.
 func (rd *round) endReading(ctx context.Context, result error) {
 	if result == nil {
-		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet, s.gaveWay = true, false })
+		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = true })
 		return
 	}
 	if errors.Is(context.Cause(ctx), errGuestNeeded) {
@@ -268,8 +308,9 @@ func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty
 	v.Format = disk.CopyFormat
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
+	isSmall := bytes <= transfer.WorthSums || bytes <= smallLayer && time.Since(rd.slot.sendFailed) < relayPeriod
 	err = rd.roundTransfers(ctx).Run(ctx, transfer.Request{
-		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: bytes <= smallLayer,
+		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: isSmall,
 		Create: func(ctx context.Context, at disk.Ref, _ hypervisor.Volume) error {
 			_, err := rd.create(ctx, at, d.Bytes)
 			return err
@@ -295,11 +336,23 @@ func (rd *round) deleteScratch(ctx context.Context) {
 func (rd *round) roundTransfers(ctx context.Context) *transfer.Env {
 	e := rd.transfers()
 	e.Commit, e.Steps = func(context.Context, string) error { return nil }, func(...string) []string { return nil }
-	e.Copier, e.CallerEndsCopiers = rd.roundCopierUUID(), true
+	e.Copier, e.CallerEndsCopiers, e.BySums = rd.roundCopierUUID(), true, true
+	e.Routes = roundRoutes{e.Routes, rd.slot}
 	e.Pace = backup.Pace(ctx, io.Discard, func() int64 {
 		return int64(rd.env.Record.State().Desired.Spec.Migration.BandwidthMiBps) << 20
 	})
 	return e
+}
+
+// roundRoutes remembers when a send has failed.
+type roundRoutes struct {
+	transfer.Routes
+	slot *roundSlot
+}
+
+func (r roundRoutes) Forget(from, to spec.Address) {
+	r.slot.sendFailed = time.Now()
+	r.Routes.Forget(from, to)
 }
 
 // roundCopierUUID differs from the guest's, so that an operation on the guest ends no sending and no merge.

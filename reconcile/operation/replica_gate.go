@@ -42,7 +42,7 @@ type roundSlot struct {
 	workingSince time.Time       // when job began, or got its turn for a full copy
 	ended        time.Time       // when the last job did
 	notBefore    time.Time       // the end of the pause after a failure
-	isQuiet      bool            // no round has left a block job or a freeze in the guest
+	isQuiet      bool            // no round has left a block job, a freeze or a copier
 	gaveWay      bool            // a scheduled backup has ended a reading, and none was completed since
 	isExcluded   bool            // see Env.ExcludeRounds
 
@@ -52,6 +52,9 @@ type roundSlot struct {
 	idle      string              // see fingerprintGuest
 	swept     uint64              // the guest's generation when its disks were last searched for unknown marks
 	explained bool                // the history tells of a full copy, and no other kind of round has followed it
+
+	sendFailed    time.Time // when a file has last failed to go from host to host
+	compareFailed time.Time // when a comparison has last failed
 }
 
 // roundWork is work in another goroutine.
@@ -114,7 +117,8 @@ func (r *Runner) endRound(ctx context.Context) {
 	}
 	reading.end()
 	// An operation with steps has come by here before, and the guest's block jobs are its own.
-	if reading == nil && replica.Next == nil || r.journal().HasSteps() || r.op.Kind.FromDead() {
+	// The record names no round for the copier that measures the changes of a guest that is off.
+	if r.journal().HasSteps() || r.op.Kind.FromDead() {
 		return
 	}
 	if err := r.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.
@@ -127,7 +131,7 @@ func (r *Runner) isQuiet() (is bool) {
 	return is
 }
 
-// endAbandonedReading thaws the guest and ends its block job, if a round of any controller may have left one.
+// endAbandonedReading thaws the guest and ends its block job or copier, if a round of any controller may have left one.
 func (r *Runner) endAbandonedReading(ctx context.Context) error {
 	if r.isQuiet() || r.isFenced(r.inst.Host) {
 		return nil

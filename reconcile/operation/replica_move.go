@@ -40,15 +40,21 @@ func insertBefore(steps []Step, name string, more ...Step) []Step {
 }
 
 func catchUpStep() Step {
-	return Step{Name: "catch-up", Does: "Bring the replica up to date while the guest runs.", Committed: true,
+	return Step{Name: "catch-up", Committed: true,
+		Does: "Bring the replica up to date while the guest runs, and compare it with the disks if the plan says so.",
 		Do: func(ctx context.Context, r *Runner) error {
 			if why := r.inst.WhyNotOntoReplica(&r.op); why != "" {
 				return fmt.Errorf("%w: %s can't move onto its replica, because %s; plan again", ErrInvalid, r.inst.Address, why)
 			}
-			if off, err := isOff(ctx, r); err != nil || off && r.op.Kind == state.Cold {
+			switch off, err := isOff(ctx, r); {
+			case err != nil:
 				return err
+			case !off || r.op.Kind == state.Live:
+				return r.whileActive(ctx, r.catchUpAndCompare)
+			case r.op.Compares:
+				return r.catchUpAndCompare(ctx)
 			}
-			return r.catchUpWhileActive(ctx, nil)
+			return nil
 		}}
 }
 
@@ -57,9 +63,9 @@ func handOverStep() Step {
 		"left. Otherwise they go to the trash.", Do: handOverReplica}
 }
 
-// catchUpWhileActive is catchUpReplica, but fails as soon as the guest has stopped. A round can take hours, and a guest
-// isn't restarted while its migration is open.
-func (r *Runner) catchUpWhileActive(ctx context.Context, tops map[string]string) error {
+// whileActive runs rounds, but fails as soon as the guest has stopped. A round can take hours, and a guest isn't
+// restarted while its migration is open.
+func (r *Runner) whileActive(ctx context.Context, rounds func(context.Context) error) error {
 	const interval = 5 * time.Second
 	stopped := fmt.Errorf("%w: %s is no longer running on %s; plan again", ErrInvalid, r.inst.Address,
 		r.hostName(r.op.From))
@@ -87,7 +93,7 @@ func (r *Runner) catchUpWhileActive(ctx context.Context, tops map[string]string)
 			}
 		}
 	})
-	err = r.catchUpReplica(during, tops)
+	err = rounds(during)
 	cancel(nil)
 	watch.Wait()
 	if err != nil && context.Cause(during) == stopped {
@@ -108,7 +114,7 @@ func (r *Runner) chooseBases(ctx context.Context) error {
 	}
 	c := r.copyAtDest()
 	hasLayer := func(d state.ReplicaDisk) bool { return d.Layer != "" }
-	if !c.Covers(r.inst) || slices.ContainsFunc(c.Disks, hasLayer) {
+	if !c.Covers(r.inst) || c.IsInDoubt() || slices.ContainsFunc(c.Disks, hasLayer) {
 		return fmt.Errorf("%w: the replica of %s has changed; plan again", ErrInvalid, r.inst.Address)
 	}
 	for _, d := range r.inst.ReplicatedDisks() {
@@ -212,7 +218,7 @@ func handOverReplica(ctx context.Context, r *Runner) error {
 		layer, _ := r.journal().SourceLayer(d.Index)
 		copied := state.ReplicaDisk{
 			Of: r.journal().DestDisks()[d.Index].Path, Pool: r.inst.PoolOf(d.Disk), Base: d.Path, Layer: layer.Top,
-			Bytes: c.DiskOf(d.Path).Bytes,
+			Bytes: c.DiskOf(d.Path).Bytes, Compared: c.DiskOf(d.Path).Compared, Comparing: c.DiskOf(d.Path).Comparing,
 		}
 		for _, file := range slices.Compact([]string{d.Path, cmp.Or(layer.Top, d.Path)}) { // The last one's counts.
 			fingerprint, err := r.fingerprint(ctx, disk.At(r.op.From, copied.Pool, file))

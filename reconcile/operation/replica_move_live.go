@@ -134,7 +134,7 @@ func settleUnderLayers(ctx context.Context, r *Runner) error {
 	for _, l := range r.layersBy(r.journal().SourceLayer) {
 		tops[l.Base] = l.Top
 	}
-	if err := r.catchUpWhileActive(ctx, tops); err != nil {
+	if err := r.whileActive(ctx, func(ctx context.Context) error { return r.catchUpReplica(ctx, tops) }); err != nil {
 		return err
 	}
 	_, err := r.settleReplica(ctx)

@@ -22,8 +22,9 @@ const (
 
 // These say what a pool's room is for, and what to do without it.
 const (
-	forReading = "the temporary files from which a replica is sent: make room there"
-	forReplica = "a replica: make room there, or remove the guest's replica block, apply, and add it again"
+	forReading   = "the temporary files from which a replica is sent: make room there"
+	forComparing = "the temporary file with which a replica is compared: make room there"
+	forReplica   = "a replica: make room there, or remove the guest's replica block, apply, and add it again"
 )
 
 type measuredRoom struct {

@@ -32,6 +32,11 @@ type round struct {
 	isOff        bool // the guest had no QEMU when the round began
 	hasCopied    bool // the round has made all its copies, so no copier is left anywhere
 	droppedMarks []string
+
+	// comparesSince, if set, has an operation's round compare a disk that hasn't been compared since then.
+	comparesSince time.Time
+	comparison    *rangeComparison // nil unless the round compares a range
+	compareErr    error            // why it has given that up
 }
 
 // roundDisk is a disk of the guest in a round. Its Bytes are its real size.
@@ -127,7 +132,7 @@ func (rd *round) advance(ctx context.Context) error {
 		return fmt.Errorf("%w: %s", ErrInvalid, why)
 	}
 	if rd.copyAtPartner() != nil {
-		if err := rd.dropLostFiles(ctx); err != nil && !errors.Is(err, errReplicaBroken) {
+		if err := rd.checkFiles(ctx); err != nil && !errors.Is(err, errReplicaBroken) {
 			return err
 		}
 	}
@@ -139,8 +144,9 @@ func (rd *round) advance(ctx context.Context) error {
 	if err := rd.readGuest(ctx, rd.survey); err != nil {
 		return err
 	}
+	defer rd.planComparison(ctx)()
 	// With tops, a mark is spread over two files. The guest is about to leave its disks, so only the copy is trusted.
-	if rd.tops == nil && rd.isUnchanged() {
+	if rd.tops == nil && rd.isUnchanged() && rd.comparison == nil {
 		rd.slot.explained = false
 		return rd.note(ctx, func(n *state.ReplicaNote) {
 			n.Copy.At = rd.at
@@ -155,7 +161,10 @@ func (rd *round) advance(ctx context.Context) error {
 	if err := rd.noteCopy(ctx); err != nil {
 		return err
 	}
-	return rd.merge(ctx)
+	if err := rd.merge(ctx); err != nil || rd.comparison == nil {
+		return err
+	}
+	return rd.compareRange(ctx)
 }
 
 // copyAtPartner returns the copy that the round can add to, or nil. After a new placement there is none.
@@ -189,7 +198,7 @@ func (rd *round) survey(ctx context.Context) error {
 			return err
 		}
 		d.Bytes, d.allocated = v.Bytes, v.Allocated
-		if d.was != nil && d.was.Bytes <= d.Bytes {
+		if d.was != nil && d.was.Bytes <= d.Bytes && d.was.Doubt == "" {
 			d.since = rd.replica.Copy.Mark
 		}
 	}
@@ -245,7 +254,7 @@ func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
 	}
 	var changes map[string]int64
 	if len(marked) > 0 {
-		if changes, err = h.MeasureChanges(ctx, rd.inst.UUID, marked); err != nil {
+		if changes, err = rd.measureChanges(ctx, h, marked); err != nil {
 			return err
 		}
 	}
@@ -266,6 +275,20 @@ func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
 		}
 	}
 	return nil
+}
+
+// measureChanges needs a copier if the guest is off. If libvirt crashes, that stays and keeps the disks locked, so
+// it counts as a reading, although the record names no round yet.
+func (rd *round) measureChanges(
+	ctx context.Context, h hypervisor.Host, marked []hypervisor.DiskCopy,
+) (changes map[string]int64, err error) {
+	if rd.isOff {
+		if err := rd.beginReading(ctx); err != nil {
+			return nil, err
+		}
+		defer func() { rd.endReading(ctx, err) }()
+	}
+	return h.MeasureChanges(ctx, rd.inst.UUID, marked)
 }
 
 // fingerprintGuest returns a text that stays the same while nothing writes to the guest's disks, and the replica keeps
@@ -312,7 +335,7 @@ func (rd *round) rememberIfIdle(ctx context.Context) error {
 func (rd *round) noteCopy(ctx context.Context) error {
 	clear(rd.claimChecked)
 	if rd.copyAtPartner() != nil { // The copy may have taken hours, and a layer hides the fingerprint of its base.
-		if err := rd.dropLostFiles(ctx); err != nil {
+		if err := rd.checkFiles(ctx); err != nil {
 			return err
 		}
 	}
@@ -324,12 +347,15 @@ func (rd *round) noteCopy(ctx context.Context) error {
 			return err
 		}
 		now.Disks = append(now.Disks, copied)
-		if d.was != nil && copied.Base != d.was.Base {
+		if d.was != nil && copied.Base != d.was.Base && d.was.Doubt == "" { // The history has told of a doubt.
 			recopied = append(recopied, d.Name)
 		}
 	}
 	err := rd.note(ctx, func(n *state.ReplicaNote) {
-		old := slices.DeleteFunc(n.Copy.Files(), func(f state.ReplicaFile) bool { return slices.Contains(now.Files(), f) })
+		n.Lost = doubtedFiles(n.Copy) // Somebody may miss what they have written there, or the guest's disk may be the bad one.
+		old := slices.DeleteFunc(n.Copy.Files(), func(f state.ReplicaFile) bool {
+			return slices.Contains(now.Files(), f) || slices.Contains(n.Lost, f)
+		})
 		slices.Reverse(old) // A layer may name its base as its backing file, and so has to go first.
 		scratch := slices.DeleteFunc(rd.undeleted(n.Next.Files), func(f state.ReplicaFile) bool {
 			return f.Host != rd.inst.Host
@@ -361,6 +387,9 @@ func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.Re
 	copied = state.ReplicaDisk{Of: d.Path, Pool: rd.inst.PoolOf(d.Disk), Base: d.arrived, Bytes: d.Bytes}
 	if !d.isFull {
 		copied.Base, copied.Layer = d.was.Base, d.arrived
+		copied.Compared, copied.Comparing = d.was.Compared, d.was.Comparing
+	} else if rd.canDoubt() { // The file was verified when it arrived.
+		copied.Compared = rd.comparisonTime()
 	}
 	copied.Fingerprint, err = rd.fingerprintTop(ctx, rd.replica.Host, copied)
 	return copied, err

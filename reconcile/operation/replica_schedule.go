@@ -220,7 +220,8 @@ func hasLeftDisks(in, before *state.Instance) bool {
 func nextRoundAt(st state.State, in *state.Instance, now time.Time) time.Time {
 	replica, interval := st.ReplicaOf(in), spec.DefaultReplicaInterval
 	c := replica.Copy
-	if !c.Covers(in) || c.Host != replica.Host || c.At.After(now) || slices.ContainsFunc(c.Disks, isUnsettled) {
+	if !c.Covers(in) || c.Host != replica.Host || c.At.After(now) || c.IsInDoubt() ||
+		slices.ContainsFunc(c.Disks, isUnsettled) {
 		return now
 	}
 	if block := st.Desired.Index.Instances[in.Address]; block != nil && block.Replica != nil {
@@ -287,7 +288,8 @@ func (s *roundScheduler) start(
 		table.update(in.UUID, func(slot *roundSlot) {
 			table.running--
 			slot.ended = time.Now()
-			slot.job, slot.status = nil, RoundStatus{Error: slot.status.Error, Failures: slot.status.Failures}
+			was := slot.status
+			slot.job, slot.status = nil, RoundStatus{Error: was.Error, Failures: was.Failures, CompareError: was.CompareError}
 			switch {
 			case isAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
 				slot.status.Waits = s.whyInterrupted(in)
@@ -296,7 +298,7 @@ func (s *roundScheduler) start(
 				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
 				slot.notBefore = slot.ended.Add(pauseAfter(slot.status.Failures, slot.ended.Sub(slot.workingSince)))
 			default:
-				slot.status, slot.notBefore = RoundStatus{}, slot.ended.Add(time.Second)
+				slot.status, slot.notBefore = RoundStatus{CompareError: was.CompareError}, slot.ended.Add(time.Second)
 			}
 		})
 		close(job.ended)

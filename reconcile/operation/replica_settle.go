@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -16,25 +15,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// errReplicaBroken matches the error for a replica that has lost a file, or whose file somebody else has written to. By
-// then the record has stopped counting on that file.
-var errReplicaBroken = errors.New("the replica is broken")
-
-// brokenReplicaError is an errReplicaBroken that says what is wrong.
-type brokenReplicaError string
-
-func (e brokenReplicaError) Error() string { return string(e) }
-
-func (e brokenReplicaError) Unwrap() []error {
-	return []error{errReplicaBroken, ErrInvalid, hypervisor.ErrNotFound}
-}
-
 // catchUpReplica runs a whole round in the operation, for a running or stopped guest. tops gives, by the recorded path
 // of a disk, the layer that the guest writes to now. It may be nil.
 func (r *Runner) catchUpReplica(ctx context.Context, tops map[string]string) error {
-	rd := r.newRound(tops)
+	return r.newRound(tops).runInOperation(ctx)
+}
+
+func (rd *round) runInOperation(ctx context.Context) error {
 	if rd.replica == nil {
-		return fmt.Errorf("%w: %s has no replica any more", ErrInvalid, r.inst.Address)
+		return fmt.Errorf("%w: %s has no replica any more", ErrInvalid, rd.inst.Address)
 	}
 	return rd.run(ctx)
 }
@@ -46,10 +35,13 @@ func (r *Runner) settleReplica(ctx context.Context) (*state.ReplicaCopy, error) 
 	if rd.replica == nil || rd.replica.Copy == nil {
 		return nil, brokenReplicaError("the replica has no copy of the disks")
 	}
+	if rd.replica.Copy.IsInDoubt() && r.op.Doubt == "" {
+		return nil, brokenReplicaError("the replica is in doubt")
+	}
 	host := rd.replica.Copy.Host
 	err := rd.endCopier(ctx, host)
 	if err == nil {
-		err = rd.dropLostFiles(ctx)
+		err = rd.checkFiles(ctx)
 	}
 	if err == nil {
 		err = rd.merge(ctx)
@@ -87,75 +79,13 @@ func (rd *round) fingerprintTop(ctx context.Context, host spec.Address, d state.
 	return fingerprint, err
 }
 
-// isWrittenSince reports whether the present fingerprint of a disk's top file shows a write. After checkBasesLater the
-// record has several fingerprints, of which only one can match, because each covers a path.
-func isWrittenSince(d state.ReplicaDisk, now string) bool {
-	return d.Fingerprint != "" && !slices.Contains(strings.Fields(d.Fingerprint), now)
-}
-
-// findDamage returns what is wrong with the files of a disk, or "".
-func (rd *round) findDamage(ctx context.Context, host spec.Address, d state.ReplicaDisk) (string, error) {
-	h, err := rd.storageHostFor(ctx, host, disk.HostPool(d.Pool))
-	if err != nil {
-		return "", err
-	}
-	for _, file := range slices.Compact([]string{d.Base, cmp.Or(d.Layer, d.Base)}) {
-		at := disk.At(host, d.Pool, file)
-		now, err := rd.fingerprint(ctx, at)
-		if err == nil && now == "" { // A pool that isn't there shows no files either.
-			if _, err = h.EnsurePool(ctx, at.Pool); err == nil {
-				now, err = rd.fingerprint(ctx, at)
-			}
-		}
-		switch {
-		case err != nil:
-			return "", err
-		case now == "":
-			return fmt.Sprintf("%s on %s is gone", file, rd.hostName(host)), nil
-		case file == cmp.Or(d.Layer, d.Base) && isWrittenSince(d, now):
-			return fmt.Sprintf("something else has written to %s on %s", file, rd.hostName(host)), nil
-		}
-	}
-	return "", nil
-}
-
-// dropLostFiles takes the disks out of the copy whose files are missing or were written to, and then returns
-// errReplicaBroken. Their files go to the trash, because somebody may miss what they have written.
-func (rd *round) dropLostFiles(ctx context.Context) error {
-	c := rd.replica.Copy
-	kept, lost, why := new(*c), new(*c), ""
-	kept.Disks, lost.Disks = nil, nil
-	for _, d := range c.Disks {
-		damage, err := rd.findDamage(ctx, c.Host, d)
-		if err != nil {
-			return err
-		}
-		if why = cmp.Or(why, damage); damage == "" {
-			kept.Disks = append(kept.Disks, d)
-		} else {
-			lost.Disks = append(lost.Disks, d)
-		}
-	}
-	if why == "" {
-		return nil
-	}
-	if len(kept.Disks) == 0 {
-		kept = nil
-	}
-	err := rd.note(ctx, func(n *state.ReplicaNote) {
-		n.Copy, n.Lost, n.Event = kept, lost.Files(), "its replica needs a full copy, because "+why
-	})
-	if err != nil {
-		return err
-	}
-	return brokenReplicaError("its replica can't be used, because " + why)
-}
-
 // merge writes the layers of the copy into their bases, notes that, and deletes them. The layers of earlier rounds are
 // deleted first, so that a late merge of one finds nothing to put over newer data.
 func (rd *round) merge(ctx context.Context) error {
 	c := rd.replica.Copy
-	if !slices.ContainsFunc(c.Disks, isUnsettled) {
+	// Files in doubt stay as they are, unless a person wants the guest on them.
+	needsMerge := func(d state.ReplicaDisk) bool { return isUnsettled(d) && (d.Doubt == "" || rd.op.Doubt != "") }
+	if !slices.ContainsFunc(c.Disks, needsMerge) {
 		return nil
 	}
 	if err := rd.deleteSpent(ctx, c.Host); err != nil {
@@ -164,7 +94,7 @@ func (rd *round) merge(ctx context.Context) error {
 	merged := slices.Clone(c.Disks)
 	var spent []state.ReplicaFile
 	for i, d := range c.Disks {
-		if !isUnsettled(d) {
+		if !needsMerge(d) {
 			continue
 		}
 		var err error

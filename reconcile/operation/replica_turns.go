@@ -22,6 +22,7 @@ const (
 type turnKey struct {
 	from, to spec.Address
 	isLong   bool // it is the only turn for a longCopy
+	compares bool // it is the only turn for a comparison on the host from
 }
 
 // takeTurn waits for a turn, and returns the function that gives it back. A round in an operation needs none.
@@ -41,6 +42,18 @@ func (rd *round) takeTurn(ctx context.Context, key turnKey) (release func(), err
 		return func() { <-turns }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
+	}
+}
+
+// tryTurn takes the only turn with a key if that is free. Otherwise it returns nil.
+func (rd *round) tryTurn(key turnKey) (release func()) {
+	stored, _ := rd.env.rounds.turns.LoadOrStore(key, make(chan struct{}, 1))
+	turns := stored.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+		return func() { <-turns }
+	default:
+		return nil
 	}
 }
 
