@@ -134,6 +134,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
+	diff.WarnOfProtections(given, out)
 	replica.Place(given, holds, hosts, picker, future, out)
 	dropUnneededClaims(given, out)
 

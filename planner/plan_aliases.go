@@ -208,6 +208,8 @@ const (
 	CodeUnconfirmed       = plan.CodeUnconfirmed
 	CodeDetour            = plan.CodeDetour
 	CodeNoReplicaHost     = plan.CodeNoReplicaHost
+	CodeLongComparison    = plan.CodeLongComparison
+	CodeStaysDown         = plan.CodeStaysDown
 	CodeFullCopy          = plan.CodeFullCopy
 	CodeHostHoldsReplicas = plan.CodeHostHoldsReplicas
 	CodeSoleCopy          = plan.CodeSoleCopy

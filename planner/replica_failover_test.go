@@ -53,6 +53,10 @@ func TestFailoverToAReplica(t *testing.T) {
 		return func(s *spec.Spec) { s.Instances[0].Replica.MaxAge = d }
 	}
 	fenceSecond := func(w *testFleet) { w.switchOff("host.h2") }
+	doubt := func(w *testFleet) {
+		in, _ := w.st.Instances.Get("instance.a")
+		w.st.ReplicaOf(in).Copy.Disks[0].Doubt = "of a test"
+	}
 	full := []lostGuest{{2, 14, 0}}
 	for name, c := range map[string]struct {
 		others     []lostGuest
@@ -93,7 +97,14 @@ func TestFailoverToAReplica(t *testing.T) {
 		"wait":    {spec: func(s *spec.Spec) { s.Instances[0].OnHostLoss = spec.LossWait }, says: command},
 		"rebuild": {spec: func(s *spec.Spec) { s.Instances[0].OnHostLoss = spec.LossRebuild }, says: command},
 		"protected": {spec: func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true },
-			says: "prevent_destroy", refuses: "prevent_destroy"},
+			want: replica},
+		"protected, and a newer backup": {spec: func(s *spec.Spec) { s.Instances[0].Locked = "production" },
+			before: func(w *testFleet) { w.backUp("instance.a", 1) }, want: replica, says: "a newer backup is of no use"},
+		"protected, in an older record": {spec: func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true },
+			before: func(w *testFleet) { w.st.Level = state.LevelDrift }, says: "prevent_destroy", refuses: "prevent_destroy"},
+		"in doubt": {before: doubt, says: "whose data is 3h old, although the replica of its root disk is in doubt"},
+		"in doubt, and a newer backup": {before: func(w *testFleet) { doubt(w); w.backUp("instance.a", 1) },
+			want: "restore"},
 		"pinned elsewhere": {spec: func(s *spec.Spec) { s.Instances[0].Host = "host.h3" },
 			says: "but its replica is on h2", refuses: "but its replica is on h2"},
 	} {

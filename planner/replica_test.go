@@ -349,7 +349,7 @@ func TestAPlanSaysWhyItCopiesAllDisks(t *testing.T) {
 			edit: func(_ *testFleet, s *spec.Spec) { s.Hosts[1].Mode = spec.ModeCordon }},
 		"full": {want: "h3>h2", why: "h2, which has its replica, can't take it (ram: ",
 			edit: func(_ *testFleet, s *spec.Spec) { s.Hosts[1].Capacity = &spec.Capacity{RAM: 512} }},
-		"no copy": {want: "h2>h3", why: "the first copy of its replica isn't complete",
+		"no copy": {want: "h2>h3", why: "its replica has no complete copy",
 			edit: func(w *testFleet, _ *spec.Spec) {
 				for uuid, r := range w.st.Replicas.All() {
 					w.must(state.Command{NoteReplicas: &state.NoteReplicas{

@@ -168,7 +168,7 @@ func TestFailoverGrowsBasesAndBackupsGoOn(t *testing.T) {
 	})
 }
 
-func TestFailoverTakesABackupIfABaseIsGone(t *testing.T) {
+func TestFailoverTakesABackupIfAllBasesAreGone(t *testing.T) {
 	var backedUp []sim.Data
 	inFailoverLab(t, func(l *lab) {
 		managedOnFirst(l)
@@ -176,7 +176,8 @@ func TestFailoverTakesABackupIfABaseIsGone(t *testing.T) {
 		backedUp = l.readAll()
 		l.replicateWrites()
 	}, func(l *lab, _, _ []sim.Data) {
-		l.must(l.world.DeleteFiles("kvm2", l.rec.State().ReplicaOf(l.only()).Copy.Disks[0].Base))
+		l.must(l.world.DeleteFiles(l.replicaBase(0)))
+		l.must(l.world.DeleteFiles(l.replicaBase(1)))
 		l.killHost(1)
 		l.apply()
 		l.wantLastFailure(state.Migrate, "replica")

@@ -48,7 +48,7 @@ func newRoundLab(t *testing.T, hosts, guests int, opts sim.Options) *roundLab {
 	r.wantInstances(guests)
 	r.volumes(1024, 0)
 	for i := range r.spec.Instances {
-		r.spec.Instances[i].Replica = &spec.Replica{Interval: roundInterval}
+		r.spec.Instances[i].Replica = &spec.Replica{Interval: roundInterval, Quiesce: opts.Freeze > 0}
 	}
 	return r
 }

@@ -196,7 +196,7 @@ func TestHalfMergedBaseIsMergedAgain(t *testing.T) {
 func TestDamageLeadsToAFullCopy(t *testing.T) {
 	for want, damage := range map[string]func(*roundLab){
 		"is gone": func(r *roundLab) { r.must(r.world.DeleteFiles(r.partner(), r.bases()[0])) },
-		"something else has written": func(r *roundLab) {
+		"another length or mtime": func(r *roundLab) {
 			id, err := r.world.DefineForeign(r.partner(), "trial", r.bases()[0])
 			r.must(err)
 			r.workByHand(r.partner(), id, 555)
@@ -595,14 +595,19 @@ func TestRelayedLayersKeepToTheBandwidthOfMigrations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoundLab(t, 2, 1, sim.Options{BlockBytes: 2 << 20, KeepContent: 16 << 20})
 		r.spec.Migration.BandwidthMiBps = 1
+		r.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume"})
 		r.begin()
 		defer r.end()
 		r.awaitRound(oneRound)
 		r.write()
+		r.takeCalls()
 		r.awaitActivity("sending")
 		took := r.timeUntil(time.Minute, "the round", func() bool { return r.status().Began.IsZero() })
 		if took < 3*time.Second {
 			t.Errorf("4 MiB take %s", took)
+		}
+		if calls := r.takeCalls(); calls["SendVolume"]+calls["UploadCompared"] > 0 || calls["ChecksumFile"] != 2 {
+			t.Errorf("a round between hosts that have failed to send makes the calls %v", calls)
 		}
 	})
 }

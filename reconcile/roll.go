@@ -102,6 +102,7 @@ func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string,
 	s.roll = &state.Roll{
 		MakeRoom: req.Options.MakeRoom || st.Whole().Scheduler.MakeRoom, AllowForeign: req.Options.Roll.AllowForeign,
 		NoReboot: req.NoReboot, NoRebalance: req.NoRebalance, Named: req.Options.Roll.Hosts,
+		NoCompare: req.Options.NoCompare && st.Level >= state.LevelFailover,
 	}
 	for n, wave := range plan.Waves {
 		for _, a := range wave.Hosts {

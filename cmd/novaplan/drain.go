@@ -42,6 +42,7 @@ func newDrain(c *cli.Context) *cobra.Command {
 	addOutputFlags(cmd, &flags.Options)
 	addApprovalFlags(cmd, &flags)
 	addMakeRoomFlag(cmd, &flags.MakeRoom)
+	addNoCompareFlag(cmd, &flags.NoCompare)
 	cmd.Flags().BoolVar(&flags.AllowPartial, "allow-partial", false, allowPartialUsage)
 	cmd.Flags().BoolVar(&undo, "undo", false, `make the hosts active again, with mode = "active"`)
 	return cmd

@@ -51,6 +51,7 @@ func addPlanFlags(cmd *cobra.Command, f *planning.Options) {
 	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false, allowPartialUsage)
 	if cmd.Name() != "destroy" {
 		addMakeRoomFlag(cmd, &f.MakeRoom)
+		addNoCompareFlag(cmd, &f.NoCompare)
 		addFreshFlag(cmd, f)
 	} else {
 		cli.HideFlags(cmd, "allow-partial")
@@ -65,6 +66,11 @@ func addFreshFlag(cmd *cobra.Command, f *planning.Options) {
 func addMakeRoomFlag(cmd *cobra.Command, makeRoom *bool) {
 	cmd.Flags().BoolVar(makeRoom, "make-room", false,
 		"live-migrate other guests if that makes room for those that don't fit")
+}
+
+func addNoCompareFlag(cmd *cobra.Command, noCompare *bool) {
+	cmd.Flags().BoolVar(noCompare, "no-compare", false,
+		"move guests onto their replicas without comparing those with the disks first")
 }
 
 // addOutputFlags adds the flags that choose how a plan is shown.

@@ -38,6 +38,9 @@ func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask), moreKind
 	addLoaderFlags(cmd, &flags.Loader)
 	addRecordedFlags(cmd, &flags)
 	addAsAppliedFlag(cmd, &flags)
+	if name == "migrate" {
+		addNoCompareFlag(cmd, &flags.NoCompare)
+	}
 	return cmd
 }
 

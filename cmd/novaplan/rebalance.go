@@ -55,6 +55,7 @@ func newRebalance(c *cli.Context) *cobra.Command {
 	}
 	addSimulationFlag(cmd.Flags(), &flags.Simulate)
 	addOutputFlags(cmd, &flags.Options)
+	addNoCompareFlag(cmd, &flags.NoCompare)
 	addApprovalFlags(cmd, &flags)
 	cmd.Flags().StringVar(&wanted.Strategy, "strategy", "spread",
 		"choose the `AIM`: spread evens out the hosts, and pack empties some")

@@ -45,7 +45,7 @@ are ready, and then started on them. The replaced disks go to the trash.
 If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-NAME.np.hcl, and leaves
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
 guest whose host is fenced is restored on another host. With -replica it starts on its replica instead,
-whatever its on_host_loss and max_age say.
+whatever its on_host_loss and max_age say, also if that is in doubt or lacks a disk.
 
 With -trash, restore copies the disks that a failover, a restore or a rebuild has replaced. Use this to
 read the last writes of a dead host in a second guest or in a volume, while the first guest runs on.

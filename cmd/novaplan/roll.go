@@ -58,6 +58,7 @@ func newRoll(c *cli.Context) *cobra.Command {
 	f := cmd.Flags()
 	addSimulationFlag(f, &flags.Simulate)
 	addMakeRoomFlag(cmd, &flags.MakeRoom)
+	addNoCompareFlag(cmd, &flags.NoCompare)
 	f.StringVar(&flags.Command, "run", "", "run this shell `COMMAND` to service each host, instead of waiting for you")
 	f.IntVar(&flags.Roll.Max, "max", 1,
 		"service at most `N` hosts at once; 0 means as many as capacity and server groups allow")

@@ -47,6 +47,7 @@ func (f *finder) addReplicas() {
 		if want.Replica == nil {
 			continue
 		}
+		f.addUncompared(want)
 		l := f.findLag(want)
 		if l == nil {
 			continue
@@ -79,6 +80,20 @@ func (f *finder) addReplicas() {
 	if len(unplaced) > 0 {
 		f.addLags(unplacedReplicas, unplaced, "%s on no host",
 			"`novaplan apply` places replicas, or says what each host lacks")
+	}
+}
+
+// addUncompared lists a replica whose comparison is overdue because it fails.
+func (f *finder) addUncompared(want *spec.Instance) {
+	in, ok := f.State.Instances.Get(string(want.Address))
+	if !ok || f.Rounds[in.UUID].CompareError == "" {
+		return
+	}
+	if c, _ := f.State.UsableReplica(in); c != nil &&
+		state.IsComparisonOverdue(c.ComparedAt(), want.Replica.ComparePeriod(), f.Now) {
+		f.add(keyOf(ReplicaBehind, in.Address, "uncompared"),
+			"its replica is overdue for a comparison with its disks: "+spec.WithoutLogins(f.Rounds[in.UUID].CompareError),
+			"mend what the error names; it is tried again every hour")
 	}
 }
 

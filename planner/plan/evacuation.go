@@ -16,6 +16,7 @@ const (
 	WaitsLocal     = "local-disks"
 	WaitsBackup    = "no-backup" // it is to be restored, but can't be
 	WaitsReplica   = "replica"   // it has a replica, but may not start on it unasked
+	WaitsProtected = "protected" // it is locked or has prevent_destroy, and would be rebuilt
 	WaitsTooOld    = "too-old"   // its newest data lacks more than the max_age of its replica block
 	WaitsRoom      = "no-room"   // no other host passes the filters
 	WaitsUnsettled = "unsettled" // it is frozen, has no block, or may be on another host

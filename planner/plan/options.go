@@ -43,6 +43,8 @@ type Options struct {
 	Destinations map[spec.Address]spec.Address `json:"destinations,omitempty"`
 
 	MakeRoom bool // other guests may move aside for a drain, an evacuation or a create
+	// NoCompare lets guests move onto their replicas without comparing those with the disks first.
+	NoCompare bool `json:"no_compare,omitempty"`
 	// Decisions adds to the operations how their hosts were chosen, for the record. It doesn't change the digest.
 	Decisions bool
 	// Lose and Drain name hosts or zones that are assumed to be dead and fenced, or draining; see IsWhatIf.

@@ -63,6 +63,8 @@ const (
 const (
 	CodeNoReplicaHost     = "no-replica-host"     // no host can take a replica
 	CodeFullCopy          = "full-copy"           // a move can't use its guest's replica
+	CodeLongComparison    = "long-comparison"     // a move first compares a replica, which is overdue and takes long
+	CodeStaysDown         = "stays-down"          // a protection keeps on_host_loss from bringing a guest back
 	CodeHostHoldsReplicas = "host-holds-replicas" // a host left the spec with the files of replicas
 )
 

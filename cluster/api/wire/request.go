@@ -24,6 +24,8 @@ type Options struct {
 	Asks []Ask `json:"asks,omitempty"`
 
 	MakeRoom bool `json:"make_room,omitempty" doc:"other guests may move aside for a drain, an evacuation or a create"`
+	// NoCompare needs level 14.
+	NoCompare bool `json:"no_compare,omitempty" doc:"guests move onto their replicas without comparing those with the disks first"`
 	// Fresh may also name blocks and modules.
 	Fresh []string `json:"fresh,omitempty" doc:"instances and volumes, or all, to make empty though they could come back from the trash"`
 	// A plan with Lose or Drain can't be applied.

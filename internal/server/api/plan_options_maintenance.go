@@ -18,6 +18,7 @@ func parseMaintenance(o wire.Options, opts *planner.Options) error {
 		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 	}
 	opts.MakeRoom, opts.Lose, opts.Drain = o.MakeRoom, asNames(o.Lose), asNames(o.Drain)
+	opts.NoCompare = o.NoCompare
 	named := len(o.Lose) + len(o.Drain)
 	if r := o.Rebalance; r != nil {
 		opts.Rebalance = &spec.Rebalance{

@@ -176,7 +176,7 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 		c.GivesUp = []judge.DiskID{newDiskID(in.UUID, state.DiskRescue)}
 	}
 	for i, id := range identifyDisks(in.UUID, in.Disks) { // A lost disk that nothing replaces comes empty.
-		isLost := op.Kind.LeavesDisks() && in.Travels(in.Disks[i]) && !op.IsFailover() ||
+		isLost := op.Kind.LeavesDisks() && in.Travels(in.Disks[i]) && (!op.IsFailover() || op.Doubt != "") ||
 			op.Recovery != nil && slices.Contains(op.Recovery.Blank, in.Disks[i].Path)
 		if id != "" && isLost && !slices.ContainsFunc(c.Replaces, func(d judge.Disk) bool { return d.ID == id }) {
 			c.Replaces = append(c.Replaces, judge.Disk{ID: id})

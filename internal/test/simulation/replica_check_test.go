@@ -34,7 +34,9 @@ func (s *simulation) noteHeardWrite(d sim.DomainTruth) {
 // judgeFailover checks that a failover that nobody asked for obeys max_age, and passes over no newer backup.
 func (s *simulation) judgeFailover(st state.State, op *state.Operation, in *state.Instance, want *spec.Instance) {
 	at := st.ReplicaOf(in).Copy.At
-	s.count("automatic failover")
+	if s.count("automatic failover"); op.Doubt != "" {
+		s.failf("I2: %s is started unasked on a replica with a flaw: %s", in.Address, op.Doubt)
+	}
 	s.judgeAge(in, want, at)
 	if b := newestWholeBackup(st, op, in); b != nil && b.At.After(at) {
 		s.failf("I2: %s is started on its replica of %s, but backup %s is newer", in.Address, at.Sub(s.began), b.ID)

@@ -17,7 +17,7 @@ import (
 // replicaMethods lists the calls of rounds, and of moves onto replicas.
 var replicaMethods = []string{
 	"BackUpDisks", "CopyDisk", "SendVolume", "MergeLayer", "MergeLayer", "MarkFile", "AddLayers", "CommitLayer",
-	"ListMarks", "DropMarks", "EndCopy", "CreateVolume", "DeleteVolume", "StatFiles",
+	"ListMarks", "DropMarks", "EndCopy", "CreateVolume", "DeleteVolume", "StatFiles", "CopyRange", "SumRange",
 }
 
 // These are the points of a round, or of a move onto a replica, at which a leader may stall.

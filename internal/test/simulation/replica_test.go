@@ -45,9 +45,9 @@ func (s *simulation) addReplicas() {
 	s.world.UseExactMarks()
 	s.replicas.Store(&replicas{heard: map[string]time.Time{}, files: map[string]bool{}})
 	w := s.workload
-	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute}
+	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute, Quiesce: true}
 	for _, b := range w.blocks {
-		b.replica = &spec.Replica{Interval: time.Minute}
+		b.replica = &spec.Replica{Interval: time.Minute, CompareInterval: 10 * time.Minute}
 		if b.kind == "db" || b.kind == "boot" {
 			b.pool, b.onHostLoss = "pool.local", spec.LossRestore
 		}
@@ -117,6 +117,7 @@ func (s *simulation) doReplicaChore() {
 	live, cold := func() { s.moveOntoReplica(false) }, func() { s.moveOntoReplica(true) }
 	chores := []func(){
 		s.editReplica, s.editReplica, s.drainReplicated, s.fenceReplicated, live, live, live, live, live, cold, cold, cold,
+		s.touchReplica,
 	}
 	if n := s.random.IntN(100); n < 12 || n < 50 && s.sparesMembers() || s.calm {
 		pick(s, chores)()
@@ -130,6 +131,8 @@ func (s *simulation) editReplica() {
 	if s.random.IntN(4) > 0 {
 		wanted = &spec.Replica{Interval: pick(s, []time.Duration{time.Minute, time.Minute, 2 * time.Minute, 5 * time.Minute})}
 		wanted.MaxAge = pick(s, []time.Duration{0, 0, wanted.Interval + time.Minute, 10 * time.Minute})
+		wanted.CompareInterval = pick(s, []time.Duration{0, wanted.Interval, 20 * time.Minute})
+		wanted.Quiesce = s.random.IntN(3) == 0
 	}
 	if b := pick(s, s.workload.blocks); s.random.IntN(6) == 0 {
 		s.workload.adoptedReplica = wanted
@@ -191,6 +194,11 @@ func (s *simulation) drainReplicated() {
 // fenceReplicated lets the host of a replicated guest die, or cuts it off. Sometimes the spec calls it fenced.
 func (s *simulation) fenceReplicated() {
 	in, _ := s.pickReplicated()
+	s.loseHostOf(in)
+}
+
+// loseHostOf is fenceReplicated for one guest, which may be nil.
+func (s *simulation) loseHostOf(in *state.Instance) {
 	switch lasts := s.randomDuration(2*time.Minute, 4*time.Minute); {
 	case in == nil || s.workload.fenced != "":
 	case s.calm || !s.workload.fencing.Enabled || s.random.IntN(3) == 0:
@@ -201,6 +209,19 @@ func (s *simulation) fenceReplicated() {
 	case time.Now().After(s.singledOut):
 		s.endOutages(lasts)
 		s.startOutage(in.Host.Short(), pick(s, []sim.Condition{sim.Cut, sim.Down, sim.Down}), lasts)
+	}
+}
+
+// touchReplica gives a file of a replica another mtime, and sometimes lets its guest's host die before a round sees that.
+func (s *simulation) touchReplica() {
+	in, r := s.pickReplicated()
+	if in == nil {
+		return
+	}
+	file := pick(s, r.Copy.Files())
+	s.log("touched %s on %s: %v", file.Path, file.Host, s.world.TouchFiles(file.Host.Short(), file.Path))
+	if s.random.IntN(2) == 0 {
+		s.loseHostOf(in)
 	}
 }
 

@@ -326,6 +326,9 @@ func (w *witness) judgeEvacuation(st state.State, op *state.Operation) {
 	case op.Kind == state.RestoreElsewhere:
 		if b, ok := st.Backups.Get(op.Backup.IDs[0]); ok {
 			s.judgeAge(in, want, b.At)
+			if c, _ := st.StartableReplica(in); c != nil && c.At.After(b.At) {
+				s.failf("I2: %s is restored from backup %s, but its replica is newer", in.Address, b.ID)
+			}
 		}
 		if b := newestWholeBackup(st, op, in); b != nil && b.ID != op.Backup.IDs[0] {
 			s.failf("I2: %s is restored from backup %s, but %s is newer", in.Address, op.Backup.IDs[0], b.ID)

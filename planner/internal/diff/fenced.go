@@ -139,6 +139,9 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	case loss == spec.LossRebuild && inst.Want.Replica != nil && oneoff.OfferReplica(given, inst) != "":
 		return state.Reason{Code: plan.WaitsReplica,
 			Message: `on_host_loss is "rebuild", which would give up the data in its replica`}
+	case loss == spec.LossRebuild && have.HasLocalData() && inst.Want.Protection() != "":
+		return state.Reason{Code: plan.WaitsProtected,
+			Message: fmt.Sprintf(`its block has %s, so on_host_loss = "rebuild" doesn't blank it`, inst.Want.Protection())}
 	case slices.ContainsFunc(have.Disks, func(d state.Disk) bool { return d.Volume.Boot && have.Travels(d) }):
 		return state.Reason{Code: plan.WaitsLocal, Message: "its boot volume is local"}
 	case loss != spec.LossRebuild && have.HasLocalData():
@@ -171,6 +174,8 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsBackup:
 		c.warnStays(inst, waits.Message, advice, guard.AdviseRestoreElsewhere(inst,
 			advise.Command("restore %s", inst.Address())+" takes other backups too, or some disks of one."))
+	case plan.WaitsProtected:
+		c.warnStays(inst, waits.Message, advice, "If its data can go, apply its block without that protection.")
 	case plan.WaitsReplica, plan.WaitsTooOld:
 		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:

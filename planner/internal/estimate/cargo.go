@@ -3,6 +3,7 @@ package estimate
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -17,6 +18,8 @@ type cargo struct {
 	holes          int64 // that QEMU visits without sending them
 	limit          int64 // of a backup, in bytes/s; 0: none
 	isRelayed      bool  // it crosses the controller's link
+
+	comparing time.Duration // before anything is copied
 }
 
 func (c *cargo) bytes() int64 { return c.disks + c.memory }
@@ -69,6 +72,9 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 			}
 			c.memory = min(max(resident-qemuMiB, resident/16)*mib, most)
 		}
+	}
+	if op.Compares {
+		c.comparing = Comparison(m.st, m.seen, in)
 	}
 	verdict := cmp.Or(m.seen.Verdicts[in.UUID], &observed.Verdict{})
 	virtual, merges := int64(0), false

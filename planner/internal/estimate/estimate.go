@@ -105,7 +105,7 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	switch {
 	case op.Action == state.Migrate && op.Kind == state.Live: // Each disk gets the whole bandwidth.
 		copying = max(float64(c.largest)/t.bandwidth, float64(c.disks)/t.link) + float64(c.memory)/t.bandwidth
-	case op.Action == state.Migrate && op.Kind == state.Cold: // The copy is read back, within the same limit.
+	case op.Action == state.Migrate && op.Kind == state.Cold && !op.OntoReplica: // The copy is read back, within the same limit.
 		copying = 2 * float64(c.disks) / t.bandwidth
 	case c.limit > 0: // A host's other backups wait for it.
 		copying = max(copying, float64(c.disks)/float64(c.limit))
@@ -114,7 +114,7 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	if c.isRelayed {
 		t.relayed += float64(c.bytes()) / t.link
 	}
-	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond, 0.0
+	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond+c.comparing.Seconds(), 0.0
 	for _, id := range op.After {
 		begins = max(begins, t.ends[id])
 	}

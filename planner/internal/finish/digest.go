@@ -162,7 +162,8 @@ func (w *hasher) operation(op *state.Operation) {
 	w.flag("overrules", op.Overrules)
 	w.flag("keeps source", op.KeepsSource)
 	w.flag("reverts", op.Reverts)
-	w.flag("onto replica", op.OntoReplica)
+	w.flag("onto replica", op.OntoReplica) // Compares is left out, because it follows the clock and the disks' filling.
+	w.flag("doubt "+op.Doubt, op.Doubt != "")
 	w.flag("firmware "+op.Firmware, op.Firmware != "")
 	w.setup(op.Setup)
 	w.assignments(op)

@@ -37,10 +37,14 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 			j.Op.After = append(j.Op.After, before.Op.ID)
 		}
 		slices.SortFunc(j.Op.After, state.CompareIDs)
+		planComparison(given, p, &j.Op, j.Change)
 		p.Operations = append(p.Operations, j.Op)
 		if j.Change != nil {
 			j.Change.Operations = append(j.Change.Operations, j.Op.ID)
 		}
+	}
+	for i := range p.Foreseen {
+		planComparison(given, p, &p.Foreseen[i], nil)
 	}
 	p.Changes = sortedLines(out)
 	warnOfHold(given, p)

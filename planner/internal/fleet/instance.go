@@ -36,6 +36,7 @@ type Instance struct {
 type Restore struct {
 	Job     *state.BackupJob   // nil for a failover
 	Replica *state.ReplicaCopy // the disks of a failover
+	Doubt   string             // what is wrong with Replica; see state.Operation.Doubt
 	At      time.Time          // of the data
 	Disks   int                // that are replaced
 	Details []string           // for its line of the plan

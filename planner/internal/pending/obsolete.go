@@ -180,7 +180,7 @@ func hasCopyAtDestination(given *input.Given, op *state.Operation) bool {
 	if !recorded {
 		return false
 	}
-	c, _ := given.State.UsableReplica(in)
+	c, _ := given.State.ReplicaFor(op, in)
 	return c != nil && c.Host == op.To
 }
 

@@ -73,6 +73,7 @@ func (r *relocator) planRestore(m *move) {
 	jobs := r.draft.JobsOf(m.inst.Address())
 	j := jobs[len(jobs)-1]
 	j.Op.Backup, j.Op.Recovery, j.Change.Action = m.inst.Restore.Job, m.inst.NewPools, plan.ActRestoreBackup
+	j.Op.Doubt = m.inst.Restore.Doubt
 	j.Change.Details = append(slices.Clip(m.inst.Restore.Details), j.Change.Details...)
 	r.draft.ReplacedDisks += m.inst.Restore.Disks - 1
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -18,22 +19,34 @@ import (
 )
 
 // findReplica returns the copy on which a lost instance can start, or says why there is none. Both are empty if the
-// instance has no replica and wants none. A copy on a host that is silent or closed counts, because that may pass.
+// instance has no replica and wants none, and both are set if only a person may choose that copy. A copy on a host that
+// is silent or closed counts, because that may pass.
 func findReplica(given *input.Given, inst *fleet.Instance) (_ *state.ReplicaCopy, flaw string) {
 	if given.State.ReplicaOf(inst.Have) == nil && inst.Want.Replica == nil {
 		return nil, ""
 	}
-	return given.State.UsableReplica(inst.Have)
+	if !given.HasLevel(state.LevelFailover) {
+		return given.State.UsableReplica(inst.Have)
+	}
+	return given.State.StartableReplica(inst.Have)
 }
 
 // OfferReplica returns the sentence that says how a lost instance is started on its replica, or "" if it can't be.
 func OfferReplica(given *input.Given, inst *fleet.Instance) string {
-	replica, _ := findReplica(given, inst)
+	replica, doubt := findReplica(given, inst)
 	if replica == nil {
 		return ""
 	}
-	return guard.AdviseRestoreElsewhere(inst, fmt.Sprintf("%s starts it on its replica on %s, whose data is %s old.",
-		advise.Command("restore -replica %s", inst.Address()), given.HostName(replica.Host), ageOf(given, replica.At)))
+	offer := fmt.Sprintf("%s starts it on its replica on %s, whose data is %s old",
+		advise.Command("restore -replica %s", inst.Address()), given.HostName(replica.Host), ageOf(given, replica.At))
+	if doubt != "" {
+		offer += ", although " + doubt
+	}
+	want := *inst.Want
+	if given.HasLevel(state.LevelFailover) { // See mayFailOver.
+		want.Locked, want.Lifecycle.PreventDestroy = "", false
+	}
+	return guard.AdviseRestoreElsewhere(&fleet.Instance{Have: inst.Have, Want: &want}, offer+".")
 }
 
 func ageOf(given *input.Given, at time.Time) string {
@@ -57,6 +70,9 @@ func RestoreUnasked(given *input.Given, inst *fleet.Instance) (waits state.Reaso
 	switch {
 	case replica != nil && (inst.Restore == nil || !inst.Restore.At.After(replica.At)):
 		inst.Restore = nil
+		if flaw != "" { // An older backup is no answer, because the replica may well be right.
+			return state.Reason{Code: plan.WaitsReplica, Message: flaw}
+		}
 		r := &restorer{given: given, out: draft.New(given), inst: inst}
 		if !r.failOver() {
 			return state.Reason{Code: plan.WaitsReplica, Message: r.out.Errors[0].Summary}
@@ -105,16 +121,16 @@ func (r *restorer) failOver() bool {
 		return r.refuse(plan.CodeTransition, cmp.Or(flaw, "it has no replica"),
 			advise.Command("restore %s", inst.Address())+" restores it from a backup.")
 	}
-	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
-	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
+	if !r.mayFailOver() {
 		return false
 	}
-	var names []string
+	var names, empty []string
 	for _, d := range inst.Have.ReplicatedDisks() {
-		if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
-			return r.refuseProtected(v)
+		if replica.CopyOf(inst.Have, d) != nil {
+			names = append(names, d.Name)
+		} else {
+			empty = append(empty, d.Name)
 		}
-		names = append(names, d.Name)
 	}
 	to, host := cmp.Or(inst.EvacuateTo, inst.Want.Host), r.given.HostName(replica.Host)
 	if !slices.Contains([]spec.Address{"", inst.Have.Host, replica.Host}, to) {
@@ -122,11 +138,50 @@ func (r *restorer) failOver() bool {
 			r.given.HostName(to), host))
 	}
 	inst.NewPools = nil
-	inst.Restore = &fleet.Restore{Replica: replica, At: replica.At, Disks: len(names), Details: []string{
+	inst.Restore = &fleet.Restore{Replica: replica, Doubt: flaw, At: replica.At, Disks: len(names) + len(empty)}
+	details := []string{
 		fmt.Sprintf("%s as of %s, from its replica on %s", phrase.List(names, 8), phrase.Time(replica.At), host),
-		r.describeLeaving(), describeLoss(r.given, replica.At),
-	}}
+	}
+	if len(empty) > 0 {
+		details = append(details, "EMPTY, because the replica lacks it: "+phrase.List(empty, 8))
+	}
+	inst.Restore.Details = append(details, r.describeLeaving(), describeLoss(r.given, replica.At))
+	if flaw != "" {
+		r.warnOfDoubt(flaw, empty)
+	}
 	return true
+}
+
+// mayFailOver reports whether a lost instance may leave its disks for its replica, and adds errors if not. Protections
+// don't speak against that once the trash holds those disks until a person decides.
+func (r *restorer) mayFailOver() bool {
+	inst := r.inst
+	if r.given.HasLevel(state.LevelFailover) {
+		return !guard.RefuseObstacle(r.out, inst, state.CanSnapshot)
+	}
+	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
+	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
+		return false
+	}
+	for _, d := range inst.Have.ReplicatedDisks() {
+		if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
+			return r.refuseProtected(v)
+		}
+	}
+	return true
+}
+
+// warnOfDoubt states what a person accepts with a failover. empty names the disks that the replica lacks.
+func (r *restorer) warnOfDoubt(doubt string, empty []string) {
+	a := r.inst.Address()
+	m := plan.Message{Code: plan.CodeTransition, Address: a, Source: r.inst.Source(),
+		Summary: fmt.Sprintf("%s starts on its replica, although %s", a, doubt),
+		Detail:  []string{"Check its data once it runs."}}
+	if len(empty) > 0 {
+		m.Detail = append(m.Detail, advise.Command("restore %s -disk %s", a, strings.Join(empty, ","))+
+			" then fills what is empty, if a backup has it.")
+	}
+	r.out.Warn(m)
 }
 
 // refuseFailover refuses the request for the replica of an instance whose host isn't fenced.

@@ -32,6 +32,7 @@ type Options struct {
 	JSON            bool
 	Asks            []wire.Ask
 	MakeRoom        bool
+	NoCompare       bool
 	Lose, Drain     []string
 	Rebalance       *wire.RebalanceOptions
 	Roll            *wire.RollOptions
@@ -56,7 +57,7 @@ func (o *Options) ToWire() wire.Options {
 	return wire.Options{
 		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
 		MakeRoom: o.MakeRoom, Lose: o.Lose, Drain: o.Drain, Rebalance: o.Rebalance, Roll: o.Roll, Fresh: o.Fresh,
-		RestoreAll: o.RestoreAll, EmptyFor: o.EmptyFor,
+		RestoreAll: o.RestoreAll, EmptyFor: o.EmptyFor, NoCompare: o.NoCompare,
 	}
 }
 

@@ -21,14 +21,17 @@ func (v *fleetView) describeReplica(want *spec.Instance, have *state.Instance) *
 		return out
 	}
 	out.Host, out.HostName = string(r.Host), v.hostName(r.Host)
-	if c, _ := v.st.UsableReplica(have); c != nil {
-		out.At = c.At
+	if c, doubt := v.st.StartableReplica(have); c != nil && doubt != "" {
+		out.Doubt = doubt
+	} else if c != nil {
+		out.At, out.Compared = c.At, c.ComparedAt()
 		if c.Host != r.Host {
 			out.Host, out.HostName, out.MovingTo = string(c.Host), v.hostName(c.Host), out.HostName
 		}
 	}
 	round := v.opts.Rounds[have.UUID]
 	out.Error, out.Waits = spec.WithoutLogins(round.Error), round.Waits
+	out.CompareError = spec.WithoutLogins(round.CompareError)
 	if !round.Began.IsZero() && round.Full { // Other rounds are short, and their progress would wake every client.
 		out.FullCopy = &wire.ReplicaProgress{Step: round.Activity, Done: round.Done, Total: round.Total}
 	}

@@ -39,7 +39,7 @@ declare namespace wire {
   }
   interface Replica {
     host?: string; host_name?: string; at?: string; moving_to?: string; waits?: string; error?: string;
-    full_copy?: ReplicaProgress;
+    full_copy?: ReplicaProgress; compared?: string; doubt?: string; compare_error?: string;
   }
   interface ReplicaProgress { step?: string; done: number; total: number }
   interface Disk {

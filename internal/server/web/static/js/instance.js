@@ -49,8 +49,11 @@ const firewall = ({ security_groups: groups = [], security_rules: rules = [], cl
     ]);
 
 /** @param {wire.Replica} replica */
-const replicaFact = ({ host, host_name: name, at, moving_to: next, full_copy: copy, waits, error }) =>
-  fact('Replica', host ? [linkTo(host, name), ' · ', at ? ['data of ', ago(at)] : 'no copy'] : 'on no host', [
+const replicaFact = ({ host, host_name: name, at, moving_to: next, full_copy: copy, waits, error, doubt, ...rest }) =>
+  fact('Replica', host ? [linkTo(host, name), ' · ', at ? ['data of ', ago(at)] : doubt ? 'in doubt' : 'no copy'] : 'on no host', [
+    at && h('p', rest.compared ? ['Compared with the disks ', ago(rest.compared)] : 'Never compared with the disks'),
+    doubt && h('p.warn', `It is not used unasked: ${doubt}`),
+    rest.compare_error && h('p.warn', `It can't be compared: ${rest.compare_error}`),
     next && h('p', `Moving to ${next}`),
     copy && h('p', dotted('Full copy', copy.step, copy.total > 0 && `${bytes(copy.done)} of ${bytes(copy.total)}`)),
     waits && h('p', `Waits: ${waits}`),

@@ -1,0 +1,362 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const compareInterval = 4 * time.Hour
+
+// withComparedReplica is withReplica for a replica that is compared in each compareInterval.
+func withComparedReplica(t *testing.T, test func(*roundLab)) {
+	withReplica(t, quickHosts, func(r *roundLab) {
+		r.spec.Instances[0].Replica.CompareInterval = compareInterval
+		r.apply()
+		test(r)
+	})
+}
+
+func TestBusyGuestIsComparedInTurnWithoutFalseAlarms(t *testing.T) {
+	withComparedReplica(t, func(r *roundLab) {
+		bases, events, copied := r.bases(), len(r.replicaEvents()), r.replica().Copy.ComparedAt()
+		r.onCall(func(string) { r.write() })
+		r.takeCalls()
+		time.Sleep(compareInterval - 2*roundInterval)
+		if n := r.takeCalls()["CopyRange"]; n > 0 || copied.IsZero() {
+			t.Errorf("a replica that was copied at %s has %d ranges compared before its time", copied, n)
+		}
+		time.Sleep(4 * roundInterval)
+		if n := r.takeCalls()["CopyRange"]; n == 0 || r.replica().Copy.ComparedAt() != copied {
+			t.Errorf("the first rounds compare %d ranges, and leave %+v", n, r.replica().Copy)
+		}
+		time.Sleep(compareInterval / 2)
+		r.onCall(nil)
+		r.awaitRound(oneRound)
+		if at := r.replica().Copy.ComparedAt(); at.Sub(copied) < compareInterval {
+			t.Errorf("it was compared %s after its copy: %+v", at.Sub(copied), r.replica().Copy)
+		}
+		if r.wantBases(bases); len(r.replicaEvents()) > events {
+			t.Errorf("the history has %q", r.replicaEvents())
+		}
+		r.checkConverged()
+	})
+}
+
+func TestComparisonFindsDecayInEachPartOfAReplica(t *testing.T) {
+	for _, value := range []uint32{800, 803, 807} { // Their blocks are the first, one in the middle, and the last.
+		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
+			t.Run(fmt.Sprint(value, " ", power), func(t *testing.T) {
+				withComparedReplica(t, func(r *roundLab) {
+					r.setPower(power)
+					r.apply()
+					bases := r.bases()
+					r.must(r.world.DecayFiles(r.partner(), bases[0], value))
+					time.Sleep(2 * compareInterval)
+					r.awaitRound(oneRound)
+					if now := r.bases(); now[0] == bases[0] || now[1] != bases[1] {
+						t.Errorf("the bases were %q, and are %q", bases, now)
+					}
+					if !r.hasEventWith("differs from the guest's disk") || !r.trashNames(bases[0]) {
+						t.Errorf("the history or the trash lacks the old base: %q", r.replicaEvents())
+					}
+				})
+			})
+		}
+	}
+}
+
+func (l *lab) trashNames(file string) bool {
+	for _, entry := range l.rec.State().Trash.All() {
+		if slices.ContainsFunc(entry.Disks, func(d state.Disk) bool { return d.Path == file }) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestFailingComparisonLeavesTheReplicaFresh(t *testing.T) {
+	for _, method := range []string{"CopyRange", "SumRange"} {
+		t.Run(method, func(t *testing.T) {
+			withComparedReplica(t, func(r *roundLab) {
+				bases, copied := r.bases(), r.replica().Copy.ComparedAt()
+				mend := r.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
+				for time.Since(copied) < 2*compareInterval {
+					r.write()
+					time.Sleep(oneRound)
+					if age := time.Since(r.replica().Copy.At); age > oneRound || r.status().Error != "" {
+						t.Fatalf("the replica is %s old: %+v", age, r.status())
+					}
+				}
+				if r.status().CompareError == "" || r.replica().Copy.ComparedAt() != copied {
+					t.Errorf("the status is %+v, and the copy %+v", r.status(), r.replica().Copy)
+				}
+				mend()
+				time.Sleep(compareInterval)
+				r.awaitRound(oneRound)
+				if r.wantBases(bases); r.replica().Copy.ComparedAt() == copied {
+					t.Error("it isn't compared once that works again")
+				}
+				r.checkConverged()
+			})
+		})
+	}
+}
+
+// Each trial disturbs a round that compares after another of its calls, while the guest writes.
+func TestComparisonSurvivesADisturbanceAtEveryCall(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for _, kind := range []string{"crash", "lost", "late"} {
+		for n, reached := 1, true; reached && !t.Failed(); n++ {
+			withReplica(t, quickHosts, func(r *roundLab) {
+				r.lateCreates = true
+				r.spec.Instances[0].Replica.CompareInterval = roundInterval
+				r.apply()
+				r.awaitRound(oneRound)
+				reached = r.disturbCall(n, kind)
+			})
+		}
+	}
+}
+
+// disturbCall reports whether the next round has an n-th call.
+func (r *roundLab) disturbCall(n int, kind string) bool {
+	bases, term, calls := r.bases(), r.rec.Term(), 0
+	r.onCall(func(string) {
+		r.write()
+		r.mu.Lock()
+		calls++
+		isDue := calls == n
+		r.mu.Unlock()
+		switch {
+		case !isDue:
+		case kind == "crash":
+			r.rec.Depose()
+			r.cancelRounds()
+		case kind == "lost":
+			r.world.Inject(sim.Fault{Kind: sim.Lose, Times: 1})
+		default:
+			r.world.Inject(sim.Fault{Kind: sim.Late, After: roundInterval + 2*time.Minute, Times: 1})
+		}
+	})
+	time.Sleep(roundInterval)
+	synctest.Wait()
+	reached := calls >= n
+	r.onCall(func(string) { r.write() })
+	if r.rec.Term() != term {
+		r.crash()
+		r.startController()
+		r.startRounds()
+	}
+	time.Sleep(2 * time.Hour)
+	r.onCall(nil)
+	r.awaitRound(oneRound)
+	if r.wantBases(bases); time.Since(r.replica().Copy.ComparedAt()) > time.Hour {
+		r.t.Errorf("%s at call %d: the replica isn't compared any more: %+v", kind, n, r.replica().Copy)
+	}
+	r.checkConverged()
+	return reached
+}
+
+func (l *lab) replicaBase(n int) (host, file string) {
+	c := l.rec.State().ReplicaOf(l.only()).Copy
+	return l.hostName(c.Host), c.Disks[n].Base
+}
+
+func TestMoveGivesNoGuestTheDecayOfItsReplica(t *testing.T) {
+	for _, s := range movingOntoReplicas {
+		t.Run(s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 3, false)
+				l.startController()
+				defer func() { l.kill() }()
+				s.setup(l)
+				l.apply()
+				l.nextRound()
+				from, want := l.only().Host, l.readAll()
+				host, base := l.replicaBase(0)
+				l.must(l.world.DecayFiles(host, base, 807))
+				s.change(l)
+				l.apply()
+				if got := l.readAll(); !slices.Equal(got, want) || l.only().Host == from {
+					t.Errorf("it sees %v on %s, and saw %v\n%s", got, l.only().Host, want, l.dump())
+				}
+				l.checkReplicasFollow()
+			})
+		})
+	}
+}
+
+func TestMoveWithAHostThatFailsToCompare(t *testing.T) {
+	for _, c := range []struct {
+		err   error
+		moves bool
+	}{{hypervisor.ErrUnsupported, true}, {hypervisor.ErrRefused, false}} {
+		inFailoverLab(t, replicatedOnFirst, func(l *lab, _, newest []sim.Data) {
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SumRange", Err: c.err})
+			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+			if l.checkSees("after the move", newest); (l.only().Host == "host.kvm2") != c.moves {
+				t.Errorf("with %v it is on %s", c.err, l.only().Host)
+			}
+			if !c.moves {
+				l.wantLastFailure(state.Migrate, "-no-compare")
+			}
+		})
+	}
+}
+
+var failOver = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Replica: true}
+
+func backedUpAndReplicated(l *lab) {
+	managedOnFirst(l)
+	l.do(backUp)
+	l.replicateWrites()
+}
+
+func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
+	touch := func(l *lab) { l.must(l.world.TouchFiles(l.replicaBase(0))) }
+	for name, c := range map[string]struct {
+		flaw  func(*lab)
+		doubt string
+		want  func(saved []sim.Data) []sim.Data
+	}{
+		"another mtime": {touch, "in doubt", slices.Clone[[]sim.Data]},
+		"another mtime, which a round has seen": {func(l *lab) {
+			touch(l)
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "BackUpDisks", Times: 1})
+			time.Sleep(2 * time.Minute)
+			if l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}) == nil {
+				l.t.Fatal("the full copy has succeeded")
+			}
+		}, "in doubt", slices.Clone[[]sim.Data]},
+		"a new volume": {func(l *lab) { l.volumes(1024, 0, 0); l.apply() }, "lacks volume.data[1]",
+			func(saved []sim.Data) []sim.Data { return append(saved, sim.Data{}) }},
+		"a new root disk": {func(l *lab) { l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}) },
+			"lacks its root disk", func(saved []sim.Data) []sim.Data { return []sim.Data{{}, saved[1]} }},
+		"a deleted file": {func(l *lab) { l.must(l.world.DeleteFiles(l.replicaBase(1))) }, "lacks volume.data[0]",
+			func(saved []sim.Data) []sim.Data { return []sim.Data{saved[0], {}} }},
+	} {
+		for _, loss := range []spec.HostLoss{spec.LossRestore, spec.LossRebuild} {
+			t.Run(fmt.Sprint(name, "/", loss), func(t *testing.T) {
+				inFailoverLab(t, backedUpAndReplicated, func(l *lab, saved, _ []sim.Data) {
+					c.flaw(l)
+					l.spec.Instances[0].OnHostLoss = loss
+					l.killHost(1)
+					if l.apply(); loss == spec.LossRebuild && !strings.Contains(fmt.Sprint(l.plan().Warnings), c.doubt) {
+						l.do(failOver) // Only an attempt finds out.
+					}
+					l.apply()
+					if warnings := fmt.Sprint(l.plan().Warnings); l.only().Host != "host.kvm1" ||
+						!strings.Contains(warnings, c.doubt) || !strings.Contains(warnings, "restore -replica") {
+						t.Fatalf("it is on %s, and the plan says %s", l.only().Host, warnings)
+					}
+					l.do(failOver)
+					l.checkSees("after the failover", c.want(saved))
+					l.reviveFirst()
+					l.apply()
+					l.checkReplicasFollow()
+				})
+			})
+		}
+	}
+}
+
+func TestReplicaGetsItsImageBack(t *testing.T) {
+	movedOnce := func(l *lab) {
+		replicatedOnFirst(l)
+		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.nextRound()
+	}
+	for name, use := range map[string]func(*lab){
+		"in a round":    (*lab).nextRound,
+		"in a failover": func(l *lab) { l.killHost(2); l.apply() },
+		"in a move":     func(l *lab) { l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFailoverLab(t, movedOnce, func(l *lab, _, newest []sim.Data) {
+				_, base := l.replicaBase(0)
+				pool := hypervisor.Pool{Path: l.only().Pool.Dir()}
+				v, err := l.world.OpenDirect("kvm1").GetVolume(t.Context(), pool, strings.TrimPrefix(base, pool.Path+"/"))
+				l.must(err)
+				l.must(l.world.DeleteFiles("kvm1", v.BackingPath))
+				use(l)
+				files, err := l.world.OpenDirect("kvm1").StatFiles(t.Context(), []string{base, v.BackingPath})
+				if len(files) != 2 || l.trashNames(base) || (l.only().Host == "host.kvm1") == (name == "in a round") {
+					t.Errorf("the guest is on %s, and kvm1 has %v: %v\n%s", l.only().Host, files, err, l.dump())
+				}
+				l.checkSees("at the end", newest)
+			})
+		})
+	}
+}
+
+func TestProtectedGuestFailsOverAndIsNeverBlanked(t *testing.T) {
+	for name, protect := range map[string]func(*lab){
+		"prevent_destroy": func(l *lab) { l.spec.Instances[0].Lifecycle.PreventDestroy = true },
+		"locked":          func(l *lab) { l.spec.Instances[0].Locked = "production" },
+		"its volume":      func(l *lab) { l.spec.Volumes[0].Lifecycle.PreventDestroy = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFailoverLab(t, backedUpAndReplicated, func(l *lab, saved, _ []sim.Data) {
+				protect(l)
+				if warnings := l.plan().Warnings; len(warnings) > 0 {
+					t.Errorf("the plan warns %v", warnings)
+				}
+				l.apply()
+				l.killHost(1)
+				l.apply()
+				l.checkSees("after the failover", saved)
+			})
+			for _, loss := range []spec.HostLoss{spec.LossRestore, spec.LossRebuild} {
+				if name != "its volume" || loss == spec.LossRestore {
+					keepsDown(t, protect, loss)
+				}
+			}
+		})
+	}
+}
+
+// keepsDown checks that a protected guest without a replica waits for its host, and that plans say so beforehand.
+func keepsDown(t *testing.T, protect func(*lab), loss spec.HostLoss) {
+	inFailoverLab(t, managedOnFirst, func(l *lab, _, _ []sim.Data) {
+		l.do(backUp)
+		if loss == spec.LossRebuild {
+			l.volumes(0)
+			l.apply()
+		}
+		protect(l)
+		l.spec.Instances[0].OnHostLoss = loss
+		if p := l.plan(); len(p.Errors) > 0 || len(p.Warnings) != 1 || p.Warnings[0].Code != planner.CodeStaysDown {
+			t.Errorf("with %s the plan has %v and %v", loss, p.Errors, p.Warnings)
+		}
+		l.apply()
+		l.killHost(1)
+		if l.apply(); l.only().Host != "host.kvm1" {
+			t.Errorf("with %s it has come back without its data", loss)
+		}
+	})
+}
+
+func TestRoundFreezesNothingUnasked(t *testing.T) {
+	withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundLab) {
+		r.spec.Instances[0].Replica.Quiesce = false
+		r.apply()
+		r.write()
+		for began := time.Now(); time.Since(began) < oneRound; time.Sleep(5 * time.Second) {
+			if r.isAnyQuiesced() {
+				t.Fatal("the guest is frozen")
+			}
+		}
+		r.awaitRound(oneRound)
+	})
+}
