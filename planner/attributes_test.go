@@ -258,6 +258,7 @@ var attributeEdits = map[string]attributeEdit{
 	"pool.path":              swap(`path = "/p"`, `path = "/q"`),
 	"pool.shared":            add("pool", `shared = true`),
 	"pool.cache":             add("pool", `cache = "none"`).but("used when a guest is next defined"),
+	"pool.generation":        add("pool", `generation = 1`).but("used when hosts are observed"),
 	"pool.image_retention":   add("pool", `image_retention = "48h"`).but("used by housekeeping"),
 	"pool.image_cache_limit": add("pool", `image_cache_limit = "100GiB"`).but("used by housekeeping"),
 

@@ -99,6 +99,7 @@ type Instance struct {
 	DependsOn     []Address `json:"depends_on,omitempty"`
 
 	// IgnoreObstacles lists the subjects of an adopted guest's obstacles that don't keep it from being shut down.
+	// For other guests see MovesDespite.
 	IgnoreObstacles []string `json:"ignore_obstacles,omitempty"`
 
 	Locked          string        `json:"locked,omitempty"` // the reason; "" is unlocked
@@ -208,3 +209,11 @@ func (u *Update) Interruptions() int {
 
 // Reverts reports whether AutoRevert is set. u may be nil.
 func (u *Update) Reverts() bool { return u != nil && u.AutoRevert }
+
+// MovesDespite returns the devices of the instance's patch that its block declares to be the same on every host.
+func (in *Instance) MovesDespite() []string {
+	if in.Adopt != nil || len(in.XMLPatch) == 0 {
+		return nil
+	}
+	return in.IgnoreObstacles
+}

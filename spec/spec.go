@@ -150,6 +150,8 @@ type Pool struct {
 	ImageCacheLimit MiB `json:"image_cache_limit,omitempty"`
 	// Cache is libvirt's cache mode for disks; "" means CacheNone in a shared pool, and CacheWriteback elsewhere.
 	Cache string `json:"cache,omitempty"`
+	// Generation is changed to declare that a shared directory has moved to other storage, or was restored.
+	Generation int `json:"generation,omitempty"`
 	// Ceph is set for a PoolRBD.
 	Ceph *Ceph `json:"ceph,omitempty"`
 }

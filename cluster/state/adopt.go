@@ -79,8 +79,11 @@ func (o Obstacle) String() string {
 	return text
 }
 
-// Lacks returns the first obstacle to an ability, or nil. Only adopted guests have any.
+// Lacks returns the first obstacle to an ability, or nil. Only adopted guests and those with a patch have any.
 func (in *Instance) Lacks(ability Ability) *Obstacle {
+	if in.Found == nil && ability == CanMove {
+		return in.PatchObstacle()
+	}
 	if in.Found != nil {
 		for i, o := range in.Found.Obstacles {
 			if o.Prevents == ability {

@@ -109,6 +109,8 @@ func (t *transition) applyNoteCommand(c Command) *Refusal {
 		return t.noteReplicas(c.NoteReplicas)
 	case c.NoteLayer != nil:
 		return t.noteLayer(c.NoteLayer)
+	case c.NotePoolIdentity != nil:
+		return t.notePoolIdentity(c.NotePoolIdentity)
 	case c.NotePCI != nil:
 		return t.notePCI(c.NotePCI)
 	case c.NoteCommit != nil:

@@ -94,6 +94,8 @@ type Command struct {
 	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
 	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
 	NoteLayer      *NoteLayer      `json:"note_layer,omitempty"`
+
+	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"` // since LevelFailover
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -74,6 +74,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
 			level = max(level, LevelFailover)
 		}
+		if s.Instances[i].MovesDespite() != nil {
+			level = max(level, LevelFailover)
+		}
 		if len(s.Instances[i].Attach) > maxOlderVolumes {
 			level = max(level, LevelRealSize)
 		}
@@ -100,7 +103,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			ops[i].OntoReplica {
 			level = max(level, LevelDrift)
 		}
-		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" {
+		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" || ops[i].Named {
 			level = max(level, LevelFailover)
 		}
 		if ops[i].Recovery != nil {
@@ -120,6 +123,8 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 	isPrecached := func(i spec.Image) bool { return i.Precache != nil }
 	limitsCache := func(p spec.Pool) bool { return p.ImageRetention != 0 || p.ImageCacheLimit != 0 }
 	switch {
+	case slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Generation != 0 }):
+		return LevelFailover
 	case backsUpVolumes(s, ops), s.Migration.ProgressTimeout != 0, s.UsesOffsite(), s.HasBackupPolicy(),
 		len(s.CPUChoices()) > 0, s.HasRoutingGuests(), s.UsesReadiness(), s.SucceedsNova(), s.HasTransfers(),
 		s.UsesDHCP(spec.DHCPDnsmasq, spec.DHCPLibvirt):

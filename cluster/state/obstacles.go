@@ -1,6 +1,13 @@
 package state
 
-import "slices"
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/internal/xmlpatch"
+)
 
 // Any guest may lack these abilities, because of the content of its disk files.
 const (
@@ -39,4 +46,43 @@ func AbilitiesFor(action Action, kind Kind, running bool) []Ability {
 		return []Ability{CanSnapshot}
 	}
 	return nil
+}
+
+// PatchObstacle returns the obstacle to a move that the instance's xml_patch is, or nil. Another host may have another
+// device under the same name. The patch of an adopted guest is judged with the rest of its domain.
+func (in *Instance) PatchObstacle() *Obstacle {
+	if in.Found != nil || in.Setup == nil {
+		return nil
+	}
+	var first *Obstacle
+	var subjects []string
+	for _, e := range in.Setup.Patch {
+		for _, tie := range xmlpatch.Edit(e).Ties() {
+			if slices.Contains(in.MovesDespite, tie.Subject) || in.sharesFolderOf(tie.File) {
+				continue
+			}
+			if first == nil {
+				first = &Obstacle{Prevents: CanMove, Subject: tie.Subject,
+					Why: "its xml_patch gives it " + tie.What + " of its host"}
+			}
+			if !slices.Contains(subjects, tie.Subject) {
+				subjects = append(subjects, tie.Subject)
+			}
+		}
+	}
+	if first != nil {
+		subjects = slices.Concat(in.MovesDespite, subjects)
+		for i := range subjects {
+			subjects[i] = strconv.Quote(subjects[i])
+		}
+		first.Cure = "if every host has the same, write ignore_obstacles = [" + strings.Join(subjects, ", ") + "]"
+	}
+	return first
+}
+
+// sharesFolderOf reports whether a file lies in a shared pool of the instance.
+func (in *Instance) sharesFolderOf(file string) bool {
+	return slices.ContainsFunc(in.Disks, func(d Disk) bool {
+		return in.PoolOf(d).Shared && path.Clean(in.PoolOf(d).Dir()) == path.Dir(file)
+	})
 }

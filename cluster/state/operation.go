@@ -118,6 +118,10 @@ type Operation struct {
 	// instance from its group, or join the members that have already moved.
 	Unit spec.Address `json:"unit,omitempty"`
 
+	// Named is set on a migration whose destination somebody has named, so that no other is tried. It needs
+	// LevelFailover.
+	Named bool `json:"named,omitempty"`
+
 	// Build is the resulting instance, for actions that define one, such as create, rebuild, rescue and unrescue.
 	Build *Instance `json:"build,omitempty"`
 	// Size is the allocation at To for a create or migration, and the new size for a resize. Pool holds the disks of a

@@ -150,6 +150,7 @@ func tables() []table {
 		tableOf("history_part", func(st *State) *Map[*HistoryPart] { return &st.HistoryParts }),
 		tableOf("receiver", func(st *State) *Map[*Receiver] { return &st.Receivers }),
 		tableOf("pool_manager", func(st *State) *Map[*PoolManager] { return &st.PoolManagers }),
+		tableOf("pool_identity", func(st *State) *Map[*PoolIdentity] { return &st.PoolIdentities }),
 		tableOf("firmware", func(st *State) *Map[*Firmware] { return &st.Firmware }),
 		tableOf("enrolled", func(st *State) *Map[*Enrolled] { return &st.Enrolled }),
 		tableOf("join_token", func(st *State) *Map[*JoinToken] { return &st.JoinTokens }),

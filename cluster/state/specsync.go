@@ -115,6 +115,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 	}
 	if image == in.imageRef() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) && disks == nil &&
 		in.TrashRetention == retention && in.ShutdownTimeout == timeout &&
+		slices.Equal(in.MovesDespite, want.MovesDespite()) &&
 		in.Flavor == flavor && in.Pool.Shared == shared && in.Reverted == reverted {
 		return nil, false
 	}
@@ -123,7 +124,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 	if disks != nil {
 		next.Disks = disks
 	}
-	next.TakenBack, next.NICs = takenBack, nics
+	next.TakenBack, next.NICs, next.MovesDespite = takenBack, nics, want.MovesDespite()
 	next.TrashRetention, next.ShutdownTimeout, next.Flavor, next.Pool.Shared, next.Reverted = retention, timeout,
 		flavor, shared, reverted
 	return &next, true
@@ -152,12 +153,14 @@ type specSettings struct {
 	retention, timeout time.Duration
 	flavor             spec.Address
 	shared             bool
+	movesDespite       []string
 }
 
 func (in *Instance) specSettings() specSettings {
-	return specSettings{in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared}
+	return specSettings{in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared, in.MovesDespite}
 }
 
 func (in *Instance) setSpecSettings(s specSettings) {
 	in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared = s.retention, s.timeout, s.flavor, s.shared
+	in.MovesDespite = s.movesDespite
 }

@@ -64,6 +64,8 @@ type State struct {
 	ConfigBlocks Map[*ConfigBlock]
 	// PoolManagers is keyed by the path of a pool.
 	PoolManagers Map[*PoolManager]
+	// PoolIdentities is keyed by the clean path of a pool. It needs LevelFailover.
+	PoolIdentities Map[*PoolIdentity]
 	// Replicas is keyed by the UUID of the instance. It needs LevelDrift.
 	Replicas Map[*Replica]
 	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that have
@@ -260,6 +262,8 @@ type Instance struct {
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
 	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch, or the flavor limits I/O.
 	Setup *Setup `json:"setup,omitempty"`
+	// MovesDespite is spec.Instance.MovesDespite of its block. It needs LevelFailover.
+	MovesDespite []string `json:"moves_despite,omitempty"`
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`
 	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.

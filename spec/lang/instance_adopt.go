@@ -26,7 +26,8 @@ var ignoreObstaclesField = newField("ignore_obstacles", "list of strings", func(
 		i.IgnoreObstacles = list
 	}
 }).withDoc("lets an adopted guest be shut down despite these " +
-	"[obstacles to its next start](../moving-in/adoption.md#will-it-start-again)")
+	"[obstacles to its next start](../moving-in/adoption.md#will-it-start-again), and another move despite " +
+	"these devices of its `xml_patch`")
 
 var uuidParts = lazy.Regexp(`^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
 
@@ -53,9 +54,9 @@ func checkUUID(a *arg, adopt *spec.Adopt) {
 // checkAdopted refuses attributes that can't apply to an adopted guest, and sets defaults that leave it unchanged.
 func (c *checker) checkAdopted(i *spec.Instance) {
 	if i.Adopt == nil {
-		if len(i.IgnoreObstacles) > 0 {
-			c.fail("ignore_obstacles", "Only for an adopted guest",
-				"A guest that novaplan has made has no obstacles to its start. Remove ignore_obstacles.")
+		if len(i.IgnoreObstacles) > 0 && len(i.XMLPatch) == 0 {
+			c.fail("ignore_obstacles", "Only for an adopted or patched guest",
+				"A guest that novaplan has made has no obstacles without an xml_patch. Remove ignore_obstacles.")
 		}
 		return
 	}

@@ -22,6 +22,8 @@ var poolTable = (&table[spec.Pool]{
 			withDoc("the name of the volume group on the hosts"),
 		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).
 			withDefaultDoc(`false; true for "rbd"`).withDoc("whether all hosts see the same storage"),
+		intField("generation", 0, 1<<30, func(p *spec.Pool) *int { return &p.Generation }).withDefaultDoc("0").
+			withDoc("raise it when a shared directory [has moved or was restored](../hosts/storage.md#the-identity-of-a-share)"),
 		enumField("cache", []string{spec.CacheNone, spec.CacheWriteback}, nil,
 			func(p *spec.Pool) *string { return &p.Cache }).
 			withDefaultDoc(`"none" if shared, else "writeback"`).

@@ -1,7 +1,6 @@
 package lang
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -49,9 +48,6 @@ func addXMLEdit(a *arg, i *spec.Instance, _ string, e spec.XMLEdit) {
 	}
 }
 
-// hostBound lists the devices whose backing stays behind when a guest leaves its host.
-var hostBound = []string{"disk", "hostdev", "filesystem"}
-
 // checkXMLPatch reports paths that can't match, and warns of devices that wouldn't follow the guest.
 func (c *checker) checkXMLPatch(i *spec.Instance) {
 	edits := editsOf(i)
@@ -69,14 +65,16 @@ func (c *checker) checkXMLPatch(i *spec.Instance) {
 		}
 		additions, _ := e.Additions() // addXMLEdit has checked it.
 		for _, a := range additions {
-			parent, device := path.Split(a.Path)
 			if a.Path == "/domain/devices/tpm" && i.State == spec.Shelved {
 				c.fail("state", "Invalid value for state", "Shelving would lose what is in the guest's TPM. "+
 					"Stop it instead, or remove the TPM first.")
 			}
-			if i.Host == "" && parent == "/domain/devices/" && slices.Contains(hostBound, device) {
-				c.ev.warnOnce(at, "Device stays with its host", "novaplan doesn't copy, move or back up what is "+
-					"behind this "+device+". Pin the instance with host, unless the guest can move all the same.")
+		}
+		for _, tie := range e.Ties() {
+			if i.Host == "" && !slices.Contains(i.MovesDespite(), tie.Subject) && i.Adopt == nil {
+				c.ev.warnOnce(at, "Device stays with its host", "novaplan doesn't copy, move or back up "+tie.What+
+					". Pin the instance with host. If every host has the same, list \""+tie.Subject+
+					"\" in ignore_obstacles, so that the guest can move.")
 			}
 		}
 	}

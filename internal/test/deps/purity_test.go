@@ -27,7 +27,7 @@ func isPure(dir string) bool {
 	folder, _ := layerOf(dir)
 	return under(dir, "planner") || dir == "reconcile/disk/newest" || dir == "reconcile/firmware/choice" ||
 		dir == "internal/test/simulation/judge" ||
-		slices.Contains(folders("spec internal/{advise,attribute,phrase} cluster/state"), folder)
+		slices.Contains(folders("spec internal/{advise,attribute,phrase,xmlpatch} cluster/state"), folder)
 }
 
 func TestCoreIsPure(t *testing.T) {

@@ -1,8 +1,6 @@
 package foundxml
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/internal/xmlpatch"
@@ -79,53 +77,6 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 			hypervisor.CanMoveLive)
 	}
 }
-
-// hostResource names the host-specific resource that a device uses, such as a PCI device or a folder, or returns "".
-func hostResource(device *xmlpatch.Element) string {
-	kind, source := device.Attr("type"), device.Child("source")
-	switch device.Local {
-	case "hostdev":
-		return describeHostDevice(kind, source)
-	case "filesystem":
-		return "the folder " + cmp.Or(source.Attr("dir"), source.Attr("socket"), source.Attr("file"),
-			source.Attr("name"))
-	case "interface":
-		if slices.Contains([]string{"hostdev", "vdpa", "vhostuser"}, kind) {
-			return "a network device (" + kind + ")"
-		}
-	case "serial", "parallel", "console", "channel":
-		if kind == "dev" {
-			return "the port " + source.Attr("path")
-		}
-	case "input":
-		if kind == "evdev" || kind == "passthrough" {
-			return "the input device " + cmp.Or(source.Attr("dev"), source.Attr("evdev"))
-		}
-	case "memory":
-		if source.Has("path") {
-			return "the persistent memory " + source.Child("path").Text()
-		}
-	case "shmem":
-		return "the shared memory " + device.Attr("name")
-	}
-	return ""
-}
-
-func describeHostDevice(kind string, source *xmlpatch.Element) string {
-	at := source.Child("address")
-	switch {
-	case kind == "pci":
-		return fmt.Sprintf("the PCI device %s:%s.%s", digits(at.Attr("bus")), digits(at.Attr("slot")),
-			digits(at.Attr("function")))
-	case kind == "usb" && source.Has("vendor"):
-		return fmt.Sprintf("the USB device %s:%s", digits(source.Child("vendor").Attr("id")),
-			digits(source.Child("product").Attr("id")))
-	}
-	return "a device (" + kind + ")"
-}
-
-// digits drops the prefix of a hexadecimal number, as lspci and lsusb do.
-func digits(hex string) string { return hex[min(2, len(hex)):] }
 
 func (o *obstacles) checkTPM(backend *xmlpatch.Element) {
 	switch kind := backend.Attr("type"); {

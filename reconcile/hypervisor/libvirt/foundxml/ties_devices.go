@@ -12,7 +12,7 @@ import (
 )
 
 func (t *ties) checkDevice(e *xmlpatch.Element) {
-	if what := hostResource(e); what != "" {
+	if what := xmlpatch.HostResource(e); what != "" {
 		t.tie("it uses " + what + " of its host")
 		return
 	}
