@@ -18,6 +18,9 @@ func (r *Runner) checkVerdict(ctx context.Context) error {
 		r.resumed && r.mayHaveLeft(ctx) {
 		return nil
 	}
+	if o := r.inst.PatchObstacle(); o != nil && r.op.Action == state.Migrate && !r.op.Reverts {
+		return fmt.Errorf("%w: %s %s", ErrInvalid, r.inst.Address, o)
+	}
 	g, err := r.inspectGuest(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound), hypervisor.FailedSubdriver(err) != "":

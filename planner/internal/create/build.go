@@ -39,7 +39,7 @@ func (c *Creator) buildInstance(
 		VirtType: virtType(h), Arch: h.Inventory().Arch,
 		Machine:  c.chooseMachine(in, h, q.Machine),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
-		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
+		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout, MovesDespite: in.MovesDespite(),
 		HardwareVersion: c.given.State.NewHardwareVersion(),
 	}
 	b.BootImage = c.volumes.BootImage(in)

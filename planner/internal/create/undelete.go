@@ -68,6 +68,7 @@ func (c *Creator) undeleteRequest(in *spec.Instance, trash *state.Trash) *placem
 	if !trash.Pool.Shared || trash.Was.Found != nil || keepsTPM { // These may have left more than disks there.
 		q.Host = trash.Host
 	}
+	askForFormerHost(q, in, trash.Was)
 	if !c.given.MayReturn() && !trash.Was.IsVolumeBacked() { // It gets its volumes from the next apply.
 		q.Volumes = slices.DeleteFunc(q.Volumes, func(v placement.Volume) bool { return isElsewhere(v, q) })
 	}
@@ -97,7 +98,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 	b := *trash.Was
 	b.Host, b.Disks, b.Stopped = c.hosts.All[at].Address(), trash.Disks, in.State == spec.Stopped
 	b.Stopped = b.Stopped || unasked && in.State == spec.Shelved
-	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
+	b.TrashRetention, b.ShutdownTimeout, b.MovesDespite = in.TrashRetention, in.ShutdownTimeout, in.MovesDespite()
 	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, c.hosts.All[at]) ||
 		port.RefuseLargeFilters(c.given, c.draft, in) || !c.ports.Reassign(in, &b) {
 		return false
@@ -121,4 +122,13 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		j.Change.Details = append(j.Change.Details, "the NICs of its block are for the next apply")
 	}
 	return true
+}
+
+// askForFormerHost brings an instance back to the host whose devices its patch gives it, unless its block names one.
+func askForFormerHost(q *placement.Request, in *spec.Instance, was *state.Instance) {
+	now := *was
+	now.MovesDespite = in.MovesDespite()
+	if q.Host == "" && now.PatchObstacle() != nil {
+		q.Host = was.Host
+	}
 }

@@ -30,7 +30,7 @@ func (c *Creator) unshelve(inst *fleet.Instance) {
 	}
 	b.Host, b.Disks, b.Stopped = h.Address(), volumes, in.State == spec.Stopped
 	b.BootImage = c.volumes.BootImage(in)
-	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
+	b.TrashRetention, b.ShutdownTimeout, b.MovesDespite = in.TrashRetention, in.ShutdownTimeout, in.MovesDespite()
 	port.ReapplySecurity(c.given, in, &b)
 	c.future.Put(at, q.Occupant())
 	j := c.planCreate(in, &b, h, after, nil)

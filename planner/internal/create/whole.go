@@ -49,6 +49,7 @@ func (c *Creator) unshelveRequest(inst *fleet.Instance) *placement.Request {
 		!c.given.State.FirmwareOf(was.UUID).IsFinal() {
 		q.Host = was.Host // Only that has the state of its TPM.
 	}
+	askForFormerHost(q, inst.Want, &inst.Shelved.Instance)
 	return q
 }
 

@@ -14,6 +14,9 @@ func (g *Given) VerdictOn(in *state.Instance) observed.Verdict {
 	if len(v.Obstacles) == 0 && in.Found != nil {
 		v.Obstacles = in.Found.Obstacles
 	}
+	if o := in.PatchObstacle(); o != nil {
+		v.Obstacles = append(state.Obstacles{*o}, v.Obstacles...)
+	}
 	if o := in.DeviceObstacle(); o != nil {
 		v.Obstacles = append(state.Obstacles{*o}, v.Obstacles...)
 	}

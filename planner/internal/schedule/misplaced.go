@@ -95,6 +95,9 @@ func (pk *Picker) breaksGroupPolicy(inst *fleet.Instance) (state.Reason, bool) {
 // MoveObstacle returns the reason that ties an instance to its host for now, or the zero Reason.
 func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 	if o := pk.given.VerdictOn(inst.Have).Obstacles.To(state.CanMove); o != nil {
+		if inst.Have.PatchObstacle() != nil {
+			return state.Reason{Code: plan.CodeHardware, Message: o.String()}
+		}
 		return state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
 	if inst.Have.KeptSource() != nil && !inst.Have.Pool.Shared {
