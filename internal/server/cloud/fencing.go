@@ -83,7 +83,7 @@ func (v *View) Evacuate(ctx context.Context, s *Server, host string) error {
 		return wrongState(s, "evacuate", "vm_state", s.VMState())
 	}
 	err := v.evacuate(ctx, s, e)
-	if v.Refresh(); err != nil && v.isEvacuated(s.Address) { // The fencing loop or another client was first.
+	if v.Refresh(); err != nil && v.isEvacuated(s.Address, e.To) { // The fencing loop or another client was first.
 		err = nil
 	}
 	if err != nil || !s.isMarked() {
@@ -157,10 +157,11 @@ func refusalOfEvacuation(s *Server, p *planner.Plan) error {
 }
 
 // isEvacuated reports whether an instance is being evacuated, or was just now and its new host answers.
-func (v *View) isEvacuated(a spec.Address) bool {
+// If to isn't "", only an evacuation to that host counts.
+func (v *View) isEvacuated(a, to spec.Address) bool {
 	in, exists := v.State.Instances.Get(string(a))
 	for _, op := range v.State.Operations.All() {
-		if !exists || op.Instance != a || !op.Kind.FromDead() {
+		if !exists || op.Instance != a || !op.Kind.FromDead() || to != "" && op.To != to {
 			continue
 		}
 		if !op.Phase.Final() || op.Phase == state.Done && op.To == in.Host && !v.isDown(in.Host) &&
@@ -178,5 +179,5 @@ func (v *View) isDown(host spec.Address) bool {
 
 // HasLostHost reports whether a server's host is down, or the server has just left one that is.
 func (v *View) HasLostHost(s *Server) bool {
-	return s.Host != nil && (v.isDown(s.Host.Address) || v.isEvacuated(s.Address))
+	return s.Host != nil && (v.isDown(s.Host.Address) || v.isEvacuated(s.Address, ""))
 }

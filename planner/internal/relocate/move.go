@@ -190,6 +190,8 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 			KeepsSource: r.keepsSource(m.inst, m.kind), OntoReplica: r.isOntoReplica(m)},
 		From: from.Ordinal, To: m.to, Occupant: r.occupant(m.inst),
 	}
+	isNamed := m.inst.MoveAsk != nil && m.inst.MoveAsk.Host != "" || m.inst.EvacuateTo != ""
+	j.Op.Named = isNamed && r.given.HasLevel(state.LevelFailover)
 	if !j.Op.OntoReplica { // Its source gets all room back.
 		j.Occupant.Replica = nil
 		r.explainFullCopy(m)

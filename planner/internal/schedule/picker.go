@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -95,6 +96,14 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		op.Kind.Returns() && !op.Build.TPM().IsZero() && !pk.given.State.FirmwareOf(op.Build.UUID).IsFinal() {
 		// Part of a group cannot go to another host, and an undeleted instance cannot leave its local disks or TPM.
 		// Whoever approved a move onto a replica hasn't agreed to hours of copying, so that is left to the next plan.
+		return "", &placement.Placement{}
+	}
+	// An older record doesn't tell whether a request has named the host.
+	if op.Named || op.Reason.Code == plan.ReasonRequested && op.Action == state.Migrate &&
+		!pk.given.HasLevel(state.LevelFailover) {
+		return "", &placement.Placement{}
+	}
+	if op.Kind.Returns() && op.Build.PatchObstacle() != nil {
 		return "", &placement.Placement{}
 	}
 	q := pk.Request(want)
