@@ -210,6 +210,7 @@ const (
 	CodeNoReplicaHost     = plan.CodeNoReplicaHost
 	CodeLongComparison    = plan.CodeLongComparison
 	CodeStaysDown         = plan.CodeStaysDown
+	CodeNoFailover        = plan.CodeNoFailover
 	CodeFullCopy          = plan.CodeFullCopy
 	CodeHostHoldsReplicas = plan.CodeHostHoldsReplicas
 	CodeSoleCopy          = plan.CodeSoleCopy

@@ -299,7 +299,8 @@ func TestDrainGoesOntoReplicas(t *testing.T) {
 	w.obs.At = testTime.Add(time.Minute)
 	p := w.converge(drain(s, "h1", spec.ModeDrain))
 	wantMoves(t, p.Operations, 2, 0)
-	if w.wantPairs("h2>h1 h3>h1"); p.Summary.Bytes>>20 != 2*(614+15) || len(p.Warnings) > 0 {
+	if w.wantPairs("h2>h1 h3>h1"); p.Summary.Bytes>>20 != 2*(614+15) || len(p.Warnings) != 1 ||
+		p.Warnings[0].Code != CodeNoFailover {
 		t.Errorf("%d MiB: %s", p.Summary.Bytes>>20, messagesOf(p))
 	}
 	w.converge(s)

@@ -62,6 +62,7 @@ const (
 // These message codes are about the replicas of local disks.
 const (
 	CodeNoReplicaHost     = "no-replica-host"     // no host can take a replica
+	CodeNoFailover        = "no-failover"         // a replica's host takes no guests for a while
 	CodeFullCopy          = "full-copy"           // a move can't use its guest's replica
 	CodeLongComparison    = "long-comparison"     // a move first compares a replica, which is overdue and takes long
 	CodeStaysDown         = "stays-down"          // a protection keeps on_host_loss from bringing a guest back

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/internal/replica"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -36,10 +37,13 @@ func (b *board) planRoll() {
 	r.findObstacles(hosts)
 	waves := r.fewestWaves(hosts, cmp.Or(o.Max, len(hosts)))
 	r.waiting = hosts
+	replicas := map[int][]spec.Address{}
 	for _, wave := range waves {
 		r.checkMajority(wave)
 		r.showWave(wave)
+		r.listReplicas(wave, replicas)
 	}
+	replica.NoteAway(r.draft, r.hosts, "serviced", replicas)
 	b.undo(0)
 	r.reportUnmovable(hosts, o.StopUnmovable)
 	r.checkComebacks(hosts)
@@ -268,6 +272,26 @@ func (r *roller) showWave(hosts []int) {
 		r.draft.Foreseen = append(r.draft.Foreseen, op)
 	}
 	r.draft.Waves = append(r.draft.Waves, wave)
+}
+
+// listReplicas adds the guests whose replicas are on the hosts of a wave, once those are empty.
+func (r *roller) listReplicas(hosts []int, byHost map[int][]spec.Address) {
+	if r.given.State.Replicas.Len() == 0 {
+		return
+	}
+	for _, residents := range r.guests {
+		for _, g := range residents {
+			at := -1
+			if usable := g.request.Replica; usable != nil { // It follows the moves so far.
+				at = usable.To
+			} else if recorded := r.given.State.ReplicaOf(g.Have); recorded != nil {
+				at = r.hosts.Ordinal(recorded.Host)
+			}
+			if slices.Contains(hosts, at) {
+				byHost[at] = append(byHost[at], g.Address())
+			}
+		}
+	}
 }
 
 // reportUnmovable names the running guests that stay on their hosts.

@@ -75,6 +75,7 @@ func Place(
 	for _, bundle := range left {
 		p.leaveUnplaced(bundle)
 	}
+	p.noteClosedHosts(guests)
 }
 
 // checkDisks reports whether a guest's disks can have a replica, and adds an error if not.
