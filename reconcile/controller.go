@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/imagecache"
+	"github.com/novaplan/novaplan/reconcile/housekeeping/marker"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/sweep"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -40,6 +41,7 @@ type Controller struct {
 	site         *site.Manager
 	trash        *trash.Bin
 	images       *imagecache.Cache
+	markers      *marker.Keeper
 	sweeper      *sweep.Sweeper
 	resolver     *resolve.Resolver
 	watchesHosts atomic.Bool // RunFencing is running
@@ -88,13 +90,14 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Fleet: c.fleet, Changes: rec.Changes, Servers: c.Servers, Abort: c.AbortOperation, ParkedCause: c.ParkedCause,
 	})
 	c.images = &imagecache.Cache{Fleet: c.fleet}
+	c.markers = &marker.Keeper{Fleet: c.fleet, Guard: c.hosts.guard}
 	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
 	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Images: operation.AbortableImages(opts.Images),
 		Log:    opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
-		Unseal: c.unseal,
+		Unseal: c.unseal, HasSuccessor: c.hasSuccessor,
 	}
 	c.env.Firmware = &firmware.Keeper{
 		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,

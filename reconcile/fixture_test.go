@@ -327,7 +327,7 @@ func (l *lab) checkInvariants() {
 		}
 	}
 	for _, d := range truth.Disks {
-		if isFirmware(d) { // see checkFirmwareKept
+		if isFirmware(d) || isMarker(d) { // see checkFirmwareKept
 			continue
 		}
 		at := d.Host

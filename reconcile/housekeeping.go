@@ -55,6 +55,8 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		{Name: "pci-addresses", About: "records the addresses of devices", Round: notePCI, After: after("survey")},
 		{Name: "site-returns", About: "notes guests that are back after an outage", Round: noteReturns,
 			After: after("survey")},
+		{Name: "pool-identities", About: "marks shared directories", Round: c.markers.Identify, After: after("survey"),
+			Advice: pools},
 		// The next three read the trash, so they come before it is emptied.
 		{Name: "trash-identities", About: "identifies adopted files in the trash", Round: c.trash.IdentifyOlder,
 			After: after("ceph-logins")},
@@ -151,6 +153,9 @@ func (c *Controller) sweepHosts(ctx context.Context) error {
 // vacate is imagecache.Cache.Vacate. A new leader has to observe first which hosts may use an image or have a copy.
 func (c *Controller) vacate(ctx context.Context, host spec.Address) ([]string, error) {
 	if _, err := c.lastOrNewObservation(ctx); err != nil {
+		return nil, err
+	}
+	if err := c.markers.Retire(ctx, []spec.Address{host}); err != nil {
 		return nil, err
 	}
 	return c.images.Vacate(ctx, host)

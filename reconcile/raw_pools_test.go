@@ -155,7 +155,7 @@ func (l *poolLab) checkNothingStays() {
 	l.settle("the end", discards...)
 	l.passDays(4)
 	for _, d := range l.world.Truth().Disks {
-		if !strings.HasSuffix(d.Path, ".ok") {
+		if !strings.HasSuffix(d.Path, ".ok") && !isMarker(d) {
 			l.t.Errorf("%s is left on %q", d.Path, d.Host)
 		}
 	}

@@ -68,3 +68,10 @@ func (s *rollStep) offersOf(seen *planner.Observed, host spec.Address) (offers [
 	}
 	return offers, problem
 }
+
+// hasSuccessor reports whether the other servers could elect a leader without this one.
+func (c *Controller) hasSuccessor(ctx context.Context) bool {
+	all := c.Servers(ctx)
+	healthy := all.Where(func(s planner.Server) bool { return s.Healthy })
+	return 2*(len(healthy)-1) > len(all)
+}

@@ -54,6 +54,11 @@ func (f *finder) addPools() {
 		}
 		f.addPool(keyOf(PoolFull, "pool "+p.Dir(), ""), "", p.Dir(), shared[p.Dir()], list)
 	}
+	for dir := range f.State.PoolIdentities.All() {
+		if id := f.State.IdentityOf(whole, dir); id != nil && !id.Binds() {
+			f.add(keyOf(StorageMissing, "pool "+dir, ""), id.DescribeDissent(), state.AdviseDissent).Severity = warning
+		}
+	}
 }
 
 // PausedPools has the pools with a disk of a guest that an I/O error has paused, by host and path. The host of a shared
@@ -152,6 +157,8 @@ func (f *finder) addMissingStorage(h *spec.Host, o *planner.HostObservation) {
 		if f.State.CephClientOf(h.Address, p.Path).Blocked {
 			item.Problem = "it is blocklisted in pool " + p.Path
 			item.Remedy = "`novaplan apply` lets it in again, once it isn't fenced and no guest in Ceph is active there"
+		} else if p.Why == observed.OtherStorage {
+			item.Remedy = p.Cure
 		} else if p.Cure == "" {
 			item.Remedy = "mount the storage on the host; `novaplan doctor` checks it"
 		}

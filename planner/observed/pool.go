@@ -72,3 +72,6 @@ func (h *Host) UsesPool(pool string) bool {
 		return slices.ContainsFunc(d.Disks, func(disk string) bool { return path.Dir(disk) == pool })
 	})
 }
+
+// OtherStorage is the IdlePool.Why of a shared directory on a host that doesn't see its marker.
+const OtherStorage = "it is not the file system that the pool had, so its disks may be old copies"

@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// PoolJudge decides on which hosts a pool is safe to use if its type doesn't arbitrate between hosts.
+// PoolJudge decides on which hosts a pool is safe to use if it is a shared directory, or if its type doesn't
+// arbitrate between hosts.
 type PoolJudge interface {
 	// Examine is called for each host that has the pool. It fails only if the host doesn't respond.
 	Examine(ctx context.Context, host *spec.Host, conn hypervisor.Host, pool *spec.Pool) error
@@ -17,7 +18,8 @@ type PoolJudge interface {
 }
 
 func (ob Observer) needsJudge(s *observedPool) bool {
-	return ob.Judge != nil && s.doubt == "" && !spec.PoolTypeAt(s.pool.Path).Traits().Arbitrates
+	traits := spec.PoolTypeAt(s.pool.Path).Traits()
+	return ob.Judge != nil && s.doubt == "" && (!traits.Arbitrates || traits.Files && s.pool.Shared)
 }
 
 func (ob Observer) examinePools(ctx context.Context, v *visit) error {

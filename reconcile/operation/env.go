@@ -93,6 +93,8 @@ type Env struct {
 	Times Times
 	// Uploaded, if not nil, is told of each image that a pool has got for a tenant, or for disks that are no overlays.
 	Uploaded func(*state.CachedImage)
+	// HasSuccessor reports whether another server would take over if this process died. It may be nil.
+	HasSuccessor func(context.Context) bool
 	// Disown removes from the record the cached images that the domains of a host use, before its release.
 	Disown func(context.Context, spec.Address, hypervisor.Host) error
 	// Vacate deletes the cached images of a host before its release, and describes the files that stay.

@@ -131,6 +131,9 @@ func (k *trial) stored() (all []hostFile) {
 	for i, dir := range []labtest.Dir{p.hosts[0].Local, p.hosts[1].Local, p.shared} {
 		names, _ := filepath.Glob(filepath.Join(dir.Outside, "*")) // The pattern is well-formed.
 		for _, name := range names {
+			if strings.HasPrefix(filepath.Base(name), "novaplan-pool-") { // The marker belongs to the pool itself.
+				continue
+			}
 			files, _ := filepath.Glob(filepath.Join(name, "np-backup-*")) // A subfolder of backups stands for its files.
 			if len(files) == 0 {
 				files = []string{name}

@@ -63,6 +63,7 @@ func isStalled(p *observed.IdlePool) bool { return p.Hung || p.Why != "" && isNe
 // with the pool. It also warns of full pools.
 func HoldStalled(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) (held []spec.Address) {
 	warnFullPools(given, hosts, out)
+	warnUnidentifiedPools(given, hosts, out)
 	var faults []observed.IdlePool
 	affected := map[observed.IdlePool][]spec.Address{}
 	for _, h := range hosts.All {
@@ -109,4 +110,33 @@ func findUsers(st state.State, host spec.Address, pool string) (users []spec.Add
 		}
 	}
 	return users
+}
+
+// warnUnidentifiedPools warns of a shared directory without an identity, if its hosts disagree, or if the guests of a
+// fenced host are about to depend on it.
+func warnUnidentifiedPools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	if given.IsTenant() || given.State.Level < state.LevelFailover || given.Options.IsWhatIf() {
+		return
+	}
+	for i := range given.Spec.Pools {
+		p := &given.Spec.Pools[i]
+		id := given.State.IdentityOf(given.Spec, p.Path)
+		if !p.Shared || !p.Traits().Files || id.Binds() {
+			continue
+		}
+		m := plan.Message{Code: plan.CodePoolShared, Address: p.Address, Source: p.Source}
+		if id != nil {
+			m.Summary = fmt.Sprintf("%s has no identity: %s", p.Address, id.DescribeDissent())
+			m.Detail = []string{
+				"A guest could start on an old copy of its disk.", "To mend it, " + state.AdviseDissent + ".",
+			}
+			out.Warn(m)
+		} else if slices.ContainsFunc(hosts.All, func(h *fleet.Host) bool {
+			return h.Mode() == spec.ModeFenced && len(findUsers(given.State, h.Address(), p.Path)) > 0
+		}) {
+			m.Summary = string(p.Address) + " has no identity yet, so nothing shows that other hosts have it mounted"
+			m.Detail = []string{"Where it isn't, a guest could start on an old copy of its disk."}
+			out.Warn(m)
+		}
+	}
 }

@@ -3,6 +3,9 @@
 //
 // [Guard.Wrap] sends every change through the pool's manager, where LVM's local lock orders them, and lets a guest use
 // the pool only on a host that keeps leases. [Guard.Survey] finds the hosts that a plan must leave out.
+//
+// The same two keep guests off a host that has another file system under the path of a shared directory; see
+// [state.PoolIdentity].
 package sharedpool
 
 import (
@@ -32,6 +35,7 @@ type Guard struct {
 
 	locks  sync.Map // a chan struct{} for each place
 	leases sync.Map // an establishedLease for each place
+	sights sync.Map // the last sighting of each place
 	disks  sync.Map // the physicalVolumes of each place
 }
 

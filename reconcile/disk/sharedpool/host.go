@@ -46,6 +46,11 @@ func (h host) change(
 func (h host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, want hypervisor.VolumeSpec,
 ) (v hypervisor.Volume, err error) {
+	if want.Name != h.guard.Record.State().PoolMarker() {
+		if err := h.checkIdentities(ctx, h.guard.forgetIfLost, path.Join(pool.Path, want.Name)); err != nil {
+			return v, err
+		}
+	}
 	isElsewhere := false
 	err = h.change(ctx, pool, func(ctx context.Context, through hypervisor.Storage) (err error) {
 		v, err = through.CreateVolume(ctx, pool, want)
@@ -196,9 +201,9 @@ func (g *Guard) admitAt(ctx context.Context, dest hypervisor.Target, disks []str
 	return err
 }
 
-// disksOf returns the disks of a domain, unless the fleet has no guarded pool.
+// disksOf returns the disks of a domain, unless the fleet has neither a guarded pool nor one with an identity.
 func (h host) disksOf(ctx context.Context, uuid string) ([]string, error) {
-	if len(guardedPools(h.guard.Record.State())) == 0 {
+	if st := h.guard.Record.State(); st.PoolIdentities.Len() == 0 && len(guardedPools(st)) == 0 {
 		return nil, nil
 	}
 	d, err := h.GetDomain(ctx, uuid)
@@ -207,7 +212,11 @@ func (h host) disksOf(ctx context.Context, uuid string) ([]string, error) {
 
 // admit fails unless QEMU may open those of the disks that are in guarded pools. The host must keep leases, and must
 // have read each volume just now: that activates it, and rules out the device that a deleted one has left behind.
+// It must also see the very file systems of those in shared directories.
 func (h host) admit(ctx context.Context, disks ...string) error {
+	if err := h.checkIdentities(ctx, nil, disks...); err != nil {
+		return err
+	}
 	for _, disk := range disks {
 		volume, isLogical := hypervisor.LogicalPath(disk)
 		if !isLogical || !guardedPools(h.guard.Record.State())[path.Dir(volume)] {

@@ -42,6 +42,9 @@ func (g *Guard) disksOf(h *spec.Host, pool *spec.Pool) physicalVolumes {
 
 // Examine reads what Judge needs from a host that has the pool. It fails only if the host doesn't respond.
 func (s *Survey) Examine(ctx context.Context, h *spec.Host, conn hypervisor.Host, pool *spec.Pool) error {
+	if pool.Traits().Files {
+		return s.examineDirectory(ctx, h, conn, pool)
+	}
 	groups, ok := hypervisor.As[hypervisor.GroupIdentifier](conn)
 	if ok && time.Since(s.guard.disksOf(h, pool).at) > maxAge {
 		ids, err := groups.PhysicalVolumes(ctx, hypervisor.Pool{Path: pool.Path, Shared: pool.Shared})
@@ -110,6 +113,9 @@ func (s *Survey) checkSameLockspace(ctx context.Context, h *spec.Host, pool *spe
 
 // Judge returns why a host must not use a pool, and the cure. Both are empty if it may.
 func (s *Survey) Judge(h *spec.Host, pool *spec.Pool) (why, cure string) {
+	if pool.Traits().Files {
+		return s.judgeDirectory(h, pool)
+	}
 	own, manager := s.guard.disksOf(h, pool).ids, s.st.ManagerOf(pool.Path).Host
 	for i := range s.desired.Hosts {
 		other := &s.desired.Hosts[i]

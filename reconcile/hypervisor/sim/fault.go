@@ -251,7 +251,31 @@ func (w *World) SetPoolUnmounted(name, path string, gone bool) {
 		h.Unmounted = slices.DeleteFunc(h.Unmounted, func(p string) bool { return p == path })
 		if gone {
 			h.Unmounted = append(h.Unmounted, path)
+		} else if old := h.pools[path]; old != nil && old.OldCopy { // The share hides it.
+			for name := range old.volumes {
+				delete(old.volumes, name)
+				t.logVolume(old, name)
+			}
+			old.OldCopy, old.used = false, 0
+			t.logPool(old)
 		}
 		t.logHost(h)
+	})
+}
+
+// LeaveOldCopy puts copies of a shared pool's files below its mount point on a host where it is unmounted.
+func (w *World) LeaveOldCopy(name, path string) {
+	w.transact(func(t *txn) {
+		old := w.host(name).pool(path)
+		old.OldCopy = true
+		t.logPool(old)
+		for name, v := range w.sharedPool(path).volumes {
+			copied := *v
+			copied.Dirty = maps.Clone(v.Dirty)
+			t.touch(&copied)
+			old.volumes[name] = &copied
+			t.logVolume(old, name)
+		}
+		old.recountUsed()
 	})
 }

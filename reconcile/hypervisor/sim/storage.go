@@ -36,8 +36,10 @@ type poolState struct {
 	Idle bool `json:"idle,omitempty"` // the local pool is inactive
 	// Covers is set in a shared pool that is mounted over the local ones of its path; see World.ShareFolder.
 	Covers bool `json:"covers,omitempty"`
-	Hung   bool `json:"hung,omitempty"` // see World.SetCephHung
-	Made   bool `json:"made,omitempty"` // the subfolder exists
+	// OldCopy is set in a local pool that stands in for an unmounted share; see World.LeaveOldCopy.
+	OldCopy bool `json:"old_copy,omitempty"`
+	Hung    bool `json:"hung,omitempty"` // see World.SetCephHung
+	Made    bool `json:"made,omitempty"` // the subfolder exists
 }
 
 // volume is one file.
@@ -125,6 +127,8 @@ func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
 		return nil, fmt.Errorf("pool %s: %w", at, hypervisor.ErrNotFound)
 	case !want.Shared:
 		return h.pools[at], h.pools[at].activate()
+	case h.pools[at] != nil && h.pools[at].OldCopy:
+		return h.pools[at], nil
 	case slices.Contains(h.Unmounted, at):
 		return nil, fmt.Errorf("pool %s: %w: not mounted", at, hypervisor.ErrNotFound)
 	}

@@ -1,0 +1,109 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// withIdentity runs a test with a guest on kvm1, in a shared pool that has its identity.
+func withIdentity(t *testing.T, test func(*lab)) {
+	inLabOfThree(t, true, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		l.must(l.c.Housekeeping(t.Context()))
+		if !l.identity().Binds() {
+			t.Fatalf("the pool has the identity %+v", l.identity())
+		}
+		test(l)
+	})
+}
+
+func (l *lab) identity() *state.PoolIdentity {
+	st := l.rec.State()
+	return st.IdentityOf(st.Whole(), "/srv/vms")
+}
+
+// The hosts lose their share after the plan has chosen them.
+func TestNoGuestStartsOnAnOldCopyOfAShare(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for name, c := range map[string]struct {
+		prepare func(*lab)
+		stale   []string
+		runs    string
+	}{
+		"start": {func(l *lab) {
+			l.spec.Instances[0].State = spec.Stopped
+			l.apply()
+			l.spec.Instances[0].State = spec.Running
+		}, []string{"kvm1"}, ""},
+		"create":         {func(l *lab) { l.wantInstances(2) }, []string{"kvm1", "kvm2", "kvm3"}, "kvm1"},
+		"evacuate":       {loseFirstHost, []string{"kvm2", "kvm3"}, ""},
+		"evacuate again": {loseFirstHost, []string{"kvm2"}, "kvm3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIdentity(t, func(l *lab) {
+				c.prepare(l)
+				l.c.Halt()
+				l.approve()
+				l.kill()
+				for _, host := range c.stale {
+					l.must(l.world.Do("stale " + host + " /srv/vms"))
+				}
+				l.startController()
+				time.Sleep(30 * time.Minute)
+				if got := l.runningByHost(); l.runningTotal() != min(1, len(c.runs)) || c.runs != "" && got[c.runs] != 1 {
+					l.t.Errorf("guests run on %v, want %q\n%s", got, c.runs, l.dump())
+				}
+				if !strings.Contains(l.dump(), "not the file system that the pool had") && c.runs != "kvm3" {
+					l.t.Errorf("nothing has failed for that reason\n%s", l.dump())
+				}
+			})
+		})
+	}
+}
+
+func loseFirstHost(l *lab) {
+	l.world.SetCondition("kvm1", sim.Down)
+	l.setMode(1, spec.ModeFenced)
+}
+
+func TestAWritingGuestRenewsTheIdentityOfItsShare(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withIdentity(t, func(l *lab) {
+		was := l.identity()
+		l.must(l.world.Do("delete kvm1 /srv/vms/" + l.rec.State().PoolMarker()))
+		l.must(l.c.Housekeeping(l.t.Context()))
+		l.checkWarns("write generation = 1")
+		time.AfterFunc(time.Second, func() { l.workByHand("kvm1", l.only().UUID, 8) })
+		l.must(l.c.Housekeeping(l.t.Context()))
+		if now := l.identity(); !now.Binds() || now.Changed == was.Changed {
+			l.t.Errorf("the identity is %+v, and was %+v", now, was)
+		}
+		l.checkClean()
+	})
+}
+
+func TestTheMarkerLeavesWithTheFleet(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withIdentity(t, func(l *lab) {
+		l.wantInstances(0)
+		l.apply()
+		l.passDays(2)
+		marker := "/srv/vms/" + l.rec.State().PoolMarker()
+		l.spec.Hosts, l.spec.Pools = nil, nil
+		l.apply()
+		left, err := l.world.OpenDirect("kvm1").StatFiles(l.t.Context(), []string{marker})
+		if l.must(err); len(left) > 0 || l.rec.State().PoolIdentities.Len() > 0 {
+			l.t.Errorf("the share has %v, and the record %+v", left, l.identity())
+		}
+	})
+}
+
+// isMarker reports whether a file is the marker of a pool. That of a lost record stays, like another fleet's.
+func isMarker(d sim.DiskTruth) bool { return strings.Contains(d.Path, "/novaplan-pool-") }
