@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,9 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -91,4 +95,38 @@ func TestFullStoreIsPrunedByTheLoweredRules(t *testing.T) {
 		l.wantKept(kept, true)
 		l.wantKept(newest, true)
 	})
+}
+
+// healthyServers is a cluster with so many servers.
+type healthyServers struct {
+	reconcile.Cluster
+	count int
+}
+
+func (healthyServers) WasLeaderless() bool { return false }
+
+func (c healthyServers) Servers(context.Context) planner.Servers {
+	return slices.Repeat(planner.Servers{{Healthy: true}}, c.count)
+}
+
+func TestStreamWarnsWhereItsDeathCouldPauseTheGuest(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for _, c := range []struct {
+		servers int
+		poolMiB spec.MiB
+		warns   bool
+	}{{0, 400, true}, {2, 400, true}, {3, 400, false}, {0, 2048, false}} {
+		withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
+			l.kill()
+			l.opts.Cluster = healthyServers{count: c.servers}
+			l.startController()
+			l.spec.Hosts = slices.Clone(l.spec.Hosts)
+			l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 16, RAM: 65536, Disk: c.poolMiB}
+			l.apply()
+			said := l.saidDuring(func() { l.backUpNow() })
+			if strings.Contains(said, "if novaplan dies during this copy") != c.warns {
+				t.Errorf("%+v: the backup says %q", c, said)
+			}
+		})
+	}
 }

@@ -10,8 +10,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 const (
@@ -115,6 +117,28 @@ func (s scratchRoom) watch(ctx context.Context, h hypervisor.Host, holdsGuest bo
 		}
 	}
 	return s.check()
+}
+
+// warnIfCramped warns before a stream of a running guest's disks if the death of this process could pause the guest.
+// The host's job would go on saving old blocks, and nobody would end it before the pool is full.
+func (r *Runner) warnIfCramped(ctx context.Context, rooms []scratchRoom, disks []state.Disk) {
+	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return r.storageHostFor(ctx, r.inst.Host, p) }
+	for _, room := range rooms {
+		saved := slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool {
+			return r.inst.PoolOf(d).FilePool().Dir() != room.pool.Path
+		})
+		data, err := transfer.CopyBytes(ctx, open, r.inst, saved, room.free)
+		if err != nil || data <= room.free || room.check() != nil { // The copy itself reports these.
+			continue
+		}
+		if r.env.HasSuccessor != nil && r.env.HasSuccessor(ctx) {
+			return
+		}
+		r.warn(fmt.Sprintf("if novaplan dies during this copy, %s pauses once it has overwritten the %s that pool %s "+
+			"on %s has free, of its %s: make room there, or run three servers. After such a death, %s ends the copy",
+			r.inst.Address, phrase.RoughBytes(room.free), room.pool.Path, room.host, phrase.RoughBytes(data),
+			advise.Command("apply")))
+	}
 }
 
 // checkNotStalled fails if a failed write has paused a guest. A pool's figures don't show every lack of room, and the

@@ -108,6 +108,9 @@ func (r *Runner) streamDisks(
 			return err
 		}
 	}
+	if holdsGuest {
+		r.warnIfCramped(ctx, slices.Collect(maps.Values(rooms)), r.backedUpDisks())
+	}
 	return r.whileRoomLasts(ctx, h, slices.Collect(maps.Values(rooms)), holdsGuest, func(ctx context.Context) error {
 		for n := range streams {
 			streams[n].Save = func(bytes int64, write func(io.Writer) error) error { return save(ctx, n, bytes, write) }
