@@ -26,5 +26,5 @@ func TestShareIsToldFromItsCopy(t *testing.T) {
 	f.run("apply", "-auto-approve").exits(1).says("its disks may be old copies")
 	f.lab.Exec(alive, "umount", f.lab.Shared.Inside)
 	f.run("apply", "-auto-approve").ok().says("evacuate")
-	same(f, "the guest's host", f.instance(guestDB).HostName, alive)
+	same(f, "the guest's host", []string{f.instance(guestDB).HostName}, []string{alive})
 }
