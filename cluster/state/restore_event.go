@@ -23,6 +23,12 @@ func (t *transition) describeRollback(op *Operation) string {
 			}
 		}
 	}
+	if op.Doubt != "" {
+		text += ", and was taken although " + op.Doubt
+	}
+	if t.Level >= LevelFailover {
+		return text + "; the trash holds the newer disks, and " + advise.Command("status") + " says how to read them"
+	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TrashRetention > 0 {
 		text += fmt.Sprintf("; for %s after its old host is back, %s fetches the newer disks",
 			in.TrashRetention, advise.Command("revert %s", op.Instance))
