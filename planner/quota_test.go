@@ -89,6 +89,9 @@ func TestConsent(t *testing.T) {
 		"updates its replica every 1m": func(s *spec.Spec, i int) {
 			s.Instances[i].Replica = &spec.Replica{Interval: time.Minute}
 		},
+		"compares its replica every 2h": func(s *spec.Spec, i int) {
+			s.Instances[i].Replica = &spec.Replica{Interval: time.Hour, CompareInterval: 2 * time.Hour}
+		},
 		"network_checks = true": func(s *spec.Spec, i int) { s.Instances[i].Ready = &spec.Ready{Port: 22} },
 		"ready timeout": func(s *spec.Spec, i int) {
 			s.Instances[i].Ready = &spec.Ready{Agent: true, Timeout: long}

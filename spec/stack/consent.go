@@ -166,6 +166,10 @@ func (f *breachFinder) checkReplica(r *spec.Replica) {
 	if least := min(time.Duration(seconds)*time.Second, spec.DefaultReplicaInterval); r.Interval < least {
 		f.add("updates its replica every "+brief(r.Interval), "a min_backup_interval below "+brief(least))
 	}
+	const backupsPerComparison = 24 // A comparison reads all of the disks, on two hosts.
+	if least := min(time.Duration(seconds)*time.Second, time.Hour); r.ComparePeriod()/backupsPerComparison < least {
+		f.add("compares its replica every "+brief(r.ComparePeriod()), "a min_backup_interval below "+brief(least))
+	}
 }
 
 func (f *breachFinder) checkBackup(in *spec.Instance) {
