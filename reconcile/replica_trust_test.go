@@ -360,3 +360,33 @@ func TestRoundFreezesNothingUnasked(t *testing.T) {
 		r.awaitRound(oneRound)
 	})
 }
+
+// A copier outlives a crash of libvirt, and keeps the disks of its stopped guest locked until EndCopy.
+func TestLeftCopierIsEnded(t *testing.T) {
+	t.Run("before the next round", func(t *testing.T) {
+		withReplica(t, quickHosts, func(r *roundLab) {
+			r.setPower(spec.Stopped)
+			r.apply()
+			r.awaitRound(oneRound)
+			r.crash()
+			var calls []string
+			r.onCall(func(name string) { calls = append(calls, name) })
+			r.startController()
+			r.startRounds()
+			r.awaitRound(oneRound)
+			if ended := slices.Index(calls, "EndCopy"); ended < 0 || ended > slices.Index(calls, "MeasureChanges") {
+				t.Errorf("the first round of a new leader makes the calls %q", calls)
+			}
+		})
+	})
+	t.Run("for a start", func(t *testing.T) {
+		inFailoverLab(t, managedOnFirst, func(l *lab, _, newest []sim.Data) {
+			l.setPower(spec.Stopped)
+			l.apply()
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Err: hypervisor.ErrLocked, Times: 1})
+			l.setPower(spec.Running)
+			l.apply()
+			l.checkSees("after the start", newest)
+		})
+	})
+}

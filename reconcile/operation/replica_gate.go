@@ -117,8 +117,8 @@ func (r *Runner) endRound(ctx context.Context) {
 	}
 	reading.end()
 	// An operation with steps has come by here before, and the guest's block jobs are its own.
-	// The record names no round for the copier that measures the changes of a guest that is off.
-	if r.journal().HasSteps() || r.op.Kind.FromDead() {
+	// The record names no round for the copier that measures the changes of a stopped guest.
+	if reading == nil && replica.Next == nil && !r.inst.Stopped || r.journal().HasSteps() || r.op.Kind.FromDead() {
 		return
 	}
 	if err := r.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.

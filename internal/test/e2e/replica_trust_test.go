@@ -78,14 +78,21 @@ func TestRoundCrossesTheNetworkOnce(t *testing.T) {
 	serve(f, "")
 	f.apply()
 	f.awaitRound(replicatedDB)
-	for i, changed := range []int64{64 << 10, 4 << 20, 48 << 20} {
+	in := f.instance(replicatedDB)
+	f.lab.Virsh(in.HostName, "suspend", in.Domain) // Its own writes aren't to count.
+	measure := func(command string) int64 {
 		before := f.crossedBytes()
-		f.writeTo(replicatedDB, 1, fmt.Sprintf("write -P %d 0 %d", i+1, changed))
-		f.awaitRound(replicatedDB)
-		f.awaitRound(replicatedDB) // The first may have been noted before its merge.
-		crossed := f.crossedBytes() - before
-		if t.Logf("%d KiB of changes: %d KiB", changed>>10, crossed>>10); crossed > changed+changed/10+4<<20 {
-			t.Error("that is too much")
+		f.lab.Virsh(in.HostName, "qemu-monitor-command", in.Domain, "--hmp",
+			`qemu-io -d /machine/peripheral/virtio-disk1/virtio-backend "`+command+`"`)
+		time.Sleep(30 * time.Second) // A question about the round would read the hosts.
+		return f.crossedBytes() - before
+	}
+	idle := min(measure("read 0 512"), measure("read 0 512"))
+	for i, changed := range []int64{64 << 10, 4 << 20, 48 << 20} {
+		crossed := measure(fmt.Sprintf("write -P %d 0 %d", i+1, changed)) - idle
+		t.Logf("%d KiB of changes: %d KiB", changed>>10, crossed>>10)
+		if crossed < changed || crossed > changed+changed/10+5<<19 {
+			t.Error("that is not once")
 		}
 	}
 }
