@@ -155,7 +155,7 @@ func (c *Controller) vacate(ctx context.Context, host spec.Address) ([]string, e
 	if _, err := c.lastOrNewObservation(ctx); err != nil {
 		return nil, err
 	}
-	if err := c.markers.Retire(ctx, []spec.Address{host}); err != nil {
+	if err := c.markers.Retire(ctx, host); err != nil {
 		return nil, err
 	}
 	return c.images.Vacate(ctx, host)

@@ -154,7 +154,7 @@ func filesIn(f *fleet, where, folder string) []string {
 	}
 	var names []string
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), "np-image-") {
+		if !strings.HasPrefix(e.Name(), "np-image-") && !strings.HasPrefix(e.Name(), "novaplan-pool-") {
 			names = append(names, where+" "+e.Name())
 		}
 	}

@@ -40,7 +40,7 @@ func (k *Keeper) Identify(ctx context.Context) error {
 	if st.Level < state.LevelFailover || st.Restoration.NeedsTakeover() || seen == nil {
 		return nil
 	}
-	errs := []error{k.Retire(ctx, reach.KnownHosts(st))}
+	errs := []error{k.forgetUnshared(ctx)}
 	for i := range st.Whole().Pools {
 		block := &st.Whole().Pools[i]
 		if !block.Shared || !block.Traits().Files {
@@ -68,34 +68,60 @@ func (k *Keeper) note(ctx context.Context, note state.NotePoolIdentity) error {
 	return commit.One(ctx, k.Record, state.Command{NotePoolIdentity: &note})
 }
 
-// Retire deletes, through one of some hosts, the markers of the pools that the fleet no longer shares.
-func (k *Keeper) Retire(ctx context.Context, hosts []spec.Address) error {
-	st, seen := k.Record.State(), k.LastObservation()
-	for dir, id := range st.PoolIdentities.All() {
-		isIt := func(p state.Pool) bool { return p.Shared && path.Clean(p.Dir()) == dir }
-		isDeclared := slices.ContainsFunc(st.Whole().Pools, func(p spec.Pool) bool { return isIt(state.NewPool(p)) })
-		if isDeclared && len(st.Whole().Hosts) > 0 || slices.ContainsFunc(st.PoolsInUse(), isIt) {
-			continue
+// Retire deletes, through a host that is about to be released, the markers of the pools that the fleet no longer
+// shares. If that host can't, another may.
+func (k *Keeper) Retire(ctx context.Context, host spec.Address) (err error) {
+	for _, id := range k.findUnshared() {
+		if k.deleteMarker(ctx, host, id) {
+			err = errors.Join(err, k.note(ctx, state.NotePoolIdentity{Identity: *id, Forget: true}))
 		}
-		// A marker that stays behind is harmless, whereas an identity without its marker would refuse the pool.
-		if err := k.note(ctx, state.NotePoolIdentity{Identity: *id, Forget: true}); err != nil {
-			return err
-		}
-		for _, address := range hosts {
-			if o := seen.Hosts[address]; o == nil || !o.Claimed {
-				continue
-			}
-			h, err := k.OpenClaimed(ctx, st, address)
-			if err != nil {
-				continue
-			}
-			if changed, _ := sharedpool.ReadMarker(ctx, st, h, dir); changed == id.Changed &&
-				disk.Delete(ctx, h, hypervisor.Pool{Path: dir, Shared: true}, st.PoolMarker()) == nil {
+	}
+	return err
+}
+
+// forgetUnshared is Retire through any host. A marker that none can delete stays behind, which is harmless.
+func (k *Keeper) forgetUnshared(ctx context.Context) (err error) {
+	for _, id := range k.findUnshared() {
+		for _, host := range reach.KnownHosts(k.Record.State()) {
+			if k.deleteMarker(ctx, host, id) {
 				break
 			}
 		}
+		err = errors.Join(err, k.note(ctx, state.NotePoolIdentity{Identity: *id, Forget: true}))
 	}
-	return nil
+	return err
+}
+
+// findUnshared returns the identities of the pools that no host is to share any more, and that have no disks.
+func (k *Keeper) findUnshared() (all []*state.PoolIdentity) {
+	st := k.Record.State()
+	for dir, id := range st.PoolIdentities.All() {
+		isIt := func(p state.Pool) bool { return p.Shared && path.Clean(p.Dir()) == dir }
+		isDeclared := slices.ContainsFunc(st.Whole().Pools, func(p spec.Pool) bool { return isIt(state.NewPool(p)) })
+		if (!isDeclared || len(st.Whole().Hosts) == 0) && !slices.ContainsFunc(st.PoolsInUse(), isIt) {
+			all = append(all, id)
+		}
+	}
+	return all
+}
+
+// deleteMarker reports whether a host has seen the very marker, and deleted it.
+func (k *Keeper) deleteMarker(ctx context.Context, host spec.Address, id *state.PoolIdentity) bool {
+	st := k.Record.State()
+	if o := k.LastObservation().Hosts[host]; o == nil || !o.Claimed {
+		return false
+	}
+	h, err := k.OpenClaimed(ctx, st, host)
+	if err != nil {
+		return false
+	}
+	if changed, _ := sharedpool.ReadMarker(ctx, st, h, id.Path); changed != id.Changed {
+		return false
+	}
+	// A host without a libvirt pool for the folder deletes nothing, and reports no error.
+	_ = disk.Delete(ctx, h, hypervisor.Pool{Path: id.Path, Shared: true}, st.PoolMarker())
+	changed, err := sharedpool.ReadMarker(ctx, st, h, id.Path)
+	return err == nil && changed == 0
 }
 
 // sharedFolder is the work of Identify in one pool.
