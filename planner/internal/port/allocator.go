@@ -39,7 +39,7 @@ func (al *Allocator) Assign(in *spec.Instance, revival *input.Revival) (nics []s
 	if RefuseUnfiltered(al.given, al.draft, in, nil) || al.draft.RefuseWithheld(in.Address) {
 		return nil, nil, false
 	}
-	former := al.formerNICs(in, revival)
+	former, macs := al.formerNICs(in, revival), al.restoredMACs(in)
 	for i, n := range in.NICs {
 		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot}
 		if !al.takeFormerIPs(in, n, &nic, former[i], revival != nil) {
@@ -47,6 +47,9 @@ func (al *Allocator) Assign(in *spec.Instance, revival *input.Revival) (nics []s
 		}
 		if nic.MAC == "" && revival != nil {
 			nic.MAC = former[i].MAC
+		}
+		if nic.MAC == "" && macs != nil {
+			nic.MAC = macs[i]
 		}
 		if nic.MAC == "" {
 			nic.MAC = al.deriveMAC(in.Address, nic.Name, nil)

@@ -1,8 +1,11 @@
 package port
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -51,6 +54,37 @@ func (al *Allocator) formerNICs(in *spec.Instance, revival *input.Revival) []sta
 		}
 	}
 	return former
+}
+
+// restoredMACs returns a MAC address or "" for each nic block of the new instance that a backup is to fill, and nil for
+// any other instance. It gets none that another guest has, or will have once it is created or restored.
+func (al *Allocator) restoredMACs(in *spec.Instance) []string {
+	b, isNamed := al.given.State.Backups.Get(al.given.Options.EmptyFor)
+	if !isNamed || !slices.Contains(al.given.Options.Target, in.Address) {
+		return nil
+	}
+	blocks := cmp.Or(al.given.Desired.Unselected, al.given.Spec).Instances // The proposal may have only the target.
+	if slices.ContainsFunc(blocks, func(other spec.Instance) bool {
+		f := al.given.FormerAt(other.Address)
+		return f != nil && f.UUID == b.UUID && other.Address != in.Address
+	}) {
+		return nil
+	}
+	macs := make([]string, len(in.NICs))
+	from, _ := Pair(in, b.Guest.NICs)
+	for i, at := range from {
+		if at < 0 {
+			continue
+		}
+		mac := b.Guest.NICs[at].MAC
+		names := func(other spec.Instance) bool {
+			return slices.ContainsFunc(other.NICs, func(n spec.NIC) bool { return strings.EqualFold(n.MAC, mac) })
+		}
+		if al.holderOfMAC(mac) == "" && !slices.ContainsFunc(blocks, names) {
+			macs[i] = mac
+		}
+	}
+	return macs
 }
 
 // takeFormerIPs gives a NIC the IP addresses that it had, unless its block names others or they are no longer to be
