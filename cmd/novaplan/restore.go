@@ -53,7 +53,8 @@ read the last writes of a dead host in a second guest or in a volume, while the 
 After the loss of a whole site, run restore -all in the unchanged folder. It applies the hosts, scans
 every place that the backup blocks name, or only that of -from, and brings back every guest and volume
 from its newest backup, with its UUID and addresses. It asks for your word that the originals are off.
-Run it again to go on after a failure.
+It leaves out what may have a newer backup in a place that it can't read, and then exits with 1. Run it
+again to go on after a failure.
 
 Use restore for lost or damaged data. Use revert to undo a restore, rebuild or resize, undelete to bring
 back a terminated guest from the trash, and rollback for a bad edit of the spec.` + undoHelp + nameHelp,

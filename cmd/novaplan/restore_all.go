@@ -17,6 +17,7 @@ type siteFlags struct {
 	all          bool
 	of           string
 	ignoreLocked bool
+	ignoreUnread bool
 }
 
 func (r *restoreCommand) addSiteFlags() {
@@ -28,12 +29,14 @@ func (r *restoreCommand) addSiteFlags() {
 	flags.StringVar(&r.site.of, "of", "", "with -all, take the backups of the fleet with this `CLUSTER` ID")
 	flags.BoolVar(&r.site.ignoreLocked, "ignore-locked", false,
 		"with -all, go on although no key opens some newer backups")
+	flags.BoolVar(&r.site.ignoreUnread, "ignore-unread", false,
+		"with -all, take older data although a place of the backups is empty or can't be read")
 	flags.StringArrayVar(&r.flags.Exclude, "exclude", nil, "with -all, leave out this `ADDRESS`; repeatable")
 }
 
 // checkSiteFlags refuses the flags of a single restore with -all, and those of -all without it.
 func (r *restoreCommand) checkSiteFlags(args []string) error {
-	unfit, relation := []string{"originals-off", "of", "ignore-locked", "exclude"}, "goes only with"
+	unfit, relation := []string{"originals-off", "of", "ignore-locked", "ignore-unread", "exclude"}, "goes only with"
 	if r.site.all {
 		unfit, relation = []string{"backup", "snapshot", "disk", "pool", "network", "as-applied"}, "doesn't go with"
 	}
@@ -51,7 +54,8 @@ func (r *restoreCommand) restoreAll() error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	request := &wire.RestoreAll{From: r.request.From, Host: r.host, Of: r.site.of, IgnoreLocked: r.site.ignoreLocked}
+	request := &wire.RestoreAll{From: r.request.From, Host: r.host, Of: r.site.of}
+	request.IgnoreLocked, request.IgnoreUnread = r.site.ignoreLocked, r.site.ignoreUnread
 	s, err := r.status(r.cmd.Context(), connect.NoBackups())
 	if err != nil { // There is no record yet. The apply reports one that can't be read.
 		s = &wire.Status{}
@@ -107,6 +111,9 @@ func (r *restoreCommand) findBackups(status *wire.Status) error {
 	r.c.Notef("First come the hosts, pools, networks, buckets and keys. No guest is created yet.\n")
 	if err := runApply(r.c, r.cmd, ".", &flags, "restore"); err != nil {
 		r.c.Notef("\nNo guest was restored. Mend or remove the blocks that have failed, and run the command again.")
+		return err
+	}
+	if _, err := r.status(r.cmd.Context(), connect.NoBackups()); err != nil { // The scans need the record's level.
 		return err
 	}
 	if r.request.From != "" {

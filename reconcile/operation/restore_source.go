@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -32,7 +33,9 @@ func (r *Runner) restoreDisk(
 	}
 	if damaged, ok := errors.AsType[damagedBackup](err); ok {
 		where := damaged.of.StoreNear(r.op.Backup.Store)
-		if where.Same(damaged.of.Store) { // The next restore then chooses another backup.
+		if r.tender().NewInspector().LacksAll(ctx, damaged.of, where) {
+			err = fmt.Errorf("%s can't be read: %w", damaged.of.ID, tend.ErrNoTrace)
+		} else if where.Same(damaged.of.Store) { // The next restore then chooses another backup.
 			err = errors.Join(err, r.noteDamage(ctx, damaged.of.ID, damaged.error))
 		} else {
 			err = errors.Join(err, r.tender().ForgetDamagedCopy(ctx, damaged.of.ID, where))

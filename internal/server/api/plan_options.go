@@ -19,6 +19,7 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 	if r := o.RestoreAll; r != nil {
 		opts.RestoreAll = &planner.RestoreAll{
 			From: r.From, Host: spec.Address(r.Host), Of: r.Of, IgnoreLocked: r.IgnoreLocked,
+			IgnoreUnread: r.IgnoreUnread,
 		}
 	}
 	err := parseMaintenance(o, &opts)
@@ -30,6 +31,10 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		return opts, err
 	}
 	opts.Exclude, err = parseAddresses(o.Exclude)
+	if err != nil {
+		return opts, err
+	}
+	opts.Awaited, err = parseAddresses(o.Awaited)
 	if err != nil {
 		return opts, err
 	}

@@ -32,7 +32,7 @@ func (c *Creator) admitRevivals(candidates []*spec.Instance) (admitted []*spec.I
 		}
 		r, err := c.given.Revive(f)
 		if err != nil {
-			guard.ReportNotRestored(c.draft, in.Address, in.Source, err.Error())
+			guard.ReportNotRevived(c.given, c.draft, in.Address, in.Source, err)
 			continue
 		}
 		if in.State == spec.Shelved || in.State == spec.Rescued {
@@ -174,11 +174,8 @@ func ReportUnrevived(given *input.Given, holds input.Holds, out *draft.Draft) {
 		}
 	}
 	refuseStandIns(out, standIns)
-	if len(without) > 0 {
-		out.WarnUnreached(plan.Message{Code: plan.CodeNotRestored,
-			Summary: "without a backup, and not created: " + phrase.List(without, len(without)),
-			Detail:  adviseOtherPlaces(given, without)})
-	}
+	reportWithoutBackup(given, out, without)
+	awaitTheRest(given, out, files)
 	warnOfUnread(given, out)
 	if len(undeclared) > 0 {
 		out.Warn(plan.Message{Code: plan.CodeNotRestored,
@@ -187,18 +184,44 @@ func ReportUnrevived(given *input.Given, holds input.Holds, out *draft.Draft) {
 	}
 }
 
-// adviseOtherPlaces says where the instances and volumes without a backup may have one.
-func adviseOtherPlaces(given *input.Given, without []spec.Address) []string {
-	const blank = "An apply would create them empty."
-	if other := joinPlaces(without, given.OtherPlaces); given.Options.RestoreAll.From != "" && other != "" {
-		return []string{"Their blocks also name " + other + ".",
-			advise.Command("restore -all") + ", without -from, reads every place. " + blank}
+// reportWithoutBackup lists the instances and volumes of which no backup was found. It is an error if one may be in a
+// place that was not read.
+func reportWithoutBackup(given *input.Given, out *draft.Draft, all []spec.Address) {
+	isUnread := func(a spec.Address) bool { return len(given.UnreadPlaces(a)) > 0 }
+	if lacking := slices.DeleteFunc(slices.Clone(all), isUnread); len(lacking) > 0 {
+		out.WarnUnreached(plan.Message{Code: plan.CodeNotRestored,
+			Summary: "without a backup, and not created: " + phrase.List(lacking, len(lacking)),
+			Detail:  []string{"If another place has their backups, restore from that too. Otherwise apply."}})
 	}
-	if unread := joinPlaces(without, given.UnreadPlaces); unread != "" {
-		return []string{"Their blocks name what is empty or was not read: " + unread + ".",
-			"If that is only out of reach, " + adviseReading(given) + " " + blank}
+	unread := slices.DeleteFunc(all, func(a spec.Address) bool { return !isUnread(a) })
+	if len(unread) == 0 {
+		return
 	}
-	return []string{"If another place has their backups, restore from that too. Otherwise apply."}
+	reading := "If that is only out of reach, " + guard.AdviseReading(given)
+	if given.Options.RestoreAll.From != "" {
+		reading = advise.Command("restore -all") + ", without -from, reads every place."
+	}
+	out.Fail(plan.Message{Code: plan.CodeNotRestored,
+		Summary: "without a backup, and not created: " + phrase.List(unread, len(unread)),
+		Detail: []string{
+			"Their blocks name what is empty or was not read: " + joinPlaces(unread, given.UnreadPlaces) + ".", reading,
+			advise.Command("apply -fresh %s", unread[0]) + " does without the data of one, and creates it empty.",
+		}})
+}
+
+// awaitTheRest has the record note what a tenant's plan leaves out. For the host stack, its scans have done that.
+func awaitTheRest(given *input.Given, out *draft.Draft, files *spec.Spec) {
+	at := slices.IndexFunc(out.Jobs, func(j *draft.Job) bool { return j.Op.Revives() && !j.Approved && !j.Dropped })
+	if at < 0 || !given.IsTenant() {
+		return
+	}
+	var left []spec.Address
+	for b := range (&spec.Spec{Instances: files.Instances, Volumes: files.Volumes}).Heads() {
+		if len(given.UnreadPlaces(b.Address)) > 0 && !isPlanned(out, b.Address) {
+			left = append(left, b.Address)
+		}
+	}
+	out.Jobs[at].Op.Backup.Awaited = given.NewlyAwaited(left)
 }
 
 // warnOfUnread warns that what comes back may have newer backups in places that were not read.
@@ -214,17 +237,9 @@ func warnOfUnread(given *input.Given, out *draft.Draft) {
 			Summary: "may come back with older data than was backed up: " + phrase.List(doubtful, 20),
 			Detail: []string{
 				"Their blocks name what is empty or was not read: " + joinPlaces(doubtful, given.UnreadPlaces) + ".",
-				"If that is lost, go on. If it is only out of reach, stop here, " + adviseReading(given),
+				"If that is lost, go on. If it is only out of reach, stop here, " + guard.AdviseReading(given),
 			}})
 	}
-}
-
-// adviseReading ends a sentence with the way to read a place that was out of reach.
-func adviseReading(given *input.Given) string {
-	if given.IsTenant() {
-		return "have the host stack scan it, and run the command again."
-	}
-	return "mend it, and run " + advise.Command("restore -all") + "."
 }
 
 // joinPlaces names once each place that some instances and volumes have.

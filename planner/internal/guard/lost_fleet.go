@@ -1,7 +1,9 @@
 package guard
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -25,6 +27,24 @@ func ReportNotRestored(out *draft.Draft, a spec.Address, at spec.Source, why str
 		Summary: fmt.Sprintf("%s can't be restored: %s", a, why)})
 }
 
+// ReportNotRevived is ReportNotRestored for an error of input.Given.Revive.
+func ReportNotRevived(given *input.Given, out *draft.Draft, a spec.Address, at spec.Source, err error) {
+	var detail []string
+	if _, ok := errors.AsType[input.UnreadError](err); ok {
+		detail = []string{"If that is only out of reach, " + AdviseReading(given),
+			"If it is lost or has nothing, " + advise.Command("restore -all -ignore-unread") + " takes the older data."}
+	}
+	ReportNotRestored(out, a, at, err.Error(), detail...)
+}
+
+// AdviseReading ends a sentence with the way to read a place that was out of reach.
+func AdviseReading(given *input.Given) string {
+	if given.IsTenant() {
+		return "have the host stack scan it, and run " + advise.Command("restore -all") + "."
+	}
+	return "mend it, and run " + advise.Command("restore -all") + "."
+}
+
 func adviseEmpty(a spec.Address) string {
 	return "To do without its data, run " + advise.Command("apply -fresh %s", a) + "."
 }
@@ -41,6 +61,17 @@ func findDisplaced(given *input.Given, a spec.Address) *input.Former {
 
 // RefuseBlank refuses to create an empty instance or volume in place of one that is still to be restored.
 func RefuseBlank(given *input.Given, out *draft.Draft, a spec.Address, at spec.Source) bool {
+	if unread := given.AwaitedPlaces(a); len(unread) > 0 {
+		otherwise := adviseEmpty(a)
+		if given.Options.RestoreAll != nil {
+			otherwise = "To do without its data, run " + advise.Command("restore -all -ignore-unread") + "."
+		}
+		out.Fail(plan.Message{Code: plan.CodeNotRestored, Address: a, Source: at,
+			Summary: fmt.Sprintf("%s is not created empty: its backups may be in what is empty or was not read: %s",
+				a, strings.Join(unread, ", ")),
+			Detail: []string{"If that is only out of reach, " + AdviseReading(given), otherwise}})
+		return true
+	}
 	f := findDisplaced(given, a)
 	if f == nil || !given.ForbidsBlank(f) {
 		return false

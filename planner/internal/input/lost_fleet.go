@@ -36,10 +36,10 @@ type lostFleet struct {
 	revived   bool // see state.State.HasRevived
 	err       *state.ChoiceError
 
-	// These are set only for a plan that restores all.
-	rules  map[spec.Address]*spec.Backup // the backup blocks of the instances and volumes
-	found  []state.BackupStore           // the stores that have backups of other fleets
-	failed []state.BackupStore           // the stores whose last scan has not succeeded
+	// These are set only for a plan that restores all, and while the record awaits something.
+	rules  map[spec.Address][]*spec.Backup // the backup blocks of the instances and volumes
+	found  []state.BackupStore             // the stores that have backups of other fleets
+	failed []state.BackupStore             // the stores whose last scan has not succeeded
 }
 
 // succession says that a stack has brought back guests or volumes of a cluster.
@@ -95,13 +95,15 @@ func (g *Given) lostFleet() *lostFleet {
 			foreign = append(foreign, b)
 		}
 	}
+	if g.Options.RestoreAll != nil || g.State.Awaited.Len() > 0 {
+		g.indexPlaces(l, foreign)
+	}
 	if len(foreign) == 0 && g.Options.RestoreAll == nil {
 		return l
 	}
 	slices.SortFunc(foreign, newestFirst)
 	l.noteRecorded(g.State, foreign)
 	if g.Options.RestoreAll != nil {
-		g.indexPlaces(l, foreign)
 		var cluster string
 		cluster, l.err = g.chooseLostFleet(foreign)
 		foreign = slices.DeleteFunc(foreign, func(b *state.Backup) bool {
@@ -341,6 +343,9 @@ func (g *Given) Revive(f *Former) (*Revival, error) {
 			details = append(details, "NOT ITS NEWEST BACKUP: "+flaws[0])
 		}
 		if unread := g.UnreadPlaces(f.Address); len(unread) > 0 {
+			if o := g.Options.RestoreAll; o.From == "" && !o.IgnoreUnread {
+				return nil, UnreadError{unread}
+			}
 			details = append(details, "A NEWER ONE MAY BE IN "+strings.Join(unread, " or "))
 		}
 		return &Revival{f, b, &state.BackupJob{IDs: []string{b.ID}, Store: store}, details}, nil

@@ -3,6 +3,7 @@ package input
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -10,28 +11,69 @@ import (
 
 // UnreadPlaces returns the places in the backup block of an instance or a volume that may have backups of it which the
 // record doesn't know. The record has no other fleet's backup from such a place, or its last scan has failed.
-func (g *Given) UnreadPlaces(a spec.Address) []string {
+func (g *Given) UnreadPlaces(a spec.Address) (places []string) {
 	l := g.lostFleet()
-	return g.listPlaces(a, func(isPlace func(state.BackupStore) bool) bool {
+	isUnread := func(isPlace func(state.BackupStore) bool) bool {
 		return !slices.ContainsFunc(l.found, isPlace) || slices.ContainsFunc(l.failed, isPlace)
-	})
+	}
+	for _, rules := range l.rules[a] {
+		for _, place := range g.placesIn(rules, a.Tenant(), isUnread) {
+			if !slices.Contains(places, place) {
+				places = append(places, place)
+			}
+		}
+	}
+	return places
 }
 
-// OtherPlaces returns the places in the backup block of an instance or a volume, except the one that the plan restores
-// from.
-func (g *Given) OtherPlaces(a spec.Address) []string {
-	from, _ := g.RestoreStore() // chooseLostFleet has reported an error.
-	return g.listPlaces(a, func(isPlace func(state.BackupStore) bool) bool { return !isPlace(from) })
+// AwaitedPlaces returns the unread places that keep a new instance or volume from being created empty. It has some only
+// during a restore of a lost site, or if such a restore has looked for it.
+func (g *Given) AwaitedPlaces(a spec.Address) []string {
+	o := g.Options.RestoreAll
+	switch {
+	case o == nil && g.State.Awaited.Len() == 0, g.WantsEmpty(a), g.IsToBeFilled(a):
+	case o != nil:
+		if !o.IgnoreUnread && g.FormerAt(a) == nil {
+			return g.UnreadPlaces(a)
+		}
+	case slices.ContainsFunc(g.namesOf(a), g.isAwaited):
+		return g.UnreadPlaces(a)
+	}
+	return nil
 }
 
-// listPlaces returns the wanted places in the backup block of an instance or a volume, as -from names them. The
-// function wanted gets a test for the stores of a place, because a local pool is one store on each host.
-func (g *Given) listPlaces(a spec.Address, wanted func(isPlace func(state.BackupStore) bool) bool) (places []string) {
-	rules := g.lostFleet().rules[a]
+func (g *Given) isAwaited(a spec.Address) bool {
+	_, found := g.State.Awaited.Get(string(a))
+	return found
+}
+
+// NewlyAwaited returns what a state.BackupJob must have so that the record awaits the missing ones of some instances
+// and volumes. That is nothing if it does so already.
+func (g *Given) NewlyAwaited(all []spec.Address) []spec.Address {
+	missing := slices.DeleteFunc(slices.Clone(all), func(a spec.Address) bool { return !g.Owns(a) || g.State.Exists(a) })
+	isNew := func(a spec.Address) bool { return !g.isAwaited(a) }
+	if !g.HasLevel(state.LevelFailover) || !slices.ContainsFunc(missing, isNew) {
+		return nil
+	}
+	return missing
+}
+
+// UnreadError says that a guest or a volume has a backup, but that other places may have newer ones.
+type UnreadError struct{ Places []string }
+
+func (e UnreadError) Error() string {
+	return "a newer backup may be in what is empty or was not read: " + strings.Join(e.Places, ", ")
+}
+
+// placesIn returns the wanted places of a backup block, as -from names them. The function wanted gets a test for the
+// stores of a place, because a local pool is one store on each host.
+func (g *Given) placesIn(
+	rules *spec.Backup, tenant string, wanted func(isPlace func(state.BackupStore) bool) bool,
+) (places []string) {
 	if rules == nil {
 		return nil
 	}
-	if rules.Folder != "" && wanted(state.FolderStore(rules.Folder, a.Tenant()).Same) {
+	if rules.Folder != "" && wanted(state.FolderStore(rules.Folder, tenant).Same) {
 		places = append(places, rules.Folder)
 	}
 	if p := g.Index.Pools[rules.Pool]; p != nil {
@@ -54,12 +96,17 @@ func (g *Given) indexPlaces(l *lostFleet, foreign []*state.Backup) {
 	if g.Desired.Unselected != nil { // The proposal lacks the blocks that have no backup.
 		files = g.Desired.Unselected
 	}
-	l.rules = map[spec.Address]*spec.Backup{}
-	for i := range files.Instances {
-		l.rules[files.Instances[i].Address] = files.Instances[i].Backup
-	}
+	l.rules = map[spec.Address][]*spec.Backup{}
+	note := func(a spec.Address, rules *spec.Backup) { l.rules[a] = append(l.rules[a], rules) }
 	for i := range files.Volumes {
-		l.rules[files.Volumes[i].Address] = files.Volumes[i].Backup
+		note(files.Volumes[i].Address, files.Volumes[i].Backup)
+	}
+	for i := range files.Instances {
+		in := &files.Instances[i]
+		note(in.Address, in.Backup)
+		for _, at := range in.Attach { // A volume is also in the backups of its guest.
+			note(at.Volume, in.Backup)
+		}
 	}
 	for _, b := range foreign {
 		for _, store := range b.Places() {

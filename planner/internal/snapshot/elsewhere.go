@@ -137,6 +137,7 @@ func scan(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 			Summary: "can't look for backups: " + err.Error()})
 		return
 	}
+	job.Awaited = given.NewlyAwaited(given.Options.Awaited)
 	addTending(out, state.ScanBackups, job, &plan.Change{
 		Action: plan.ActScanBackups, Reason: draft.AskReason(ask), Details: []string{"in " + job.Store.String()},
 	})

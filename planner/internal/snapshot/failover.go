@@ -61,6 +61,11 @@ func describeLoss(given *input.Given, at time.Time) string {
 // the instance waits.
 func RestoreUnasked(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	replica, flaw := findReplica(given, inst)
+	if why := explainUnreadBackup(given, inst, replica); why != "" && replica != nil {
+		return state.Reason{Code: plan.WaitsReplica, Message: "its replica is older than a backup: " + why}
+	} else if why != "" {
+		return state.Reason{Code: plan.WaitsBackup, Message: why}
+	}
 	noBackup := ""
 	if all := given.BackupsOf(inst.Have); replica == nil || len(all) > 0 && all[0].At.After(replica.At) {
 		if noBackup = restoreNewest(given, inst); noBackup == "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // restoreNewest sets the Restore of a lost instance to its newest backup that is usable without its host, or returns
@@ -95,4 +96,56 @@ func findDisk(b *state.Backup, have *state.Instance, d state.NamedDisk) int {
 		pairs, err := b.Replacements(have, from.Name)
 		return err == nil && pairs[0].To.Index == d.Index
 	})
+}
+
+// explainUnreadBackup says why a lost instance waits for a backup that is newer than any data within reach, or returns
+// "". replica may be nil. A backup on the instance's own host is lost like its disks, which are newer still.
+func explainUnreadBackup(given *input.Given, inst *fleet.Instance, replica *state.ReplicaCopy) string {
+	for _, b := range given.BackupsOf(inst.Have) {
+		if replica != nil && !b.At.After(replica.At) {
+			break
+		}
+		chain, flaw := given.State.Chain(b)
+		if _, lacking := matchLocalDisks(b, inst.Have.OnItsOwn()); flaw != "" || lacking != "" {
+			continue
+		}
+		var waits string
+		for _, place := range b.Places() {
+			switch host, isLost := findUnreadHost(given, inst, chain, place); {
+			case host == "":
+				return ""
+			case isLost:
+			case given.State.HostMode(host) == spec.ModeFenced:
+				waits = fmt.Sprintf("%s is on %s, which is fenced", b.ID, given.HostName(host))
+			default:
+				return fmt.Sprintf("%s is on %s, which doesn't answer", b.ID, given.HostName(host))
+			}
+		}
+		if waits != "" {
+			return waits
+		}
+	}
+	return ""
+}
+
+// findUnreadHost returns a host that has a link of a chain near a place and can't be read, or "". isLost says that
+// waiting for it makes no sense.
+func findUnreadHost(
+	given *input.Given, inst *fleet.Instance, chain []*state.Backup, near state.BackupStore,
+) (host spec.Address, isLost bool) {
+	for _, link := range chain {
+		at := link.StoreNear(near)
+		if !at.InPool() || at.Pool.Shared {
+			continue
+		}
+		recorded, _ := given.State.Hosts.Get(string(at.Host))
+		if at.Host == inst.Have.Host || given.State.IsRetired(at.Host) || recorded != nil && recorded.Gone {
+			return at.Host, true
+		}
+		h := given.Observed.Hosts[at.Host]
+		if h == nil || !h.Reachable || given.State.HostMode(at.Host) == spec.ModeFenced {
+			host = at.Host
+		}
+	}
+	return host, false
 }

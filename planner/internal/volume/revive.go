@@ -21,7 +21,7 @@ func (l *Ledger) revivalOf(a spec.Address) (*input.Revival, error) {
 // refuseWithoutData refuses to create a volume that would lack the data that a lost fleet's backups have for it.
 func (l *Ledger) refuseWithoutData(v *entry) bool {
 	if _, err := l.revivalOf(v.want.Address); err != nil {
-		guard.ReportNotRestored(l.draft, v.want.Address, v.want.Source, err.Error())
+		guard.ReportNotRevived(l.given, l.draft, v.want.Address, v.want.Source, err)
 	} else if !guard.RefuseBlank(l.given, l.draft, v.want.Address, v.want.Source) {
 		return false
 	}

@@ -164,3 +164,14 @@ func (t *Tender) NoteDamage(ctx context.Context, id string, readErr error) error
 func describeDamage(err error) string {
 	return strings.TrimPrefix(err.Error(), backup.ErrDamaged.Error()+": ")
 }
+
+// ErrNoTrace means that a store has no file of any backup of a guest. That proves no damage, because a share that isn't
+// mounted looks the same, and a restore would then pass over a sound backup.
+var ErrNoTrace = errors.New("none of its guest's backups is there: mount that place; if they are really lost, " +
+	"`novaplan backup verify` notes that")
+
+// LacksAll reports whether ErrNoTrace holds for a backup and one of its stores.
+func (i Inspector) LacksAll(ctx context.Context, b *state.Backup, where state.BackupStore) bool {
+	l := i.list(ctx, where, b)
+	return l.err == nil && len(l.files) == 0
+}

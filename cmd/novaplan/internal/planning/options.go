@@ -38,6 +38,7 @@ type Options struct {
 	Roll            *wire.RollOptions
 	RestoreAll      *wire.RestoreAll
 	EmptyFor        string
+	Awaited         []string
 
 	comment *comment // set during WithComment
 }
@@ -57,7 +58,7 @@ func (o *Options) ToWire() wire.Options {
 	return wire.Options{
 		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
 		MakeRoom: o.MakeRoom, Lose: o.Lose, Drain: o.Drain, Rebalance: o.Rebalance, Roll: o.Roll, Fresh: o.Fresh,
-		RestoreAll: o.RestoreAll, EmptyFor: o.EmptyFor, NoCompare: o.NoCompare,
+		RestoreAll: o.RestoreAll, EmptyFor: o.EmptyFor, NoCompare: o.NoCompare, Awaited: o.Awaited,
 	}
 }
 
