@@ -205,6 +205,8 @@ func (s *site) serveIntranet() {
 	s.must(err)
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /os.qcow2", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, s.image) })
+	linux := s.lab.GuestImage()
+	routes.HandleFunc("GET /linux.qcow2", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, linux) })
 	routes.HandleFunc("POST /pager/secret-part", func(_ http.ResponseWriter, r *http.Request) {
 		var message struct {
 			Member  string

@@ -50,6 +50,7 @@ func TestUnattendedSite(t *testing.T) {
 	s.onCall.run("start", "-auto-approve", siteSuspect).ok()
 	s.hasItsDisk(siteSuspect)
 	s.isQuiet()
+	s.recoversLostEntries()
 }
 
 // settleIn waits for the first commit's guests, and adds the tenant and the person on call.
