@@ -11,6 +11,10 @@ type holding struct {
 	since, named Time
 }
 
+func (h Holding) has(p Place) bool {
+	return slices.ContainsFunc(h.Disks, func(d Disk) bool { return d.Place == p })
+}
+
 // entry is what the record said about a disk when its owner was last idle.
 type entry struct {
 	paths []string
@@ -26,6 +30,11 @@ func (j *Judge) takeHoldings() {
 		named := j.event.At
 		if was := j.holdings[h.Name]; was != nil && slices.Equal(was.Disks, h.Disks) {
 			named = was.named
+		}
+		for _, c := range j.copies { // The files of a copy that is given up were named before, and may be gone already.
+			if slices.ContainsFunc(c.Disks, func(d Disk) bool { return h.has(d.Place) }) {
+				named = min(named, c.From)
+			}
 		}
 		j.holdings[h.Name] = &holding{h, j.event.At, named}
 		if h.IsGone {
