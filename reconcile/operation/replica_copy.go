@@ -364,6 +364,13 @@ func (rd *round) roundCopierUUID() string {
 // The temporary files get only the blocks that the guest overwrites meanwhile.
 func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []scratchRoom) error {
 	rd.warn(noRoomBeside.Warning("the replica of " + string(rd.inst.Address)))
+	if !rd.isOff {
+		var disks []state.Disk
+		for _, d := range rd.disks {
+			disks = append(disks, d.Disk)
+		}
+		rd.warnIfCramped(ctx, rooms, disks)
+	}
 	token := rd.replica.Next.Token
 	_, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) error {

@@ -179,7 +179,9 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsReplica, plan.WaitsTooOld:
 		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:
-		if !inst.Have.TPM().IsZero() {
+		if patched := inst.Have.PatchObstacle(); patched != nil {
+			advice += " To evacuate it all the same: " + patched.Cure + "."
+		} else if !inst.Have.TPM().IsZero() {
 			restore := advise.Command("restore %s", inst.Address()) + " brings back a backup with its TPM."
 			advice += " " + guard.AdviseRestoreElsewhere(inst, restore) + " " + guard.AdviseGivingUpTPM
 		}
