@@ -78,10 +78,8 @@ func InTrash(st state.State, now time.Time) []TrashItem {
 
 func describeTrash(t *state.Trash) string {
 	switch {
-	case t.Newer && t.Revertible():
-		return t.DiskName() + " with its last writes"
 	case t.Newer:
-		return "disks with its last writes"
+		return t.DiskName() + " with its last writes"
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeld():

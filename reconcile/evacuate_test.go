@@ -199,8 +199,8 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestDisksLostWithTheirHost: the lost disks go to the trash when their instance is recreated. The root disk is held,
-// and can be purged when the host returns, although an instance with the same UUID exists.
+// TestDisksLostWithTheirHost: the lost disks go to the trash when their instance is recreated. They are deleted when
+// the host returns, although an instance with the same UUID exists.
 func TestDisksLostWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -219,9 +219,6 @@ func TestDisksLostWithTheirHost(t *testing.T) {
 		l.setMode(1, spec.ModeActive)
 		l.apply()
 		l.passDays(2)
-		l.expectHeld("trash delete")
-		_, err := l.purge("default")
-		l.must(err)
 		l.checkPlanEmpty()
 		if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
 			t.Errorf("%d in the trash, %d guests", trash, l.runningTotal())

@@ -27,14 +27,27 @@ func hostLosses() map[string]hostLoss {
 		"restore": {
 			func(l *lab) { managedOnFirst(l); l.do(backUp); l.writeAll(2) }, func(l *lab) { l.do(restoreLatest) },
 		},
-		"rebuild": {func(l *lab) {
-			l.spec.Flavors[0].Ephemeral = 1024
-			l.wantInstances(1)
-			l.expendable()
-			l.applyOnFirst()
-			l.writeAll(2)
-		}, apply},
 	}
+}
+
+// A block with on_host_loss = "rebuild" has given its data up, so nobody is asked. The trash keeps it as after any rebuild.
+func TestRebuildElsewhereCanBeReverted(t *testing.T) {
+	inFailoverLab(t, func(l *lab) {
+		l.spec.Flavors[0].Ephemeral = 1024
+		l.wantInstances(1)
+		l.expendable()
+		l.applyOnFirst()
+		l.writeAll(2)
+	}, func(l *lab, _, newest []sim.Data) {
+		l.killHost(1)
+		l.apply()
+		l.passDays(3)
+		l.reviveFirst()
+		l.apply()
+		l.expectHeld()
+		l.do(revertLatest)
+		l.checkSees("after the revert", newest)
+	})
 }
 
 // afterHostLoss runs a test once the dead host is back for a week. newest is what the guest had written there.
@@ -207,7 +220,7 @@ func TestNewerDisksOfAGoneHostAreGivenUpByName(t *testing.T) {
 // The record forgets the operation after a day, while the disks wait for their host.
 func TestUpgradeHoldsWhatDeadHostsHaveLeft(t *testing.T) {
 	tier.Of(t, tier.CI)
-	for name, days := range map[string]int{"failover": 3, "restore": 0, "rebuild": 0} {
+	for name, days := range map[string]int{"failover": 3, "restore": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l, loss := newLab(t, 2, false), hostLosses()[name]

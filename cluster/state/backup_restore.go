@@ -63,7 +63,8 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
-			Parts: parts, PoolLost: op.Recovery.Relocates(d), Newer: t.Level >= LevelFailover && op.Kind.LeavesDisks(),
+			Parts: parts, PoolLost: op.Recovery.Relocates(d),
+			Newer: t.Level >= LevelFailover && op.Kind == RestoreElsewhere,
 		})
 	}
 }

@@ -432,8 +432,8 @@ type Trash struct {
 	// Layers are those that a move onto a replica had laid over its disks, the latest last. Disks ends with their files.
 	// They need LevelDrift.
 	Layers []Layer `json:"layers,omitempty"`
-	// Newer is set if the guest went on with older or empty disks after its host had died, so that the entry may have
-	// writes that exist nowhere else. It needs LevelFailover.
+	// Newer is set if the guest went on with older disks after its host had died, so that the entry may have writes that
+	// exist nowhere else. It needs LevelFailover.
 	Newer bool `json:"newer,omitempty"`
 }
 

@@ -36,8 +36,7 @@ func (t *transition) holdEarlierLosses(level uint32) {
 // the operation, that is assumed of a replaced disk on another host than its guest's.
 func (st State) seemsLeftBehind(trash *Trash) bool {
 	if op, known := st.Operations.Get(trash.Operation); known {
-		return op.Kind.LeavesDisks() && op.Moved() && trash.Host == op.From && len(trash.dataDisks()) > 0 &&
-			(op.Kind == RebuildElsewhere || trash.Revertible())
+		return op.Kind == RestoreElsewhere && op.Moved() && trash.Host == op.From && trash.Revertible()
 	}
 	in := st.GuestOf(trash)
 	return in != nil && in.Host != trash.Host && trash.Parts > 0 && !trash.Pool.Shared && !trash.IsFromResolve()

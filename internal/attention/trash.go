@@ -45,9 +45,8 @@ func (f *finder) addNewerDisks(trash *state.Trash) {
 	}
 	remedy := "`" + planner.RestoreBeside(st, trash) + "` copies them into a second guest, "
 	if in := st.GuestOf(trash); in != nil {
-		if subject = in.Address; trash.Revertible() {
-			remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
-		}
+		subject = in.Address
+		remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
 	}
 	purge := advise.Command("trash delete %s", trash.Name())
 	switch mode := st.HostMode(trash.Host); {
