@@ -89,6 +89,25 @@ func TestAWritingGuestRenewsTheIdentityOfItsShare(t *testing.T) {
 	})
 }
 
+func TestAGuestOnAnOldCopyOfAShareRenewsNothing(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withIdentity(t, func(l *lab) {
+		was := l.identity()
+		for _, fault := range []string{"stale kvm1 /srv/vms", "down kvm2", "down kvm3"} {
+			l.must(l.world.Do(fault))
+		}
+		time.Sleep(time.Hour)
+		for range 2 {
+			time.AfterFunc(time.Second, func() { l.workByHand("kvm1", l.only().UUID, 8) })
+			_ = l.c.Housekeeping(l.t.Context()) // It may miss the silent hosts.
+			time.Sleep(time.Minute)
+		}
+		if now := l.identity(); now.Changed != was.Changed {
+			l.t.Errorf("the identity is %+v, and was %+v", now, was)
+		}
+	})
+}
+
 func TestTheMarkerLeavesWithTheFleet(t *testing.T) {
 	tier.Of(t, tier.CI)
 	withIdentity(t, func(l *lab) {

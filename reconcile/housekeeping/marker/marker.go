@@ -253,8 +253,9 @@ func (p *sharedFolder) read(ctx context.Context, host spec.Address, id state.Poo
 	return changed, err
 }
 
-// followWrites gives the pool a new identity on a host where a running guest is seen to write to its disk, which no
-// old copy shows. So a marker that was deleted, or changed by chown or a hard link, needs nobody's word.
+// followWrites gives the pool a new identity on a host where a running guest is seen to write to its disk, if all
+// hosts see the same marker there. So a marker that was deleted, or changed by chown or a hard link, needs nobody's word.
+// The writes alone prove too little, because libvirt's autostart may have started the guest on an old copy.
 func (p *sharedFolder) followWrites(ctx context.Context) error {
 	hosts := slices.Sorted(maps.Keys(p.seen.Hosts))
 	writes := make([]bool, len(hosts))
@@ -263,10 +264,30 @@ func (p *sharedFolder) followWrites(ctx context.Context) error {
 		return nil
 	}
 	id, err := p.mark(ctx, hosts[slices.Index(writes, true)])
-	if err != nil {
+	if err != nil || !p.isSeenByAll(ctx, id) {
 		return err
 	}
 	return p.k.note(ctx, state.NotePoolIdentity{Identity: id})
+}
+
+// isSeenByAll reports whether every host that may have the pool answers, and has the marker of an identity.
+func (p *sharedFolder) isSeenByAll(ctx context.Context, id state.PoolIdentity) bool {
+	hosts := p.st.Whole().Hosts
+	differs := make([]bool, len(hosts))
+	loop.Parallel(len(hosts), p.k.Parallel, func(i int) {
+		h, o := &hosts[i], p.seen.Hosts[hosts[i].Address]
+		isIt := func(has state.PoolInventory) bool { return has.Path == p.block.Path }
+		switch disks, _ := p.disksOn(h.Address); {
+		case p.st.ModeOf(h) == spec.ModeFenced:
+			differs[i] = len(disks) > 0
+		case o == nil || !o.Reachable || o.Gaps.NoStorage:
+			differs[i] = true
+		case len(disks) > 0 || o.PoolProblem(p.block.Path) != nil || slices.ContainsFunc(o.Inventory.Pools, isIt):
+			changed, err := p.read(ctx, h.Address, id)
+			differs[i] = err != nil || changed != id.Changed
+		}
+	})
+	return !slices.Contains(differs, true)
 }
 
 func (p *sharedFolder) isWrittenOn(ctx context.Context, host spec.Address) bool {
