@@ -36,8 +36,18 @@ func (e Edit) Ties() (all []Tie) {
 	if err != nil || strings.HasPrefix(p.names(), "/domain/metadata") {
 		return nil
 	}
-	search("xml_patch", e.Value)
+	if !strings.HasPrefix(p.names(), "/domain/os/cmdline") { // That is about the guest's devices.
+		search("xml_patch", e.Value)
+	}
+	var args []*Element // of QEMU's command line
 	for _, n := range p.elements {
+		if n.Local == "commandline" {
+			args = append(args, n.All("*:arg")...)
+			continue
+		} else if n.Local == "arg" {
+			args = append(args, n)
+			continue
+		}
 		devices := []*Element{n}
 		if n.Local == "devices" {
 			devices = n.Children()
@@ -50,6 +60,12 @@ func (e Edit) Ties() (all []Tie) {
 			}
 		}
 	}
+	for _, o := range optionsOf(args) {
+		if o.IsDisk() || !o.IsPortable() {
+			what := "QEMU's " + strings.Join(append([]string{o.Name}, o.Paths()...), " ")
+			all = append(all, Tie{Subject: "commandline", What: what})
+		}
+	}
 	return all
 }
 
@@ -57,8 +73,8 @@ func tieOf(device *Element) (tie Tie, isTied bool) {
 	kind, source := device.Attr("type"), device.Child("source")
 	tie = Tie{Subject: device.Local, What: HostResource(device)}
 	switch {
-	case device.Local == "interface" && kind == "direct":
-		tie.What = "the network device " + source.Attr("dev")
+	case device.Local == "kernel":
+		tie.What = "the kernel " + device.Text()
 	case device.Local == "tpm" && device.Child("backend").Attr("type") == "passthrough":
 		tie.What = "the TPM"
 	case device.Local != "disk", source == nil, kind == "network":

@@ -21,7 +21,7 @@ func TestTies(t *testing.T) {
 		{add(`<disk type='network'><source protocol='nbd'><host name='nas'/></source></disk>`), ""},
 		{add(`<sound/><hostdev type='mdev'/>`), "hostdev: a device (mdev)"},
 		{add(`<filesystem><source dir='/srv'/></filesystem>`), "filesystem: the folder /srv"},
-		{add(`<interface type='direct'><source dev='eth1'/></interface>`), "interface: the network device eth1"},
+		{add(`<interface type='direct'><source dev='eth1'/></interface>`), ""},
 		{add(`<interface type='bridge'><source bridge='br0'/></interface>`), ""},
 		{add(`<tpm><backend type='passthrough'/></tpm>`), "tpm: the TPM"},
 		{add(`<tpm><backend type='emulator'/></tpm>`), ""},
@@ -29,8 +29,10 @@ func TestTies(t *testing.T) {
 		{xmlpatch.Edit{Replace: "/domain/devices/serial", XML: `<serial type='dev'><source path='/dev/ttyS0'/></serial>`},
 			"serial: the port /dev/ttyS0"},
 		{xmlpatch.Edit{Set: "/domain/devices/serial/source/@path", Value: "/dev/ttyS0"}, "xml_patch: the device /dev/ttyS0"},
-		{xmlpatch.Edit{Add: "/domain", XML: `<q:commandline xmlns:q='q'><q:arg value='file=/dev/sdc,if=none'/></q:commandline>`},
-			"commandline: the device /dev/sdc"},
+		{xmlpatch.Edit{Add: "/domain", XML: `<q:commandline xmlns:q='q'><q:arg value='-drive'/>` +
+			`<q:arg value='file=/srv/x.qcow2,if=none'/><q:arg value='-no-hpet'/></q:commandline>`},
+			"commandline: QEMU's -drive /srv/x.qcow2"},
+		{xmlpatch.Edit{Add: "/domain/os", XML: `<kernel>/boot/vmlinuz</kernel>`}, "kernel: the kernel /boot/vmlinuz"},
 		{xmlpatch.Edit{Add: "/domain/os", XML: `<cmdline>root=/dev/vda1</cmdline>`}, ""},
 		{xmlpatch.Edit{Remove: "/domain/devices/video"}, ""},
 	} {

@@ -36,8 +36,8 @@ func Files(text string) (files []File, err error) {
 		case "property":
 			plain(e.Attr("value"))
 		case "domain", "inactiveDomain":
-			for _, opt := range readOptions(e) {
-				for _, name := range opt.paths() {
+			for _, opt := range xmlpatch.ReadOptions(e) {
+				for _, name := range opt.Paths() {
 					files = append(files, File{Path: name})
 				}
 			}
@@ -82,5 +82,5 @@ func Chains(text string) (map[string]Chain, error) {
 // HiddenDisks returns the obstacles that come with disks which libvirt doesn't know.
 func HiddenDisks(text string) ([]hypervisor.Obstacle, error) {
 	root, err := parse(text)
-	return diskObstacles(readOptions(root)), err
+	return diskObstacles(xmlpatch.ReadOptions(root)), err
 }

@@ -190,11 +190,7 @@ func (t *ties) needFolderOf(file string) {
 }
 
 // IsDevice reports whether a path names a device or a kernel pseudo-file.
-func IsDevice(file string) bool {
-	file = path.Clean(file) + "/"
-	return strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/") ||
-		strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/")
-}
+func IsDevice(file string) bool { return xmlpatch.IsDevice(file) }
 
 func (t *ties) checkTuning(top *xmlpatch.Element) {
 	walkSettings(top, func(e *xmlpatch.Element) {
