@@ -345,9 +345,10 @@ func (t *transition) pruneOperations(tenant string) {
 	before := t.Time.Add(-keepFinished)
 	var old []string
 	var recent []*Operation // of the tenant
+	unread := t.awaitedScans()
 	for id, op := range t.Operations.All() {
 		switch {
-		case !op.Phase.Final(), t.hasLeftBitmap(op):
+		case !op.Phase.Final(), t.hasLeftBitmap(op), slices.Contains(unread, op):
 		case op.Ended.Before(before) && !t.hasDependents(id):
 			old = append(old, id)
 		case tenant != "" && op.Owner() == tenant:

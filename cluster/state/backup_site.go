@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -92,4 +93,32 @@ func (t *transition) noteAwaited(ops []Operation) {
 			}
 		}
 	}
+}
+
+// FailedScans returns the last scan of each store, if that hasn't succeeded, in the order of the stores' names.
+func (st State) FailedScans() (failed []*Operation) {
+	last := map[string]*Operation{}
+	for _, op := range st.Operations.All() {
+		if op.Action != TendBackups || op.Kind != ScanBackups {
+			continue
+		}
+		if other := last[op.Backup.Store.String()]; other == nil || CompareIDs(other.ID, op.ID) < 0 {
+			last[op.Backup.Store.String()] = op
+		}
+	}
+	for _, store := range slices.Sorted(maps.Keys(last)) {
+		if last[store].Phase != Done {
+			failed = append(failed, last[store])
+		}
+	}
+	return failed
+}
+
+// awaitedScans returns the operations that must stay in the record, because they tell which places may have the backups
+// of what it awaits.
+func (st State) awaitedScans() []*Operation {
+	if st.Awaited.Len() == 0 {
+		return nil
+	}
+	return st.FailedScans()
 }

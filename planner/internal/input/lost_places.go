@@ -1,7 +1,6 @@
 package input
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -115,18 +114,7 @@ func (g *Given) indexPlaces(l *lostFleet, foreign []*state.Backup) {
 			}
 		}
 	}
-	lastScans := map[string]*state.Operation{}
-	for _, op := range g.State.Operations.All() {
-		if op.Action != state.TendBackups || op.Kind != state.ScanBackups {
-			continue
-		}
-		if last := lastScans[op.Backup.Store.String()]; last == nil || state.CompareIDs(last.ID, op.ID) < 0 {
-			lastScans[op.Backup.Store.String()] = op
-		}
-	}
-	for _, store := range slices.Sorted(maps.Keys(lastScans)) {
-		if op := lastScans[store]; op.Phase != state.Done {
-			l.failed = append(l.failed, op.Backup.Store)
-		}
+	for _, op := range g.State.FailedScans() {
+		l.failed = append(l.failed, op.Backup.Store)
 	}
 }
