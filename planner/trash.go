@@ -82,6 +82,8 @@ func describeTrash(t *state.Trash) string {
 		return t.DiskName() + " with its last writes"
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
+	case t.IsHeld() && t.IsReplica():
+		return "replica that differed from its disk"
 	case t.IsHeld():
 		return "copy of an unreadable disk"
 	case t.IsReplica():

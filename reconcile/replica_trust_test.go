@@ -67,9 +67,14 @@ func TestComparisonFindsDecayInEachPartOfAReplica(t *testing.T) {
 					if now := r.bases(); now[0] == bases[0] || now[1] != bases[1] {
 						t.Errorf("the bases were %q, and are %q", bases, now)
 					}
-					if !r.hasEventWith("differs from the guest's disk") || !r.trashNames(bases[0]) {
+					time.Sleep(2 * spec.DefaultTrashRetention)
+					r.must(r.c.Housekeeping(r.t.Context()))
+					if r.expectHeld("trash delete"); !r.hasEventWith("differs from the guest's disk") || !r.trashNames(bases[0]) {
 						t.Errorf("the history or the trash lacks the old base: %q", r.replicaEvents())
 					}
+					_, err := r.purge("default")
+					r.must(err)
+					r.expectHeld()
 				})
 			})
 		}
@@ -262,6 +267,9 @@ func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
 					}
 					l.do(failOver)
 					l.checkSees("after the failover", c.want(saved))
+					if b := l.rec.State().BackupsOf(l.only().UUID)[0]; b.Pinned != strings.Contains(c.doubt, "lacks") {
+						t.Errorf("its backup is pinned: %v", b.Pinned)
+					}
 					l.reviveFirst()
 					l.apply()
 					l.checkReplicasFollow()
@@ -286,11 +294,11 @@ func TestReplicaGetsItsImageBack(t *testing.T) {
 			inFailoverLab(t, movedOnce, func(l *lab, _, newest []sim.Data) {
 				_, base := l.replicaBase(0)
 				pool := hypervisor.Pool{Path: l.only().Pool.Dir()}
-				v, err := l.world.OpenDirect("kvm1").GetVolume(t.Context(), pool, strings.TrimPrefix(base, pool.Path+"/"))
+				v, err := l.world.OpenDirect("kvm1").GetVolume(l.t.Context(), pool, strings.TrimPrefix(base, pool.Path+"/"))
 				l.must(err)
 				l.must(l.world.DeleteFiles("kvm1", v.BackingPath))
 				use(l)
-				files, err := l.world.OpenDirect("kvm1").StatFiles(t.Context(), []string{base, v.BackingPath})
+				files, err := l.world.OpenDirect("kvm1").StatFiles(l.t.Context(), []string{base, v.BackingPath})
 				if len(files) != 2 || l.trashNames(base) || (l.only().Host == "host.kvm1") == (name == "in a round") {
 					t.Errorf("the guest is on %s, and kvm1 has %v: %v\n%s", l.only().Host, files, err, l.dump())
 				}

@@ -130,8 +130,8 @@ func (st State) HeirOf(s *spec.Spec, snapshot spec.Address) *spec.Volume {
 	return nil
 }
 
-// pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost its
-// root disk, and backups of the new disk must not replace those of the old one.
+// pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost a
+// disk, and backups of the new disk must not replace those of the old one.
 func (t *transition) pinBackups(instance spec.Address) {
 	in, ok := t.Instances.Get(string(instance))
 	if !ok {

@@ -154,6 +154,9 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.pinBackups(op.Instance)
 		t.clearTakenBack(op)
 	}
+	if op.Doubt != "" && before != nil && t.ReplicaOf(before) != nil && !t.ReplicaOf(before).Copy.Covers(before) {
+		t.pinBackups(op.Instance) // They have the disks that have come empty.
+	}
 	t.followOperation(op, before)
 	t.followLayers(op, before)
 	t.addOperationEvent(op, t.describeOperation(op)+ended)

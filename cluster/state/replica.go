@@ -54,6 +54,8 @@ type ReplicaDisk struct {
 	// Doubt says in a clause why the files may not be what the guest's disk was. They stay as they are until a full copy
 	// replaces them, and only a person can start the guest on them.
 	Doubt string `json:"doubt,omitempty"`
+	// Differs is set if a comparison has raised the doubt. The trash then holds the files, once they are replaced.
+	Differs bool `json:"differs,omitempty"`
 	// Compared is when the last complete comparison with the guest's disk, or the last full copy, has begun.
 	Compared  time.Time         `json:"compared,omitzero"`
 	Comparing ReplicaComparison `json:"comparing,omitzero"`

@@ -50,6 +50,7 @@ func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
 			next.Spent = t.trashUnreachable(in, next.Spent)
 			t.setReplica(next)
 			t.trashReplicaFiles(in, &Replica{Spent: note.Lost}, t.retentionOf(in, in.Disks...))
+			t.holdDiffering(in, old.Copy)
 			if note.Event != "" {
 				t.addEvent(Event{Kind: "drift", Address: in.Address, By: ByController, Message: note.Event, Routine: Notable})
 			}

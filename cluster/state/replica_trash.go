@@ -207,3 +207,18 @@ func (r *Replica) renameHosts(rename func(*spec.Address)) {
 	}
 	r.Spent = renamed(r.Spent)
 }
+
+// holdDiffering holds the entries with those bases of a former copy that a comparison has found to differ. Nothing shows
+// whether they or the guest's disks have gone bad. c may be nil.
+func (t *transition) holdDiffering(in *Instance, c *ReplicaCopy) {
+	if !c.IsInDoubt() {
+		return
+	}
+	for id, old := range t.Trash.Prefix(fmt.Sprintf("%s-%s%d.", in.UUID, replicaPrefix, t.Index)) {
+		if slices.ContainsFunc(c.Disks, func(d ReplicaDisk) bool { return d.Differs && hasFile(old.Disks, d.Base) }) {
+			trash := *old
+			trash.ID += heldSuffix
+			t.Trash = t.Trash.Without(id).With(trash.ID, &trash)
+		}
+	}
+}

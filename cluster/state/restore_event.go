@@ -27,7 +27,8 @@ func (t *transition) describeRollback(op *Operation) string {
 		text += ", and was taken although " + op.Doubt
 	}
 	if t.Level >= LevelFailover {
-		return text + "; the trash holds the newer disks, and " + advise.Command("status") + " says how to read them"
+		return text + fmt.Sprintf("; the trash holds the newer disks: once its old host is back, %s goes back to them, "+
+			"and %s says how to read them instead", advise.Command("revert %s", op.Instance), advise.Command("status"))
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TrashRetention > 0 {
 		text += fmt.Sprintf("; for %s after its old host is back, %s fetches the newer disks",

@@ -16,6 +16,12 @@ func (f *finder) addHeldCopies() {
 			f.addNewerDisks(trash)
 		case trash.PoolLost:
 			f.addLostOriginal(trash)
+		case trash.IsHeld() && trash.IsReplica():
+			f.add(keyOf(CopyHeld, trash.Instance, trash.ID),
+				"its replica differed from its disk, and was copied anew; the trash keeps "+trash.Disks[0].Path+" on "+
+					trash.Host.Short()+", because the guest's own disk may be the bad one",
+				"check the storage of both hosts and the guest's data, and then run "+
+					advise.Command("trash delete %s", trash.Name()))
 		case trash.IsHeld():
 			f.add(keyOf(CopyHeld, trash.Instance, trash.ID),
 				"its disk could no longer be read during a move, so the trash keeps the copy "+trash.Disks[0].Path+
@@ -46,7 +52,9 @@ func (f *finder) addNewerDisks(trash *state.Trash) {
 	remedy := "`" + planner.RestoreBeside(st, trash) + "` copies them into a second guest, "
 	if in := st.GuestOf(trash); in != nil {
 		subject = in.Address
-		remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
+		if want := st.Desired.Index.Instances[subject]; want == nil || want.Protection() == "" {
+			remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
+		}
 	}
 	purge := advise.Command("trash delete %s", trash.Name())
 	switch mode := st.HostMode(trash.Host); {

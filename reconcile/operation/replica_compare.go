@@ -196,7 +196,7 @@ func (rd *round) compareRange(ctx context.Context) error {
 		copied.Comparing = state.ReplicaComparison{}
 		switch {
 		case doubt != "":
-			copied.Doubt = doubt
+			copied.Doubt, copied.Differs = doubt, true
 			n.Event = fmt.Sprintf("its replica needs a full copy, because %s; check the storage of both hosts", doubt)
 		case c.End() < d.Bytes:
 			copied.Comparing = state.ReplicaComparison{Since: c.since, Offset: c.End()}
@@ -223,7 +223,7 @@ func (rd *round) findDifference(ctx context.Context) (string, error) {
 	var originalErr error
 	var summing sync.WaitGroup
 	copier, progress := rd.roundCopierUUID(), rd.transferProgress("comparing "+d.Name+" with its replica")
-	summing.Go(func() { original, originalErr = here.SumRange(ctx, copier, ours, func(_, _ int64) {}) })
+	summing.Go(func() { original, originalErr = here.SumRange(ctx, copier, ours, progress) })
 	copied, err := there.SumRange(ctx, copier, theirs, progress)
 	summing.Wait()
 	file := theirs.Path + " on " + rd.hostName(rd.replica.Host)
@@ -253,7 +253,8 @@ func (r *Runner) catchUpAndCompare(ctx context.Context) error {
 			r.warn(fmt.Sprintf("%s moves onto its replica uncompared: %v", r.inst.Address, rd.compareErr))
 			return nil
 		case rd.compareErr != nil:
-			return fmt.Errorf("its replica can't be compared with its disks, which -no-compare skips: %w", rd.compareErr)
+			return fmt.Errorf("its replica can't be compared with its disks: %w; mend that, or trust the replica with "+
+				"-no-compare", rd.compareErr)
 		}
 		isOpen := func(d state.ReplicaDisk) bool { return d.Doubt != "" || d.Compared.Before(rd.comparesSince) }
 		if c := r.copyAtDest(); c == nil || !slices.ContainsFunc(c.Disks, isOpen) {

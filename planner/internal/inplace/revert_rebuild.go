@@ -176,10 +176,13 @@ func (u *Updater) findSwaps(inst *fleet.Instance, entries []*state.Trash) []stat
 		if !swaps[i].Copy || t.Pool.Shared || h != nil && h.Spec != nil && !h.IsOutOfReach() {
 			continue
 		}
+		until := phrase.Time(t.Expires)
+		if t.IsHeld() {
+			until = "you delete it"
+		}
 		u.refuseRevert(inst, fmt.Sprintf("can't be reverted: %s from before is on %s, which is out of reach",
 			t.DiskName(), u.given.HostName(t.Host)),
-			fmt.Sprintf("It is kept until %s. That host must be in the spec, answer, and not be fenced.",
-				phrase.Time(t.Expires)))
+			fmt.Sprintf("It is kept until %s. That host must be in the spec, answer, and not be fenced.", until))
 		return nil
 	}
 	return swaps

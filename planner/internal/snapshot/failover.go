@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -182,9 +181,15 @@ func (r *restorer) warnOfDoubt(doubt string, empty []string) {
 	m := plan.Message{Code: plan.CodeTransition, Address: a, Source: r.inst.Source(),
 		Summary: fmt.Sprintf("%s starts on its replica, although %s", a, doubt),
 		Detail:  []string{"Check its data once it runs."}}
-	if len(empty) > 0 {
-		m.Detail = append(m.Detail, advise.Command("restore %s -disk %s", a, strings.Join(empty, ","))+
-			" then fills what is empty, if a backup has it.")
+	for _, name := range empty {
+		all := r.given.BackupsOf(r.inst.Have)
+		hasIt := func(b *state.Backup) bool {
+			return slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Name == name })
+		}
+		if i := slices.IndexFunc(all, hasIt); i >= 0 { // A later backup would have the empty disk.
+			m.Detail = append(m.Detail, fmt.Sprintf("%s then fills %s as of %s.",
+				advise.Command("restore %s -disk %s -backup %s", a, name, all[i].ID), name, phrase.Time(all[i].At)))
+		}
 	}
 	r.out.Warn(m)
 }

@@ -95,26 +95,31 @@ func (l Loss) needsConfirmation() bool {
 
 // remedy names the way out that loses the least data.
 func (l Loss) remedy() string {
-	replica := l.newestReplica()
+	replica, flaw := l.newestReplica()
 	if replica == nil {
 		return l.remedyInPlace()
 	}
-	return fmt.Sprintf("its replica on %s has that of %s: move the other guests off %s, run %s, and then %s; "+
-		"without the replica, %s", l.given.HostName(replica.Host), phrase.Time(replica.At), l.given.HostName(l.in.Host),
+	if flaw != "" {
+		flaw = " (although " + flaw + ")"
+	}
+	return fmt.Sprintf("its replica on %s has that of %s%s: move the other guests off %s, run %s, and then %s; "+
+		"without the replica, %s", l.given.HostName(replica.Host), phrase.Time(replica.At), flaw,
+		l.given.HostName(l.in.Host),
 		advise.Command("fence %s", l.given.HostName(l.in.Host)), advise.Command("restore -replica %s", l.in.Address),
 		l.remedyInPlace())
 }
 
-// newestReplica returns the copy of the guest's replica if it is usable, and no backup or snapshot is newer.
-func (l Loss) newestReplica() *state.ReplicaCopy {
-	replica, _ := l.given.State.UsableReplica(l.in)
-	if replica == nil {
-		return nil
+// newestReplica returns the copy of the guest's replica and its flaw, if a person could start the guest on it, and no
+// backup or snapshot is newer.
+func (l Loss) newestReplica() (_ *state.ReplicaCopy, flaw string) {
+	replica, flaw := l.given.State.StartableReplica(l.in)
+	if replica == nil || flaw != "" && !l.given.HasLevel(state.LevelFailover) {
+		return nil, ""
 	}
 	if source, _ := l.findSource(); source != nil && source.At.After(replica.At) {
-		return nil
+		return nil, ""
 	}
-	return replica
+	return replica, flaw
 }
 
 // remedyInPlace is remedy for a guest that stays on its host.

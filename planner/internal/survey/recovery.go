@@ -123,7 +123,7 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 	if len(loss.Disks) > 0 && !loss.leaving.LeavesPool() {
 		j.Change.Details = append(j.Change.Details, loss.Problem()+"; if that isn't mounted, mount it instead")
 	}
-	if replica := loss.newestReplica(); replica != nil && len(loss.Disks) > 0 {
+	if replica, _ := loss.newestReplica(); replica != nil && len(loss.Disks) > 0 {
 		j.Change.Details = append(j.Change.Details, fmt.Sprintf("its replica on %s has the lost data as of %s, which "+
 			"goes to the trash; `novaplan plan` says how to start on that instead",
 			l.given.HostName(replica.Host), phrase.Time(replica.At)))

@@ -94,6 +94,9 @@ func (h *host) surveyRange(
 		}
 		return c.Extents(nbd.Allocation, r.Offset, r.Length, found.addExtent)
 	})
+	if errors.Is(err, nbd.ErrRefused) {
+		err = fmt.Errorf("%w: %v", hypervisor.ErrUnreadable, err)
+	}
 	return found, err
 }
 

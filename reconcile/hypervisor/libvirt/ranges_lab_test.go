@@ -4,6 +4,7 @@ package libvirt_test
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"os"
 	"slices"
@@ -61,6 +62,14 @@ func TestRangesByContent(t *testing.T) {
 				}
 				must(t, os.WriteFile(replica, intact, 0o600))
 			}
+			broken := slices.Clone(intact)
+			broken[binary.BigEndian.Uint64(broken[40:])+6] |= 2 // The first L2 table then lies within a cluster.
+			must(t, os.WriteFile(replica, broken, 0o600))
+			if _, err := g.sum(g.there, hypervisor.RangeOfFiles{Path: g.there.base, Range: first}); !errors.Is(err,
+				hypervisor.ErrUnreadable) {
+				t.Errorf("a replica with a broken table gives %v", err)
+			}
+			must(t, os.WriteFile(replica, intact, 0o600))
 			beyond := hypervisor.RangeOfFiles{Path: g.there.base, Range: hypervisor.Range{Length: 2 * replicatedBytes}}
 			if _, err := g.sum(g.there, beyond); !errors.Is(err, hypervisor.ErrUnreadable) {
 				t.Errorf("a replica that is too short gives %v", err)

@@ -96,11 +96,11 @@ func (s *survey) staysReplica(f state.HostedDisk) bool {
 
 // replicaEffects says what keeping a copy means for the guest's replica.
 func (s *survey) replicaEffects(c *guestCopy) []string {
-	replica, _ := s.st.UsableReplica(s.in)
+	replica, _ := s.st.StartableReplica(s.in)
 	switch {
 	case replica == nil || c.finishes && s.op.Action == state.Migrate && !s.op.Kind.FromDead():
 		return nil
-	case c.in.Host != s.in.Host, len(c.merges) > 0, !replica.Covers(c.in),
+	case c.in.Host != s.in.Host, len(c.merges) > 0, replica.Covers(s.in) && !replica.Covers(c.in),
 		slices.ContainsFunc(s.unkeptFiles(c), s.isReplicaFile):
 		return []string{"Its replica is given up, and has to be made anew."}
 	case c.id == wire.NoCopy || s.unread[c.in.Host] != nil:

@@ -47,6 +47,9 @@ var (
 	// ErrNoSpace means that the server's storage is full.
 	ErrNoSpace = errors.New("no space left")
 
+	// ErrRefused is an ErrFailed that the server has answered with, as it does if it can't read its file.
+	ErrRefused = fmt.Errorf("%w", ErrFailed)
+
 	errProtocol = errors.New("the server breaks the NBD protocol")
 
 	be = binary.BigEndian

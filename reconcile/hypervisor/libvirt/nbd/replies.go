@@ -130,7 +130,7 @@ func (r *request) nextPart(offset uint64, length int64) (part []byte, err error)
 }
 
 func (r *request) fail(code uint32, message []byte) {
-	r.err = fmt.Errorf("%w: error %d at byte %d: %q", ErrFailed, code, r.offset, message)
+	r.err = fmt.Errorf("%w: error %d at byte %d: %q", ErrRefused, code, r.offset, message)
 	if code == codeNoSpace {
 		r.err = fmt.Errorf("%w at byte %d of the disk", ErrNoSpace, r.offset)
 	}
