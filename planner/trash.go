@@ -82,6 +82,8 @@ func describeTrash(t *state.Trash) string {
 		return t.DiskName() + " with its last writes"
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
+	case t.IsHeldLeftover():
+		return "files of a replica, or former disks"
 	case t.IsHeld() && t.IsReplica():
 		return "replica that differed from its disk"
 	case t.IsHeld():

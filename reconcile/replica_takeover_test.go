@@ -102,6 +102,12 @@ func (l partnerLab) checkStartsAnew() {
 	l.t.Helper()
 	l.apply()
 	l.runRound()
+	for _, trash := range l.rec.State().Trash.All() {
+		if trash.IsHeldLeftover() {
+			_, err := l.c.EmptyTrash(l.t.Context(), planner.PurgeRequest{Trash: []string{trash.ID}, Confirmed: "default"})
+			l.must(err)
+		}
+	}
 	l.passDays(2)
 	l.checkSees("in the end", l.newest)
 	if l.checkPlanEmpty(); l.rec.State().Trash.Len() > 0 {
@@ -133,13 +139,29 @@ func TestReplicaOfALostRecordGoesToTheTrash(t *testing.T) {
 				}
 				l.wantInTrash(bases, true)
 				all, err := l.c.Trash(l.t.Context())
-				if err != nil || len(all) != 1 || all[0].What != "files of a replica" || all[0].Back != "" {
+				if err != nil || len(all) != 1 || all[0].What != "files of a replica, or former disks" || all[0].Back != "" {
 					l.t.Errorf("the trash lists %+v: %v", all, err)
 				}
 				l.checkStartsAnew()
 			})
 		})
 	}
+}
+
+func TestHeldDisksOutliveTheRecord(t *testing.T) {
+	afterHostLoss(t, hostLosses()["failover"], func(l *lab, _ []sim.Data) {
+		held := l.trashedFiles()
+		l.loseRecord()
+		l.takeover()
+		l.apply()
+		l.passDays(7)
+		for _, file := range held {
+			if disk.RoleOf(path.Base(file)) != hypervisor.DiskConfig && !slices.Contains(l.filesOn("kvm1"), file) {
+				l.t.Errorf("%s was deleted unasked", file)
+			}
+		}
+		l.expectHeld("save what you need")
+	})
 }
 
 func TestReplicaThatMayBeTheOnlyCopyIsOnlyNamed(t *testing.T) {

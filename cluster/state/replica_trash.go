@@ -73,11 +73,18 @@ type ReplicaLeftovers struct {
 	Files    []ReplicaFile `json:"files"`
 }
 
-// trashLeftovers moves files to the trash for as long as a disk, unless their guest has got a replica meanwhile.
+// IsHeldLeftover reports whether the entry is held and has files of ReplicaLeftovers.
+func (trash *Trash) IsHeldLeftover() bool {
+	return trash.IsHeld() && trash.IsReplica() && trash.Disks[0].Role != DiskReplica
+}
+
+// trashLeftovers moves files to the trash, unless their guest has got a replica meanwhile. They are held there, because
+// the disks that it has left on a dead host look the same.
 func (t *transition) trashLeftovers(all []ReplicaLeftovers) {
 	for _, left := range all {
 		if in, ok := t.Instances.Get(string(left.Instance)); ok && in.UUID == left.UUID && t.ReplicaOf(in) == nil {
 			t.trashReplicaFiles(in, &Replica{Spent: left.Files}, t.lostReplicaRetention(in))
+			t.holdReplicaFiles(in, func(*Trash) bool { return t.Level >= LevelFailover })
 		}
 	}
 }
@@ -214,8 +221,15 @@ func (t *transition) holdDiffering(in *Instance, c *ReplicaCopy) {
 	if !c.IsInDoubt() {
 		return
 	}
+	t.holdReplicaFiles(in, func(trash *Trash) bool {
+		return slices.ContainsFunc(c.Disks, func(d ReplicaDisk) bool { return d.Differs && hasFile(trash.Disks, d.Base) })
+	})
+}
+
+// holdReplicaFiles holds the chosen ones of the entries that this transition has made of an instance's replica.
+func (t *transition) holdReplicaFiles(in *Instance, chosen func(*Trash) bool) {
 	for id, old := range t.Trash.Prefix(fmt.Sprintf("%s-%s%d.", in.UUID, replicaPrefix, t.Index)) {
-		if slices.ContainsFunc(c.Disks, func(d ReplicaDisk) bool { return d.Differs && hasFile(old.Disks, d.Base) }) {
+		if !old.IsHeld() && chosen(old) {
 			trash := *old
 			trash.ID += heldSuffix
 			t.Trash = t.Trash.Without(id).With(trash.ID, &trash)

@@ -16,6 +16,12 @@ func (f *finder) addHeldCopies() {
 			f.addNewerDisks(trash)
 		case trash.PoolLost:
 			f.addLostOriginal(trash)
+		case trash.IsHeldLeftover():
+			f.add(keyOf(CopyHeld, trash.Instance, trash.ID),
+				"the trash holds files on "+trash.Host.Short()+" that were its replica, or its disks before a failover; "+
+					"only the lost record knew which",
+				"save what you need from the files that `novaplan trash list` names, and then run "+
+					advise.Command("trash delete %s", trash.Name()))
 		case trash.IsHeld() && trash.IsReplica():
 			f.add(keyOf(CopyHeld, trash.Instance, trash.ID),
 				"its replica differed from its disk, and was copied anew; the trash keeps "+trash.Disks[0].Path+" on "+

@@ -144,8 +144,8 @@ func (t *takeover) collectReplicaLeftovers(found *state.Restore) {
 	}
 	if slices.Sort(names); len(names) > 0 {
 		t.notes = append(t.notes, fmt.Sprintf("the replicas of %s go to the trash, with any disks that these guests "+
-			"have left on other hosts: only the lost record knew whether they are complete; the next apply makes new "+
-			"ones, and `novaplan trash delete` frees the room at once", phrase.List(names, maxNamedFiles)))
+			"have left on other hosts: only the lost record knew which is which; the next apply makes new replicas, "+
+			"and `novaplan trash delete` frees the room", phrase.List(names, maxNamedFiles)))
 	}
 }
 
