@@ -28,6 +28,7 @@ type roundLab struct {
 	mu        sync.Mutex
 	calls     map[string]int    // of background rounds, by method
 	afterCall func(name string) // may be nil
+	warnings  []string          // of background rounds
 	entries   int               // of the log, with notes
 	logBytes  int
 	written   uint32
@@ -105,6 +106,11 @@ func (h roundCalls) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (h roundCalls) Handle(_ context.Context, line slog.Record) error {
+	if line.Level == slog.LevelWarn {
+		h.r.mu.Lock()
+		h.r.warnings = append(h.r.warnings, line.Message)
+		h.r.mu.Unlock()
+	}
 	line.Attrs(func(a slog.Attr) bool {
 		if a.Key == "call" {
 			h.r.mu.Lock()

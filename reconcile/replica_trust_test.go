@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -324,6 +325,7 @@ func TestProtectedGuestFailsOverAndIsNeverBlanked(t *testing.T) {
 				l.killHost(1)
 				l.apply()
 				l.checkSees("after the failover", saved)
+				l.checkAdvisesNoRefusedRevert()
 			})
 			for _, loss := range []spec.HostLoss{spec.LossRestore, spec.LossRebuild} {
 				if name != "its volume" || loss == spec.LossRestore {
@@ -331,6 +333,22 @@ func TestProtectedGuestFailsOverAndIsNeverBlanked(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// checkAdvisesNoRefusedRevert requires that neither an event nor the attention offers to revert a protected guest.
+func (l *lab) checkAdvisesNoRefusedRevert() {
+	l.t.Helper()
+	st := l.rec.State()
+	var texts []string
+	for e := range st.EventsAfter(0) {
+		texts = append(texts, e.Message)
+	}
+	for _, item := range attention.Find(attention.Input{State: st, Now: time.Now()}).Items {
+		texts = append(texts, item.Remedy)
+	}
+	if text := strings.Join(texts, "\n"); strings.Contains(text, "novaplan revert") {
+		l.t.Errorf("it advises a revert:\n%s", text)
 	}
 }
 
@@ -366,6 +384,22 @@ func TestRoundFreezesNothingUnasked(t *testing.T) {
 			}
 		}
 		r.awaitRound(oneRound)
+	})
+}
+
+func TestQuiesceWithoutAnAgentWarnsOnce(t *testing.T) {
+	withReplica(t, sim.Options{Latency: time.Millisecond}, func(r *roundLab) {
+		r.spec.Instances[0].Replica.Quiesce = true
+		r.apply()
+		for range 2 {
+			r.write()
+			r.awaitRound(oneRound)
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if len(r.warnings) != 1 || !strings.Contains(r.warnings[0], "no agent") {
+			t.Errorf("the log has %q", r.warnings)
+		}
 	})
 }
 

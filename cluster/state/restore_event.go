@@ -26,6 +26,9 @@ func (t *transition) describeRollback(op *Operation) string {
 	if op.Doubt != "" {
 		text += ", and was taken although " + op.Doubt
 	}
+	if t.Level >= LevelFailover && t.IsProtected(op.Instance) {
+		return text + "; the trash holds the newer disks, and " + advise.Command("status") + " says how to read them"
+	}
 	if t.Level >= LevelFailover {
 		return text + fmt.Sprintf("; the trash holds the newer disks: once its old host is back, %s goes back to them, "+
 			"and %s says how to read them instead", advise.Command("revert %s", op.Instance), advise.Command("status"))

@@ -65,6 +65,18 @@ func (st State) GuestOf(trash *Trash) *Instance {
 	return nil
 }
 
+// IsProtected reports whether the applied spec forbids replacing the disks of an instance, or one of its volumes.
+func (st State) IsProtected(a spec.Address) bool {
+	if st.Desired == nil || st.Desired.Index.Instances[a] == nil {
+		return false
+	}
+	want := st.Desired.Index.Instances[a]
+	return want.Protection() != "" || slices.ContainsFunc(want.Attach, func(at spec.Attach) bool {
+		v := st.Desired.Index.Volumes[at.Volume]
+		return v != nil && v.Lifecycle.PreventDestroy
+	})
+}
+
 // MayHaveOnlyCopies reports whether the copies of a cold migration or of a move between pools may be all that is left
 // of its disks, because those are local to a fenced host and the copies are not.
 func (st State) MayHaveOnlyCopies(op *Operation) bool {

@@ -64,7 +64,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
   novaplan restore instance.db_held -trash 12-1    # read a dead host's disks
-  novaplan restore volume.db_held -trash 12-1 -disk root
+  novaplan restore volume.db_root -trash 12-1 -disk root
   novaplan restore instance.db -from /mnt/backups
   novaplan restore instance.db -replica
   novaplan restore -all

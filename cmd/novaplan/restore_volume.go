@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -28,6 +29,13 @@ func (at restoreTarget) diskFor(b wire.Backup, name string) (wire.BackupDisk, er
 	i := slices.IndexFunc(b.Disks, func(d wire.BackupDisk) bool {
 		return d.Name == name || name == "" && (len(b.Disks) == 1 || d.Name == string(at.Address))
 	})
+	if i < 0 && name != "" {
+		var names []string
+		for _, d := range b.Disks {
+			names = append(names, d.Name)
+		}
+		return wire.BackupDisk{}, fmt.Errorf("%s has no disk %q, only %s", b.ID, name, strings.Join(names, ", "))
+	}
 	if i < 0 {
 		return wire.BackupDisk{}, fmt.Errorf("say which disk of %s goes into %s, as in -disk %s",
 			b.ID, at.Address, b.Disks[len(b.Disks)-1].Name)

@@ -58,7 +58,7 @@ func (f *finder) addNewerDisks(trash *state.Trash) {
 	remedy := "`" + planner.RestoreBeside(st, trash) + "` copies them into a second guest, "
 	if in := st.GuestOf(trash); in != nil {
 		subject = in.Address
-		if want := st.Desired.Index.Instances[subject]; want == nil || want.Protection() == "" {
+		if !st.IsProtected(subject) {
 			remedy += advise.Command("revert %s -disk %s", subject, trash.Name()) + " goes back to them, "
 		}
 	}

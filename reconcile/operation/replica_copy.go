@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -259,6 +260,7 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 			return err
 		})
 	if err == nil {
+		rd.warnIfUnfrozen(done)
 		err = rd.noteIncremental(done)
 	}
 	if err != nil {
@@ -279,6 +281,16 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 	return whilePoolsLast(ctx, h, rooms, func(ctx context.Context) error { // The guests there may need the room.
 		return rd.inTurn(ctx, turnKey{from: rd.inst.Host, to: rd.replica.Host}, sendAll)
 	})
+}
+
+// warnIfUnfrozen warns of the first of a series of rounds for which quiesce had no effect.
+func (rd *round) warnIfUnfrozen(done hypervisor.Copied) {
+	rules, wasUnfrozen := rd.rules(), rd.slot.unfrozen
+	rd.slot.unfrozen = rules != nil && rules.Quiesce && !rd.isOff && !done.Quiesced
+	if rd.slot.unfrozen && !wasUnfrozen {
+		rd.warn(fmt.Sprintf("the replica of %s is like disks after a power cut, although its block says quiesce: "+
+			"no agent in the guest has frozen its file systems", rd.inst.Address))
+	}
 }
 
 // noteIncremental notes which copies have only changes. A host may find a mark although it can't measure it.
@@ -385,6 +397,7 @@ func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []sc
 			if err != nil {
 				return err
 			}
+			rd.warnIfUnfrozen(done)
 			return rd.noteIncremental(done)
 		})
 	if err != nil {

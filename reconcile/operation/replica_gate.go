@@ -52,6 +52,7 @@ type roundSlot struct {
 	idle      string              // see fingerprintGuest
 	swept     uint64              // the guest's generation when its disks were last searched for unknown marks
 	explained bool                // the history tells of a full copy, and no other kind of round has followed it
+	unfrozen  bool                // the last reading wasn't quiesced, although the block asks for that
 
 	sendFailed    time.Time // when a file has last failed to go from host to host
 	compareFailed time.Time // when a comparison has last failed

@@ -134,7 +134,7 @@ func (w weakenings) compareInstances(was, is *spec.Instance) {
 	w.note(was.KeepsOld() && !is.KeepsOld(), "resize", "a resize keeps no copies of its disks")
 	w.note(hasOthers(was.DifferentHost, is.DifferentHost), "different_host", together)
 	w.note(was.OnHostLoss != spec.LossRebuild && is.OnHostLoss == spec.LossRebuild, "on_host_loss",
-		"it is rebuilt without its local disks if its host is lost")
+		"it may be rebuilt without its local disks if its host is lost")
 	if !is.Ignores("security_groups") {
 		w.compareFilters(was, is)
 	}

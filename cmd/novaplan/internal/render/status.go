@@ -391,6 +391,9 @@ func trashSection(s *wire.Status, o Options) string {
 		fate := "kept until purged"
 		if i := slices.IndexFunc(s.Trash, func(t wire.Trash) bool { return !t.Held }); i >= 0 {
 			fate = "deleted " + s.Trash[i].Expires.Local().Format("2006-01-02 15:04") + " or later"
+			if slices.ContainsFunc(s.Trash, func(t wire.Trash) bool { return t.Held }) {
+				fate = "some kept until purged, and the others " + fate
+			}
 		}
 		return fmt.Sprintf("\nTrash: %s, %s. `novaplan trash list` says how to bring them back.\n", trashOwners(s), fate)
 	}
