@@ -146,9 +146,13 @@ func (s slot) refill(ctx context.Context, file File, progress Progress) error {
 	return s.advanceMarker(ctx, markerComplete)
 }
 
-// advanceMarker gives the slot a status, by creating its marker or by growing it to the next size that says so.
+// advanceMarker gives the slot a status, by creating its marker or by growing it to the next size that says so. Each
+// refill gets a new size, because the call that would complete an earlier one may still arrive.
 func (s slot) advanceMarker(ctx context.Context, status int64) error {
 	marker, err := s.host.GetVolume(ctx, s.pool, s.marker)
+	if err == nil && status == markerRefilling && IsRefillingMarker(marker.Bytes) {
+		return s.host.ResizeVolume(ctx, s.pool, s.marker, marker.Bytes+markerCycle)
+	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		if err = s.createMarker(ctx, status); err == nil { // Another process may have been first.
 			marker, err = s.host.GetVolume(ctx, s.pool, s.marker)
