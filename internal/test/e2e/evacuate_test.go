@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
@@ -94,6 +95,8 @@ instance "web" {
 	}
 	f.edit("hosts.np.hcl", `"fenced"`, `"active"`)
 	f.run("plan").ok().says("an old definition of instance.vm is left on " + dead)
+	f.apply()
+	time.Sleep(time.Second) // The retention of web's old disk begins only now.
 	f.apply()
 	f.settled()
 	f.whole(local, "instance.vm", "instance.web")
