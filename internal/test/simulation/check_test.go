@@ -70,12 +70,15 @@ func (s *simulation) confirmedRecord() (st state.State, sure bool) {
 	return st, sure
 }
 
-// noteKinds keeps the kinds of the operations, which the record may drop later.
+// noteKinds keeps the kinds of the operations and the failed adoptions, which the record may drop later.
 func (s *simulation) noteKinds(st state.State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, op := range st.Operations.All() {
 		s.kinds[id] = op.Kind
+		if op.Action == state.Adopt && op.Phase.Final() && op.Phase != state.Done {
+			s.failedAdoptions.Store(op.Instance, true)
+		}
 	}
 }
 

@@ -100,16 +100,6 @@ func (s *simulation) backingFilesOf(file string) (all []string) {
 	return all
 }
 
-// hasFailedAdoption reports whether an adoption has ended without success. A fenced host then keeps its stamp.
-func hasFailedAdoption(st state.State, address spec.Address) bool {
-	for _, op := range st.Operations.All() {
-		if op.Action == state.Adopt && op.Instance == address && op.Phase.Final() && op.Phase != state.Done {
-			return true
-		}
-	}
-	return false
-}
-
 // takeOverRestamped runs the takeover that a plan asks for if a guest has a stamp although it was given back, or its
 // adoption failed.
 func (s *simulation) takeOverRestamped() {
@@ -118,10 +108,12 @@ func (s *simulation) takeOverRestamped() {
 		return
 	}
 	st, needed := s.newestRecord(), false
+	s.noteKinds(st)
 	for _, d := range s.world.Truth().Domains {
 		address := spec.NewAddress("instance", d.Name)
 		_, recorded := st.Instances.Get(string(address))
-		if !recorded && (s.isRestamped(d) || d.Stamp != nil && hasFailedAdoption(st, address)) {
+		_, hasFailed := s.failedAdoptions.Load(address) // A fenced host then keeps its stamp, or gets it late.
+		if !recorded && (s.isRestamped(d) || d.Stamp != nil && hasFailed) {
 			s.noteRemedy(remedy{d.UUID, d.Name, "it has a stamp, but isn't recorded", string(planner.RemedyTakeover)})
 			needed = true
 		}

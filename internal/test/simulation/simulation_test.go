@@ -70,6 +70,7 @@ type simulation struct {
 	unrecorded sync.Map // the paths of volumes that the record may rightly lack
 
 	lateAttachments sync.Map // the attachments that have had no answer
+	failedAdoptions sync.Map // by address; the record may drop their operations
 
 	givenUp  []spec.Address // what an old record had, and no host
 	archives []archive
