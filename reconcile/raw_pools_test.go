@@ -153,6 +153,12 @@ func (l *poolLab) checkNothingStays() {
 		discards = append(discards, planner.Ask{Action: planner.AskDiscard, Instance: s.Address})
 	}
 	l.settle("the end", discards...)
+	for id, trash := range l.rec.State().Trash.All() {
+		if trash.Newer { // It stays until somebody decides.
+			_, err := l.c.EmptyTrash(l.t.Context(), planner.PurgeRequest{Trash: []string{id}, Confirmed: "default"})
+			l.must(err)
+		}
+	}
 	l.passDays(4)
 	for _, d := range l.world.Truth().Disks {
 		if !strings.HasSuffix(d.Path, ".ok") && !isMarker(d) {
