@@ -6,6 +6,7 @@ import (
 	"path"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -138,4 +139,28 @@ func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 		}
 		l.checkPlanEmpty()
 	})
+}
+
+// TestLateDeletionSparesTheVariablesOfAReturnedGuest delays the deletion of the file that a live migration leaves at
+// its source, until the guest is back there.
+func TestLateDeletionSparesTheVariablesOfAReturnedGuest(t *testing.T) {
+	for _, cold := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.startController()
+			defer l.kill()
+			l.uefi()
+			l.wantInstances(1)
+			l.apply()
+			before := l.firmware()
+			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: time.Hour, Times: 1})
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
+			l.apply()
+			time.Sleep(time.Minute)
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
+			l.apply()
+			time.Sleep(time.Hour)
+			l.checkFirmwareKept(before)
+		})
+	}
 }

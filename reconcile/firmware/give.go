@@ -265,6 +265,9 @@ func (g *Guest) Give(ctx context.Context) error {
 	if d.Power != hypervisor.PowerOff {
 		return g.noteEarlyStart(ctx)
 	}
+	if err := g.fenceVariables(ctx, g.Instance.Host, d.NVRAM); err != nil {
+		return err
+	}
 	if err := g.FindCopies(ctx); err != nil || choice.Choose(g.Copies.Facts).Given.IsEmpty() {
 		return err
 	}

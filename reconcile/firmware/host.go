@@ -148,6 +148,29 @@ func (g *Guest) EndTPMWrites(ctx context.Context) error {
 	return nil
 }
 
+// FenceDest keeps a late deletion, from the guest's last stay at a live migration's destination, off its variables.
+func (g *Guest) FenceDest(ctx context.Context) error {
+	if !mayHaveFirmware(g.State(), g.Instance) {
+		return nil
+	}
+	d, err := g.ReadDomain(ctx, g.Op.From, g.Instance.Generation)
+	if err != nil || d == nil {
+		return err
+	}
+	return g.fenceVariables(ctx, g.Op.To, d.NVRAM)
+}
+
+func (g *Guest) fenceVariables(ctx context.Context, host spec.Address, file string) error {
+	if file == "" {
+		return nil
+	}
+	h, err := g.Host(ctx, host)
+	if err != nil {
+		return err
+	}
+	return h.FenceVariables(ctx, file)
+}
+
 // DownloadVariables returns the content of the NVRAM file of the guest's domain on a host, or nil if there is none.
 func (g *Guest) DownloadVariables(ctx context.Context, host spec.Address, maxGeneration uint64) ([]byte, error) {
 	d, err := g.FindDomain(ctx, host, maxGeneration)
@@ -170,6 +193,9 @@ func (g *Guest) DownloadVariables(ctx context.Context, host spec.Address, maxGen
 // uploadVariables creates or replaces the NVRAM file of a guest that is off, and verifies it.
 func (g *Guest) uploadVariables(ctx context.Context, at disk.Ref, nvram []byte) error {
 	if err := g.DeleteFile(ctx, at); err != nil {
+		return err
+	}
+	if err := g.fenceVariables(ctx, at.Host, at.Path()); err != nil {
 		return err
 	}
 	h, err := g.StorageHost(ctx, at.Host, at.Pool)

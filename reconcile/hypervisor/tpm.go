@@ -15,6 +15,9 @@ type TPMs interface {
 	// ReadVariables returns the content of a Domain.NVRAM, which is empty if there is no such file. It leaves nothing
 	// behind on the host.
 	ReadVariables(ctx context.Context, file string) ([]byte, error)
+	// FenceVariables keeps an unanswered DeleteVolume of a Domain.NVRAM from taking effect afterwards. That file has
+	// the same name at every stay of a guest on a host, so this call precedes each arrival.
+	FenceVariables(ctx context.Context, file string) error
 }
 
 // TPMStaysBehind returns the obstacle of a guest with an emulated TPM whose state isn't copied.

@@ -212,6 +212,9 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	if err := r.ensureRoute(ctx); err != nil {
 		return err
 	}
+	if err := r.firmware().FenceDest(ctx); err != nil {
+		return err
+	}
 	media, err := r.bringMedia(ctx)
 	if err != nil {
 		return err

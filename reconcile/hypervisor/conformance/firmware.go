@@ -46,10 +46,16 @@ func testFirmware(t *testing.T, s *suite) {
 		t.Errorf("at the destination it is at %s, and not at %s", now, file)
 	}
 	kept("moved", s.b)
+	must(t, s.a.FenceVariables(ctx, file))
+	kept("left at the source", s.a)
+	must(t, s.a.DeleteVolume(ctx, pool, name))
+	wantErr(t, "delete it again", s.a.DeleteVolume(ctx, pool, name), hypervisor.ErrNotFound)
+	_, err := s.a.GetVolume(ctx, pool, name)
+	wantErr(t, "read it when it is deleted", err, hypervisor.ErrNotFound)
 	must(t, s.b.DestroyDomain(ctx, def.UUID))
 	kept("off", s.b)
 	must(t, s.b.UndefineDomain(ctx, def.UUID))
-	_, err := s.b.GetVolume(ctx, pool, name)
+	_, err = s.b.GetVolume(ctx, pool, name)
 	wantErr(t, "read it when the domain is gone", err, hypervisor.ErrNotFound)
 	if read, err := s.b.ReadVariables(ctx, file); err != nil || len(read) > 0 {
 		t.Errorf("read %d bytes when the domain is gone: %v", len(read), err)

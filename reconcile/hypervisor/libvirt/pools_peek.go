@@ -135,11 +135,17 @@ const maxTransientPools = 32
 // createTransientPool starts a transient pool on dir, which lasts until it is destroyed or the host reboots. libvirt
 // refuses a second pool with the same path, so each spells it differently: dir/., dir/./. and so on. The plain path
 // stays free, so that nobody takes this pool for a lasting one.
-func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvirt.StoragePool, err error) {
+func (h *host) createTransientPool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
+	return h.createTransientPoolAs(ctx, dir, uuid.New())
+}
+
+func (h *host) createTransientPoolAs(
+	ctx context.Context, dir string, id uuid.UUID,
+) (ref golibvirt.StoragePool, err error) {
 	ctx = hypervisor.ForMeasuring(ctx)
 	for n := 1; n <= maxTransientPools; n++ {
 		alias := strings.TrimSuffix(path.Clean(dir), "/") + strings.Repeat("/.", n)
-		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), alias)
+		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), id, alias)
 		ref, err = query(forNewPool(ctx, dir), h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 			return rpc.StoragePoolCreateXML(text, 0)
 		})

@@ -11,7 +11,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
@@ -107,28 +106,4 @@ func (h *host) SwapTPM(ctx context.Context, id, version string, old, next []byte
 	}
 	return h.failChange("replace the TPM of domain "+id,
 		h.withTPM(ctx, id, version, golibvirt.StoragePoolCreateWithBuild, swap))
-}
-
-// maxVariables is more than the largest store of UEFI variables, that of Arm with 64 MiB, takes as a qcow2 file.
-const maxVariables = 70 << 20
-
-// ReadVariables implements hypervisor.TPMs.
-func (h *host) ReadVariables(ctx context.Context, file string) ([]byte, error) {
-	if foundxml.IsDevice(file) {
-		return nil, nil
-	}
-	var content bytes.Buffer
-	err := h.inFolder(ctx, path.Dir(file), func(pool golibvirt.StoragePool) error {
-		ref, err := h.lookupInPool(ctx, pool, path.Base(file))
-		if err != nil {
-			return err
-		}
-		return h.downloadRef(ctx, "download "+file, ref, newStreamWriter(&content, nil), maxVariables)
-	})
-	if isFileMissing(err) {
-		return nil, nil
-	} else if content.Len() == maxVariables {
-		err = fmt.Errorf("%w: it is too large for UEFI variables", hypervisor.ErrUnsupported)
-	}
-	return content.Bytes(), h.failRead("read "+file, err)
 }

@@ -300,6 +300,9 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if isLogical(pool) {
 		return h.deleteLogical(ctx, pool, name)
 	}
+	if isVariablesFolder(pool.Path) {
+		return h.deleteVariables(ctx, path.Join(pool.Path, name))
+	}
 	action := "delete volume " + path.Join(pool.Path, name)
 	if isCeph(pool) {
 		return h.changeCeph(ctx, action, pool, func(v cephView) error { return v.deleteCephVolume(ctx, name) })

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -77,4 +78,16 @@ func (w *World) readVariables(h *host, file string) ([]byte, error) {
 		return nil, err
 	}
 	return io.ReadAll(io.LimitReader(content, content.size))
+}
+
+// FenceVariables implements hypervisor.TPMs.
+func (c *conn) FenceVariables(ctx context.Context, file string) error {
+	_, err := call(ctx, c, "FenceVariables", func(t *txn) (none, error) {
+		if c.host.fencedFiles == nil {
+			c.host.fencedFiles = map[string]time.Time{}
+		}
+		c.host.fencedFiles[file] = t.now
+		return none{}, nil
+	})
+	return err
 }

@@ -36,6 +36,7 @@ type host struct {
 	parked      []func(*txn)           // calls that wait for Ceph
 	copies      map[string]*volumeCopy // by UUID
 	merges      map[string]*merge      // by UUID
+	fencedFiles map[string]time.Time   // see FenceVariables
 	fileStarts  map[string]int         // see countStart
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID

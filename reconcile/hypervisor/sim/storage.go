@@ -356,6 +356,9 @@ func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name stri
 		if hypervisor.IsSubfolder(name) {
 			return none{}, t.removeSubfolder(c.host, want, name)
 		}
+		if c.host.fencedFiles[path.Join(want.Path, name)].After(t.sent) {
+			return none{}, fmt.Errorf("pool %s: %w", want.Path, hypervisor.ErrNotFound)
+		}
 		f, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err

@@ -19,3 +19,9 @@ func (t timedHost) ReadVariables(ctx context.Context, file string) ([]byte, erro
 		return t.host.ReadVariables(ctx, file)
 	})
 }
+
+func (t timedHost) FenceVariables(ctx context.Context, file string) error {
+	return t.do(ctx, "FenceVariables", t.call, func(ctx context.Context) error {
+		return t.host.FenceVariables(ctx, file)
+	})
+}
