@@ -82,4 +82,7 @@ func TestBitmaps(t *testing.T) {
 	backUp("d", "e", false)
 	must(t, host.StartDomain(ctx, def.UUID))
 	backUp("e", "f", false)
+	if log := lab.Exec("kvm1", "cat", "/var/log/libvirt/libvirtd.out"); strings.Contains(log, "qcow2 v2 files") {
+		t.Error("QEMU has refused a backup, which may crash libvirtd")
+	}
 }

@@ -32,6 +32,7 @@ type backupCopy struct {
 	node     string // QEMU's name for the disk; see vetInMemory
 	// skipsHoles has a job of our own copy only the clusters of the disk's file; see vetSkipping.
 	skipsHoles bool
+	isVersion2 bool // its qcow2 file is, and can't hold a bitmap; see vetVersions
 }
 
 func newBackupCopy(open openDisk, want hypervisor.DiskCopy) backupCopy {
@@ -66,7 +67,33 @@ func (d bitmaps) vet(copies []backupCopy) error {
 			return err
 		}
 	}
-	return nil
+	return d.vetVersions(copies)
+}
+
+// vetVersions sets isVersion2, so that QEMU needn't refuse a job's bitmap. Before 10.8, libvirtd cleans up after a
+// refused job without holding the domain's lock, and crashes if anybody asks that QEMU something meanwhile.
+func (d bitmaps) vetVersions(copies []backupCopy) error {
+	if !slices.ContainsFunc(copies, func(c backupCopy) bool { return c.isMarkable() && c.since == "" }) {
+		return nil
+	}
+	var nodes []struct {
+		File  string
+		Image struct {
+			Format struct{ Data struct{ Compat string } } `json:"format-specific"`
+		}
+	}
+	err := monitor(d).execute("query-named-block-nodes", arguments{}, &nodes)
+	if isMonitorDenied(err) {
+		return nil
+	}
+	for _, node := range nodes {
+		for i := range copies {
+			if node.File == copies[i].Path && node.Image.Format.Data.Compat == "0.10" {
+				copies[i].isVersion2 = true
+			}
+		}
+	}
+	return err
 }
 
 // begin starts a backup job for vetted copies, and at the same instant a bitmap called mark in each disk that can have
@@ -92,7 +119,7 @@ func (d bitmaps) beginJob(copies []backupCopy, mark, job string) error {
 		if c.inMemory {
 			continue
 		}
-		if c.isMarkable() {
+		if c.isMarkable() && !c.isVersion2 {
 			markable = append(markable, c.dev)
 		}
 		if c.since != "" {
@@ -114,7 +141,7 @@ func (d bitmaps) beginJob(copies []backupCopy, mark, job string) error {
 	}
 	err := begin(markable)
 	if reply.IsAboutBitmap(err) && len(proven) < len(markable) {
-		// A file of qcow2 version 2 can't hold one. Nothing has begun then.
+		// A file is of version 2, which the monitor wouldn't tell. Nothing has begun then.
 		err = begin(proven)
 	}
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) && len(markable) > 0 && len(proven) == 0 {
