@@ -132,6 +132,8 @@ func (s *SSH) settings(ctx context.Context, g *Guest) []string {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), " "); {
 		case name == "stricthostkeychecking" && value == "ask": // Nobody could compare a new guest's fingerprint.
 			args = append(args, "-o", "StrictHostKeyChecking=accept-new")
+		case name == "remotecommand" && len(s.Command) > 0: // ssh refuses to have both.
+			args = append(args, "-o", "RemoteCommand=none")
 		case name == "identityfile" && noKey == nil: // One -i replaces all of ssh's defaults.
 			if rest, found := strings.CutPrefix(value, "~"); found {
 				value = home + rest
@@ -155,7 +157,8 @@ func proxyArguments(jump, log string) []string {
 	case "none":
 		return []string{"-o", "ProxyJump=none"}
 	}
-	command := `ssh -o LogLevel=INFO -o ConnectTimeout=30 -E "` + strings.ReplaceAll(log, "%", "%%") + `" -W "[%h]:%p"`
+	command := `ssh -o LogLevel=INFO -o ConnectTimeout=30 -o PermitLocalCommand=no -E "` +
+		strings.ReplaceAll(log, "%", "%%") + `" -W "[%h]:%p"`
 	if last := strings.LastIndexByte(jump, ','); last >= 0 {
 		command, jump = command+` -J "`+jump[:last]+`"`, jump[last+1:]
 	}

@@ -2,9 +2,12 @@ package login
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 func TestJumps(t *testing.T) {
@@ -62,6 +65,17 @@ func TestOnlyWhatNeverLoggedInIsRepeated(t *testing.T) {
 	} {
 		if got := fmt.Sprintf("%T %[1]v", findSilence("ip", tc.log, tc.jumpLog)); got != tc.want {
 			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+func TestACommandReplacesTheConfiguredOne(t *testing.T) {
+	tooltest.Need(t, "ssh")
+	for _, command := range [][]string{nil, {"true"}} {
+		s := SSH{Options: []string{"-F", os.DevNull, "-o", "RemoteCommand=tmux"}, Command: command}
+		got := s.settings(t.Context(), &Guest{IP: "192.0.2.7"})
+		if slices.Contains(got, "RemoteCommand=none") != (command != nil) {
+			t.Errorf("%q: %q", command, got)
 		}
 	}
 }

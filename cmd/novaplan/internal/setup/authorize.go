@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 // SSHLogin is an account on a host.
@@ -62,7 +63,7 @@ func Authorize(ctx context.Context, l SSHLogin, publicKey string, messages io.Wr
 	if err != nil {
 		return found, nil, fmt.Errorf("the servers' SSH key: %w", err)
 	}
-	args := []string{"-T", "-o", "StrictHostKeyChecking=ask", "-l", l.User}
+	args := append(dial.PlainSSHArguments(), "-o", "StrictHostKeyChecking=ask", "-l", l.User)
 	if l.Port != "" {
 		args = append(args, "-p", l.Port)
 	}

@@ -20,8 +20,8 @@ import (
 
 func TestSSHArguments(t *testing.T) {
 	e := Endpoint{Host: "kvm1", User: "root", Port: "2222", Remote: "qemu:///system"}
-	want := "-T -e none -o BatchMode=yes -o ConnectTimeout=20 -p 2222 -l root -o LogLevel=VERBOSE " +
-		"-- kvm1 virt-ssh-helper qemu:///system"
+	want := strings.Join(PlainSSHArguments(), " ") + " -o BatchMode=yes -o ConnectTimeout=20 -p 2222 -l root " +
+		"-o LogLevel=VERBOSE -- kvm1 virt-ssh-helper qemu:///system"
 	if diff := cmp.Diff(want, strings.Join(sshArguments(e), " ")); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}

@@ -81,9 +81,20 @@ var (
 	sshChatter = lazy.Regexp(`(?m)^(Authenticated to|Transferred:|Bytes per second:) .*\n?`)
 )
 
+// PlainSSHArguments returns the arguments with which ssh carries only a command's own input, output and exit status,
+// whatever the user has configured for interactive logins. Older releases lack some of the options. IgnoreUnknown
+// covers all names, because it replaces the user's own list.
+func PlainSSHArguments() []string {
+	return []string{
+		"-T", "-e", "none", "-o", "IgnoreUnknown=*", "-o", "RemoteCommand=none", "-o", "SessionType=default",
+		"-o", "StdinNull=no", "-o", "ForkAfterAuthentication=no", "-o", "PermitLocalCommand=no",
+		"-o", "ClearAllForwardings=yes",
+	}
+}
+
 func sshLoginArguments(e Endpoint) []string {
 	timeout := fmt.Sprint("ConnectTimeout=", e.secondsPerAddress())
-	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", timeout}
+	args := append(PlainSSHArguments(), "-o", "BatchMode=yes", "-o", timeout)
 	if e.Port != "" {
 		args = append(args, "-p", e.Port)
 	}
