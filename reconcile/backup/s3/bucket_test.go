@@ -177,3 +177,34 @@ func TestAddressing(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherAnswersToAWrongChecksumAreNotWaitedOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		status, failures, wantOffers int
+		want                         bool
+	}{
+		"a server error":  {http.StatusInternalServerError, 1000, 3, false},
+		"a proxy's error": {http.StatusBadGateway, 1000, 3, false},
+		"another refusal": {http.StatusBadRequest, 1000, 1, false},
+		"a passing error": {http.StatusServiceUnavailable, 1, 3, true},
+	} {
+		var offers atomic.Int32
+		withServer(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method != http.MethodPut:
+				w.WriteHeader(http.StatusNoContent)
+			case int(offers.Add(1)) <= c.failures:
+				w.WriteHeader(c.status)
+			default:
+				http.Error(w, "<Error><Code>BadDigest</Code></Error>", http.StatusBadRequest)
+			}
+		}, func(t *testing.T, b *Bucket) {
+			for range 2 { // The answer is remembered.
+				if got, err := b.RefusesWrongChecksums(t.Context()); got != c.want || err != nil ||
+					int(offers.Load()) != c.wantOffers {
+					t.Errorf("%s: %v and %v after %d offers", name, got, err, offers.Load())
+				}
+			}
+		})
+	}
+}
