@@ -137,7 +137,8 @@ func readVMX(file string) (a *foreign.Appliance, problems []string) {
 			problems = append(problems, fmt.Sprintf("two disks are called %.80q: put %.200q into a folder of its own "+
 				"beside the VMX file, and write that path as %s.fileName", d.Name, stated, d.ID))
 		case errors.Is(err, fs.ErrNotExist):
-			problems = append(problems, fmt.Sprintf("the disk %.200q is missing: copy it beside the VMX file", stated))
+			problems = append(problems, fmt.Sprintf("the disk %.200q is missing: copy it to %.200q in the VMX file's "+
+				"folder", stated, d.Name))
 		case err != nil:
 			problems = append(problems, fmt.Sprintf("%.80q can't be opened within the VMX file's folder: %v",
 				d.Name, errors.Unwrap(err)))

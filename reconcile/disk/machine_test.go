@@ -21,7 +21,9 @@ func TestDisksOfAVMXFile(t *testing.T) {
 	}{
 		{second(`[store 2] erp/my data.raw`), map[string]string{"my data.raw": "data"}, "a.vmdk my data.raw []"},
 		{second(`D:\VMs\b.raw`), map[string]string{"b.raw": "data"}, "a.vmdk b.raw []"},
-		{second("../b.raw"), map[string]string{"../b.raw": "data"}, `"../b.raw" is missing`},
+		{second("../b.raw"), map[string]string{"../b.raw": "data"}, `"../b.raw" is missing: copy it to "b.raw"`},
+		{second(`sub\b.raw`), map[string]string{"b.raw": "data"}, `copy it to "sub/b.raw"`},
+		{second(`sub\b.raw`), map[string]string{"sub/b.raw": "data"}, "a.vmdk sub/b.raw []"},
 		{second("/vmfs/volumes/2/erp/a.vmdk"), nil, `two disks are called "a.vmdk"`},
 		{second("b.vmdk"), map[string]string{"b.vmdk": header + `createType="vmfsRawDeviceMap"`}, "a.vmdk [The disk"},
 		{"", map[string]string{"a.vmdk": header + `createType="vmfsRawDeviceMap"`}, "boots from the raw device"},
