@@ -98,7 +98,7 @@ func (h *host) prepareCopier(
 	if len(info.VirtTypes) == 0 {
 		return nil, "", fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
 	}
-	text, err = h.withLogins(ctx, domainxml.CopierXML(info.VirtTypes[0], id.String(), disks))
+	text, err = h.withLogins(ctx, domainxml.CopierXML(info.VirtTypes[0], info.Arch, id.String(), disks))
 	return shared, text, err
 }
 

@@ -23,13 +23,13 @@ import (
 // because libvirt refuses that for a domain that ends with its connection, as both of these do. Within a host, the
 // source's copier mirrors straight into the other file.
 func (s *sending) sendRange(ctx context.Context, offset, length int64) (err error) {
-	copierXML := func(file domainxml.CopierSource) string { // Emulated, like the probe that has tested the route.
-		file.Offset, file.Length = offset, length
-		return domainxml.CopierXML("qemu", copierID(s.guest).String(), []domainxml.CopierSource{file})
+	text, err := s.copierXML(s.source, domainxml.CopierSource{
+		Path: path.Join(s.FromPool.Path, s.From), ReadOnly: s.ReadOnly, Offset: offset, Length: length,
+	})
+	if err != nil {
+		return err
 	}
-	from := domainxml.CopierSource{Path: path.Join(s.FromPool.Path, s.From), ReadOnly: s.ReadOnly}
-	dom, err := s.source.rpc.DomainCreateXML(copierXML(from),
-		golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
+	dom, err := s.source.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 	file := domainxml.CopierSource{Path: path.Join(s.ToPool.Path, s.To), Offset: offset, Length: length}
 	var to sendTarget = file
 	if !s.IsLocal() {
-		if to, err = s.startReceiver(dom, copierXML(file)); err != nil {
+		if to, err = s.startReceiver(dom, file); err != nil {
 			return err
 		}
 	}
@@ -53,6 +53,17 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 	return s.compare(ctx, dom, to, offset, length)
 }
 
+// copierXML returns the copier of a file at one end. It is emulated, like the probe that has tested the route.
+func (s *sending) copierXML(end *session, file domainxml.CopierSource) (string, error) {
+	model, _, _, _, _, _, _, _, err := end.rpc.NodeGetInfo()
+	var arch []byte
+	for _, c := range model {
+		arch = append(arch, byte(c))
+	}
+	return domainxml.CopierXML("qemu", strings.TrimRight(string(arch), "\x00"), copierID(s.guest).String(),
+		[]domainxml.CopierSource{file}), err
+}
+
 // sendTarget is what the source's copier writes to and reads back: a file, or the export of another copier.
 type sendTarget interface {
 	MirrorXML() string
@@ -60,7 +71,13 @@ type sendTarget interface {
 }
 
 // startReceiver starts the destination's copier, and returns where it serves its disk.
-func (s *sending) startReceiver(dom golibvirt.Domain, text string) (export domainxml.Export, err error) {
+func (s *sending) startReceiver(
+	dom golibvirt.Domain, file domainxml.CopierSource,
+) (export domainxml.Export, err error) {
+	text, err := s.copierXML(s.dest, file)
+	if err != nil {
+		return export, err
+	}
 	peer, err := parsePeer(peerURIOf(s.Dest))
 	if err != nil {
 		return export, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)

@@ -87,8 +87,8 @@ func (s CopierSource) DiskXML() string {
 // QEMU allocates a buffer for each MiB that it copies, which the C library would map and unmap every time. In a virtual
 // machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory. It also
 // limits the wait for Ceph, which is otherwise endless.
-func CopierXML(virtType, uuid string, disks []CopierSource) string {
-	var cpu, devices, args string
+func CopierXML(virtType, arch, uuid string, disks []CopierSource) string {
+	var devices, args string
 	for n, d := range disks {
 		devices += d.xml(CopierDisk(n))
 	}
@@ -98,6 +98,7 @@ func CopierXML(virtType, uuid string, disks []CopierSource) string {
 	if len(disks) > 0 && disks[0].Served {
 		args = `<qemu:arg value="-global"/><qemu:arg value="virtio-blk-device.share-rw=on"/>`
 	}
+	cpu := probeCPU(arch)
 	if virtType == "kvm" { // KVM on Arm refuses QEMU's default CPU.
 		cpu = `<cpu mode="host-passthrough"/>`
 	}
