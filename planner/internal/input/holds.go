@@ -27,7 +27,7 @@ func NewHolds(given *Given) Holds {
 		holdUnaskedObjects(given, listed)
 	}
 	for i := 0; given.State.Roll != nil && o.Roll == nil && i < len(given.Spec.Hosts); i++ {
-		if h := &given.Spec.Hosts[i]; given.State.ModeOf(h) != spec.ModeFenced && given.IsRolling(h.Address) {
+		if h := &given.Spec.Hosts[i]; given.State.ModeOf(h) != spec.ModeFenced && given.LeavesToRoll(h.Address) {
 			listed[h.Address] = true
 		}
 	}

@@ -75,6 +75,14 @@ func (g *Given) IsRolling(host spec.Address) bool {
 	return g.State.Roll != nil && g.State.Roll.StageOf(g.Index.Hosts[host]).IsOutOfService()
 }
 
+// LeavesToRoll reports whether the plan must not touch a rolling host's guests. While the host is still being emptied,
+// the operator may move guests off it cold, which is the way out for those that the roll can't move.
+func (g *Given) LeavesToRoll(host spec.Address) bool {
+	onlyColdMoves := len(g.Options.Asks) > 0 && !g.IsTenant() &&
+		!slices.ContainsFunc(g.Options.Asks, func(a plan.Ask) bool { return a.Action != plan.AskMigrate || !a.Cold })
+	return g.IsRolling(host) && !(onlyColdMoves && g.State.Roll.StageOf(g.Index.Hosts[host]) == state.RollDraining)
+}
+
 // ObjectOf returns the object whose block an instance is, or nil if a folder has the block.
 func (g *Given) ObjectOf(instance spec.Address) *state.Object {
 	if o, ok := g.State.Objects.Get(string(instance)); ok && o.Block.Instance != nil {

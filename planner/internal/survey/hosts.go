@@ -172,7 +172,7 @@ func warnRolling(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	}
 	var serviced []int
 	for _, h := range hosts.All {
-		if given.IsRolling(h.Address()) && (!given.IsTenant() || slices.ContainsFunc(given.InstancesOn(h.Address()),
+		if given.LeavesToRoll(h.Address()) && (!given.IsTenant() || slices.ContainsFunc(given.InstancesOn(h.Address()),
 			func(in *state.Instance) bool { return given.Owns(in.Address) })) {
 			serviced = append(serviced, h.Ordinal)
 		}
