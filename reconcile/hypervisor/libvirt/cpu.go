@@ -133,6 +133,10 @@ func (h *host) CompareCPU(ctx context.Context, text string) (string, error) {
 	if lacks, decided := p.CompareCPU(cpu); decided {
 		return lacks, nil
 	}
+	// QEMU sets these by the guest's topology, whatever the host offers. A definition may name them all the same.
+	cpu.Features = slices.DeleteFunc(cpu.Features, func(f cpuxml.Feature) bool {
+		return f.Name == "ht" || f.Name == "cmp_legacy"
+	})
 	result, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
 		return rpc.ConnectCompareHypervisorCPU(nil, optString(p.Arch), optString(p.Machine), optString(p.VirtType),
 			cpu.String(), 0)

@@ -16,7 +16,8 @@ func TestCompareCPU(t *testing.T) {
 	const poor = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model></cpu>`
 	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model>` +
 		`<feature policy="require" name="avx512f"/></cpu>`
-	for _, cpu := range []string{"", poor} {
+	withCores := strings.Replace(rich, "avx512f", "ht", 1)
+	for _, cpu := range []string{"", poor, withCores} {
 		if lacks, err := host.CompareCPU(t.Context(), cpu); err != nil || lacks != "" {
 			t.Errorf("%q: lacks %q, %v", cpu, lacks, err)
 		}
