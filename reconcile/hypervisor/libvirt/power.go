@@ -2,6 +2,8 @@ package libvirt
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -83,7 +85,8 @@ func (h *host) StartDomain(ctx context.Context, id string) error {
 	if err := h.renewLogins(ctx, id); err != nil {
 		return h.failRead("start domain "+id, err)
 	}
-	return h.changeDomainPatiently(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	var isSaved int32
+	err := h.changeDomainPatiently(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)
 		if isBindingTaken(err) {
 			h.deleteStaleBindings(rpc)
@@ -92,8 +95,16 @@ func (h *host) StartDomain(ctx context.Context, id string) error {
 		if _, refused := reply.From(err); refused && followSavedDrive(rpc, dom) {
 			_, err = rpc.DomainCreateWithFlags(dom, 0)
 		}
+		if reply.HasCode(err, golibvirt.ErrOperationFailed) {
+			isSaved, _ = rpc.DomainHasManagedSaveImage(dom, 0) // Without an answer, there is no advice.
+		}
 		return err
 	})
+	if errors.Is(err, hypervisor.ErrRefused) && isSaved == 1 {
+		return fmt.Errorf("%w; if the host was upgraded and can't load the saved memory any more, "+
+			"`virsh managedsave-remove %s` there discards it, as a power cut would", err, id)
+	}
+	return err
 }
 
 // followSavedDrive corrects a suspended guest whose config drive had moved while it ran, and reports whether it has done
