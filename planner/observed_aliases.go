@@ -48,3 +48,6 @@ const (
 
 // PausedByIOError is the PauseReason of a guest that could not write to its disk, usually because the pool is full.
 const PausedByIOError = observed.PausedByIOError
+
+// HT tells whether libvirt lists the CPU flag ht for an active guest.
+type HT = observed.HT

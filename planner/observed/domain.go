@@ -20,6 +20,7 @@ type Domain struct {
 	SPICE       bool           // it serves SPICE, or will once it is started
 	HasFirmware bool           // it has UEFI variables, or a TPM whose state can be copied
 	CPUChoice   spec.CPUChoice // with which it was started, or else is defined
+	HT          HT
 	VCPUs       int
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize
@@ -48,6 +49,15 @@ type Domain struct {
 	Generation uint64
 	Assignment *hardware.Assignment // read only if the domain may be ahead of the record
 }
+
+// HT tells whether libvirt lists the flag ht for an active guest with several vCPUs in a socket; see hypervisor.HT.
+type HT string
+
+// The values of HT. It is empty if the flag doesn't matter.
+const (
+	HTListed   HT = "listed"
+	HTUnlisted HT = "unlisted"
+)
 
 // HandEdit is one difference between a domain and what novaplan last defined.
 type HandEdit struct {

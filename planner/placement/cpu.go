@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,6 +14,9 @@ type CPUNeeds struct {
 	// Processor is the Host.CPU of such a guest's host, if that is passed through or the flavor has been edited since.
 	// Hosts are asked only about the choices of flavors, so only an equal one may be known to do.
 	Processor string
+
+	HT       observed.HT // of a guest that moves live
+	Emulated bool        // that guest is; set only with HT
 }
 
 // MissingCPU describes why the host can't give a guest its processor, or returns "".
@@ -26,6 +30,8 @@ func (h *Host) MissingCPU(needs CPUNeeds) string {
 	case needs.Running != "" && h.LacksCPU[string(needs.Running)] != "":
 		return fmt.Sprintf("still runs with the CPU %q, the host lacks %s; use novaplan migrate -cold",
 			needs.Running, h.LacksCPU[string(needs.Running)])
+	case h.refusesHT(needs) != "":
+		return h.refusesHT(needs) + "; use novaplan migrate -cold"
 	case needs.Processor == "", needs.Processor == h.CPU:
 	case needs.Running.IsPassthrough():
 		return "runs with host-passthrough, the host has another processor; use novaplan migrate -cold"

@@ -90,6 +90,16 @@ const (
 // Active reports whether a QEMU process exists, and may therefore write to the disks.
 func (p Power) Active() bool { return p == PowerRunning || p == PowerPaused || p == PowerIncoming }
 
+// HT tells whether libvirt lists the flag ht for an x86 guest that has several vCPUs in a socket. It is empty for other
+// guests, and for those whose flags libvirt doesn't compare in a migration.
+type HT string
+
+// The values of HT.
+const (
+	HTListed   HT = "listed"
+	HTUnlisted HT = "unlisted"
+)
+
 // Domain is a virtual machine as observed on a host.
 type Domain struct {
 	UUID        string        `json:"uuid"`
@@ -120,6 +130,8 @@ type Domain struct {
 	PatchedDisks []string `json:"patched_disks,omitempty"`
 	// InvariantTSC is set if its CPU has the feature invtsc, which prevents live migration.
 	InvariantTSC bool `json:"invariant_tsc,omitempty"`
+	// HT says what the CPU of an active guest demands of the host that takes it over.
+	HT HT `json:"ht,omitempty"`
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`

@@ -301,8 +301,8 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 		UUID: d.UUID, Name: d.Name, Power: planner.Power(d.Power), PauseReason: d.PauseReason,
 		Persistent: d.Persistent, Migrating: d.Migrating, Held: d.Held, VCPUs: d.VCPUs, MemoryMiB: d.MemoryMiB,
 		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: convertPlugs(d.Plugs),
-		CPUChoice: d.CPUChoice,
-		SPICE:     d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted, HasFirmware: d.NVRAM != "" || !d.TPM.IsZero(),
+		CPUChoice: d.CPUChoice, HT: planner.HT(d.HT),
+		SPICE: d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted, HasFirmware: d.NVRAM != "" || !d.TPM.IsZero(),
 	}
 	p.PCI, p.MostVolumes = d.PCI, d.MostVolumes
 	if d.Binding != nil {

@@ -38,7 +38,9 @@ func (s *simulation) chooseHopHost(j *draft.Job) int {
 	}
 	q := s.picker.MoveRequest(&fleet.Instance{Have: in, Want: want})
 	q.Host, q.Zone, q.Demand = "", "", j.Occupant.Demand
-	q.LargeQueues = j.Op.Kind == state.Live && s.picker.HasLargeQueues(j.Op.From)
+	if j.Op.Kind == state.Live {
+		s.picker.AskForLiveMove(q, in, j.Op.From)
+	}
 	q.Tried = append(q.Tried, j.Op.From, j.Op.To)
 	s.current.Remove(j.From, j.Occupant)
 	p := s.given.Scheduler.Best(s.current, q)

@@ -116,11 +116,10 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 	switch {
 	case op.Action == state.Migrate:
 		q.Tried = append(q.Tried, op.From)
-		q.LargeQueues = op.Kind == state.Live && pk.HasLargeQueues(op.From)
 		if recorded {
 			pk.AskForMachine(q, have)
 			if op.Kind == state.Live {
-				pk.askForRunningCPU(q, have, pk.runningCPU(have, q.CPU.Wanted))
+				pk.AskForLiveMove(q, have, op.From)
 			}
 			q.Hardware = q.Hardware.WithSecurity(have.Setup.OrNone().Security)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -156,10 +157,11 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 		q.SPICE = true
 	}
 	q.Filtered = port.IsFiltered(inst.Have) || port.WantsFilters(pk.given, inst.Want, inst.Have)
-	if d := inst.Domain; d != nil && d.Power.Active() && (inst.MoveAsk == nil || !inst.MoveAsk.Cold) {
-		q.LargeQueues = pk.HasLargeQueues(inst.Have.Host)
+	isCold := inst.MoveAsk != nil && inst.MoveAsk.Cold || inst.Have.DeviceObstacle() != nil
+	if d := inst.Domain; d != nil && d.Power.Active() && !isCold {
+		q.LargeQueues = pk.hasLargeQueues(inst.Have.Host)
 		if !inst.IsLostWithHost() {
-			pk.askForRunningCPU(q, inst.Have, d.CPUChoice)
+			pk.askForRunningCPU(q, inst.Have, d)
 		}
 	}
 	q.Demand = Demand(inst)
@@ -189,8 +191,8 @@ func (pk *Picker) Carried(inst *fleet.Instance) []placement.Volume {
 	return pk.volumes.Carried(inst.Have)
 }
 
-// HasLargeQueues returns the value of [placement.Request.LargeQueues] for a live migration from a host.
-func (pk *Picker) HasLargeQueues(host spec.Address) bool {
+// hasLargeQueues returns the value of [placement.Request.LargeQueues] for a live migration from a host.
+func (pk *Picker) hasLargeQueues(host spec.Address) bool {
 	i := pk.future.Find(host)
 	return i >= 0 && pk.future.Hosts[i].HasLargeQueues()
 }
@@ -201,9 +203,25 @@ func (pk *Picker) AskForMachine(q *placement.Request, in *state.Instance) {
 	q.Built = pk.builtAs(in, q.CPU.Wanted)
 }
 
-// askForRunningCPU adds what a live move needs, for a guest that was started with a choice.
-func (pk *Picker) askForRunningCPU(q *placement.Request, in *state.Instance, running spec.CPUChoice) {
-	q.CPU.Running = running
+// AskForLiveMove adds what a migration needs that is known to be live. A guest that wasn't seen is taken to run with
+// the CPU of its next start.
+func (pk *Picker) AskForLiveMove(q *placement.Request, in *state.Instance, from spec.Address) {
+	q.LargeQueues = pk.hasLargeQueues(from)
+	if h := pk.given.Observed.Hosts[in.Host]; h != nil {
+		for i := range h.Domains {
+			if h.Domains[i].UUID == in.UUID {
+				pk.askForRunningCPU(q, in, &h.Domains[i])
+				return
+			}
+		}
+	}
+	pk.askForRunningCPU(q, in, &observed.Domain{CPUChoice: q.CPU.Wanted})
+}
+
+// askForRunningCPU adds what a live move needs for the CPU with which a guest was started.
+func (pk *Picker) askForRunningCPU(q *placement.Request, in *state.Instance, d *observed.Domain) {
+	running := d.CPUChoice
+	q.CPU.Running, q.CPU.HT, q.CPU.Emulated = running, d.HT, d.HT != "" && in.VirtType != "kvm"
 	if running.UsesBaseline() {
 		q.Built = pk.builtAs(in, running)
 	}
@@ -228,16 +246,4 @@ func (pk *Picker) builtAs(in *state.Instance, choice spec.CPUChoice) *placement.
 		pk.machines[b] = known
 	}
 	return known
-}
-
-// runningCPU returns the choice with which a guest was started. It returns otherwise if the guest wasn't seen.
-func (pk *Picker) runningCPU(in *state.Instance, otherwise spec.CPUChoice) spec.CPUChoice {
-	if h := pk.given.Observed.Hosts[in.Host]; h != nil {
-		for i := range h.Domains {
-			if h.Domains[i].UUID == in.UUID {
-				return h.Domains[i].CPUChoice
-			}
-		}
-	}
-	return otherwise
 }

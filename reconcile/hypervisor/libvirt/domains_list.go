@@ -194,6 +194,7 @@ func domainOf(decoded domainxml.Decoded) *hypervisor.Domain {
 		Binding:    decoded.Binding,
 
 		InvariantTSC: decoded.InvariantTSC,
+		HT:           decoded.HT,
 		Drives:       decoded.Drives,
 		PatchedDisks: decoded.PatchedDisks,
 	}

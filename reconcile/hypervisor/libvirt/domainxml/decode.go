@@ -32,6 +32,7 @@ type Decoded struct {
 	Live         bool // the XML is that of a running guest, not a definition
 	CPUChoice    spec.CPUChoice
 	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
+	HT           hypervisor.HT
 
 	TPM                    spec.TPM // see hypervisor.Domain for these three
 	ForeignTPM, SecureBoot bool
@@ -73,6 +74,9 @@ type decodedDomain struct {
 		Firmware string `xml:"firmware,attr"`
 		NVRAM    string `xml:"nvram"`
 		Loader   loader `xml:"loader"`
+		Type     struct {
+			Arch string `xml:"arch,attr"`
+		} `xml:"type"`
 	} `xml:"os"`
 	Memory struct {
 		Unit  string `xml:"unit,attr"`
@@ -83,8 +87,8 @@ type decodedDomain struct {
 		Count   int    `xml:",chardata"`
 		CPUs    string `xml:"cpuset,attr"`
 	} `xml:"vcpu"`
-	Features []cpuxml.Feature `xml:"cpu>feature"`
-	Devices  struct {
+	CPU     decodedCPU `xml:"cpu"`
+	Devices struct {
 		Disks []struct {
 			Source Source     `xml:"source"`
 			Target diskTarget `xml:"target"`
@@ -102,6 +106,33 @@ type decodedDomain struct {
 
 		HostDevices []sourceAddress `xml:"hostdev>source>address"`
 	} `xml:"devices"`
+}
+
+type decodedCPU struct {
+	Check    string           `xml:"check,attr"`
+	Features []cpuxml.Feature `xml:"feature"`
+	Cells    []decodedCell    `xml:"numa>cell"`
+	Topology struct {
+		Dies    int `xml:"dies,attr"`
+		Cores   int `xml:"cores,attr"`
+		Threads int `xml:"threads,attr"`
+	} `xml:"topology"`
+}
+
+func (c decodedCPU) requires(feature string) bool {
+	return slices.Contains(c.Features, cpuxml.Feature{Policy: "require", Name: feature})
+}
+
+// ht is for a running guest. When that starts with a named model or host-model, libvirt lists the flags that QEMU has
+// reported, and sets the check to full.
+func (c decodedCPU) ht() hypervisor.HT {
+	switch t := c.Topology; {
+	case c.Check != "full" || max(t.Dies, t.Cores, t.Threads) < 2:
+		return ""
+	case c.requires("ht"):
+		return hypervisor.HTListed
+	}
+	return hypervisor.HTUnlisted
 }
 
 // nvram returns the path of the UEFI variable store. libvirt 9 includes the path only while the guest runs, but always
@@ -136,7 +167,10 @@ func Decode(text string) (Decoded, error) {
 	}
 	out.TPM, out.ForeignTPM = decodeTPMs(doc.Devices.TPMs)
 	out.SecureBoot = doc.OS.Loader.Secure == "yes"
-	out.InvariantTSC = slices.Contains(doc.Features, cpuxml.Feature{Policy: "require", Name: cpuxml.InvariantTSC})
+	out.InvariantTSC = doc.CPU.requires(cpuxml.InvariantTSC)
+	if out.Live && isX86(doc.OS.Type.Arch) {
+		out.HT = doc.CPU.ht()
+	}
 	if now := doc.VCPU.Current; now > 0 {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}

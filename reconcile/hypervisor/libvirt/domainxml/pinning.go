@@ -116,9 +116,8 @@ type decodedPinning struct {
 		VCPU int    `xml:"vcpu,attr"`
 		CPUs string `xml:"cpuset,attr"`
 	} `xml:"cputune>vcpupin"`
-	AllMemory  memoryNode    `xml:"numatune>memory"`
-	CellMemory []memoryNode  `xml:"numatune>memnode"`
-	Cells      []decodedCell `xml:"cpu>numa>cell"`
+	AllMemory  memoryNode   `xml:"numatune>memory"`
+	CellMemory []memoryNode `xml:"numatune>memnode"`
 	HugePages  *struct {
 		Pages []struct {
 			KiB   int64  `xml:"size,attr"` // libvirt prints no other unit
@@ -190,7 +189,7 @@ func (d *decodedDomain) boundPages() (all []hypervisor.BoundPages) {
 	if d.HugePages == nil {
 		return nil
 	}
-	cells := d.Cells
+	cells := d.CPU.Cells
 	if len(cells) == 0 {
 		cells = []decodedCell{{d.Memory.Value, d.Memory.Unit}}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -13,6 +14,30 @@ func TestDecodeInvariantTSC(t *testing.T) {
 		got, err := domainxml.Decode("<domain><cpu><feature policy='" + policy + "' name='invtsc'/></cpu></domain>")
 		if err != nil || got.InvariantTSC != want {
 			t.Errorf("%s: got %+v, %v", policy, got, err)
+		}
+	}
+}
+
+func TestDecodeHT(t *testing.T) {
+	const running = `<domain id="1"><os><type arch="x86_64"/></os><cpu check="full">` +
+		`<topology sockets="2" dies="1" cores="2" threads="1"/></cpu></domain>`
+	for _, c := range []struct {
+		old, replacement string
+		want             hypervisor.HT
+	}{
+		{"", "", hypervisor.HTUnlisted},
+		{`dies="1" cores="2"`, `dies="2" cores="1"`, hypervisor.HTUnlisted},
+		{`cores="2" threads="1"`, `cores="1" threads="2"`, hypervisor.HTUnlisted},
+		{"</cpu>", `<feature policy="disable" name="ht"/></cpu>`, hypervisor.HTUnlisted},
+		{"</cpu>", `<feature policy="require" name="ht"/></cpu>`, hypervisor.HTListed},
+		{`cores="2"`, `cores="1"`, ""},
+		{"full", "none", ""},
+		{"x86_64", "s390x", ""},
+		{` id="1"`, "", ""},
+	} {
+		got, err := domainxml.Decode(strings.Replace(running, c.old, c.replacement, 1))
+		if err != nil || got.HT != c.want {
+			t.Errorf("%+v: got %q, %v", c, got.HT, err)
 		}
 	}
 }
