@@ -237,6 +237,7 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 		return err
 	}
 	err := s.Do(ctx, r)
+	r.standing = nil
 	refused := errors.Is(err, ErrForeign) || errors.Is(err, ErrAhead) ||
 		s.Name == "define" && errors.Is(err, errOtherDisks)
 	if !refused { // Any other error may have left an effect.

@@ -57,6 +57,8 @@ type Runner struct {
 	fingerprints map[disk.Ref]string     // see takeFingerprint
 	pci          hypervisor.PCIAddresses // see notePCI
 	seen         hypervisor.Domain       // as last read on the host of inst
+	standing     *hypervisor.Domain      // see standingDomain
+	standingAt   time.Time
 
 	observed *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
 	route    *hypervisor.Route   // the route of a live migration, once it is found

@@ -12,16 +12,59 @@ import (
 func terminateSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
-			Is: checkNotForeign, Do: doNothing},
-		shutdownStep(isOff),
-		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+			Is: checkStandingDomain, Do: doNothing},
+		shutdownStep(standsOff),
+		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: standsOff, Do: forceOff},
 		saveFirmwareStep(),
-		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
-			Do: removeOwnDomain},
+		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: standsGone,
+			Do: removeStandingDomain},
 		astrayStep(),
 		{Name: "config-drive", Does: "Delete the config drive, which holds no guest data.",
 			Do: deleteRecordedConfigDrive, Tidies: true},
 	}
+}
+
+// standingLifetime is how long a reading of the domain stands, if the process is held up between two steps.
+const standingLifetime = time.Second
+
+// standingDomain is findDomain for checks that follow each other. They share one reading until a step acts, so the
+// steps that find nothing to do ask the host nothing.
+func (r *Runner) standingDomain(ctx context.Context) (_ *hypervisor.Domain, err error) {
+	if r.standing == nil || time.Since(r.standingAt) > standingLifetime {
+		r.standing, err = r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+		r.standingAt = time.Now()
+	}
+	return r.standing, err
+}
+
+// checkStandingDomain is checkNotForeign, and leaves its reading to the next checks.
+func checkStandingDomain(ctx context.Context, r *Runner) (bool, error) {
+	if _, err := r.claimedHost(ctx, r.inst.Host); err != nil {
+		return false, err
+	}
+	_, err := r.standingDomain(ctx)
+	return err == nil, err
+}
+
+func standsOff(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.standingDomain(ctx)
+	return err == nil && (d == nil || !d.Power.Active()), err
+}
+
+func standsGone(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.standingDomain(ctx)
+	return err == nil && d == nil, err
+}
+
+// removeStandingDomain is removeOwnDomain, whose first reading is that of the step's check. The host refuses to
+// undefine a domain that has been started since, and removeOwnDomain then finds it.
+func removeStandingDomain(ctx context.Context, r *Runner) error {
+	if d := r.standing; d != nil && d.Power == hypervisor.PowerOff {
+		if err := r.undefineDomain(ctx, r.inst.Host); err != nil {
+			return err
+		}
+	}
+	return removeOwnDomain(ctx, r)
 }
 
 func isGone(ctx context.Context, r *Runner) (bool, error) {
