@@ -18,7 +18,7 @@ func (directory) Create(
 ) (hypervisor.Volume, error) {
 	return h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{
 		Name: v.Name, Format: v.Format, Bytes: v.Bytes, BackingPath: v.Backing.Path, BackingFormat: v.Backing.Format,
-		Unique: v.Unique,
+		Unique: v.Unique, NameOnly: v.NameOnly,
 	})
 }
 

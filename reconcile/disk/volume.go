@@ -21,6 +21,8 @@ type Volume struct {
 	Backing Image
 	// Unique says that no file has ever had the name, so that EnsureVolume needn't look for one first.
 	Unique bool
+	// NameOnly says that the caller needs no description of a volume that was just made; see hypervisor.VolumeSpec.
+	NameOnly bool
 	// Progress is told of the filling of a volume that isn't thin. It may be nil.
 	Progress Progress
 }

@@ -360,6 +360,8 @@ type VolumeSpec struct {
 	BackingFormat string // required with BackingPath
 	// Unique says that no file has ever had the name, which spares a scan of the pool.
 	Unique bool
+	// NameOnly says that the result needs no more than Name, Path and Exposed, which spares reading the new file.
+	NameOnly bool
 }
 
 // Selection selects files by name.

@@ -77,7 +77,7 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 	if err != nil {
 		return err
 	}
-	want := disk.Volume{Name: at.Name, Format: d.Format, Bytes: d.Bytes, Backing: image}
+	want := disk.Volume{Name: at.Name, Format: d.Format, Bytes: d.Bytes, Backing: image, NameOnly: true}
 	if !disk.TraitsOf(at.Pool).Thin {
 		return r.fillOnce(ctx, h, at, want)
 	}

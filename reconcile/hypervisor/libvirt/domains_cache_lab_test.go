@@ -4,6 +4,7 @@ package libvirt_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -111,5 +112,46 @@ func TestPoolNameGivenToAnotherFolder(t *testing.T) {
 	err = host.DeleteVolume(ctx, pool, "disk")
 	if !strings.Contains(lab.Exec("kvm1", "ls", dir+"/b"), "disk") {
 		t.Errorf("the file in the other folder is deleted: %v", err)
+	}
+}
+
+// TestUniqueVolumeAfterItsPoolHasChanged has the driver remember a pool that is then stopped, replaced or edited.
+func TestUniqueVolumeAfterItsPoolHasChanged(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab, ctx := shared.Get(t), t.Context()
+	const id, remove = "0e6b5c0c-3f0b-4c55-9d3e-5b1b6f7a8c9d", "pool-destroy changed; pool-undefine changed"
+	const dir = "/var/lib/libvirt/changed"
+	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: dir + "/a"}
+	lab.Exec("kvm1", "mkdir", "-p", dir+"/a", dir+"/b")
+	lab.Exec("kvm1", "touch", dir+"/a/old") // The pool of an empty folder isn't started.
+	defer lab.Exec("kvm1", "rm", "-r", dir)
+	define := func(uuid, folder string) {
+		file := filepath.Join(t.TempDir(), "pool.xml")
+		must(t, os.WriteFile(file, fmt.Appendf(nil, "<pool type='dir'><name>changed</name><uuid>%s</uuid>"+
+			"<target><path>%s/%s</path></target></pool>", uuid, dir, folder), 0o600))
+		lab.Virsh("kvm1", "pool-define "+file+"; pool-start changed")
+	}
+	for _, c := range []struct {
+		name   string
+		change func()
+		want   error
+	}{
+		{"stopped", func() { lab.Virsh("kvm1", "pool-destroy changed") }, nil},
+		{"replaced", func() { lab.Virsh("kvm1", remove); define("1"+id[1:], "a") }, nil},
+		{"edited", func() { lab.Virsh("kvm1", "pool-destroy changed"); define(id, "b") }, hypervisor.ErrRefused},
+	} {
+		define(id, "a")
+		_, err := host.EnsurePool(ctx, pool)
+		must(t, err)
+		c.change()
+		spec := hypervisor.VolumeSpec{Name: c.name, Format: "raw", Bytes: 512, Unique: true}
+		if _, err := host.CreateVolume(ctx, pool, spec); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
+		}
+		lab.Virsh("kvm1", remove)
+	}
+	got := strings.Fields(lab.Exec("kvm1", "sh", "-c", "cd "+dir+" && find a -type f | sort"))
+	if want := []string{"a/old", "a/replaced", "a/stopped"}; !slices.Equal(got, want) {
+		t.Errorf("the files are %q, want %q", got, want)
 	}
 }

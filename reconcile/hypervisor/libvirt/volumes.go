@@ -181,16 +181,9 @@ func (h *host) readScannedVolume(ctx context.Context, pool hypervisor.Pool, name
 
 // poolToCreateIn returns the pool for a new volume. libvirt looks whether the file exists, but an NFS client may answer
 // that from its cache, and qemu-img would then overwrite the file. A scan renews the cache.
-func (h *host) poolToCreateIn(
-	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
-) (golibvirt.StoragePool, error) {
+func (h *host) poolToCreateIn(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
 	if isSubfolder(pool) {
 		return h.subfolderToCreateIn(ctx, pool)
-	}
-	if spec.Unique {
-		if ref, err := h.findActivePool(ctx, path.Clean(pool.Path)); !reply.Is(err) && !isNotFound(err) {
-			return ref, err
-		}
 	}
 	return h.rescanPool(ctx, pool)
 }
@@ -213,10 +206,25 @@ func (h *host) CreateVolume(
 		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	defer h.holdSubfolder(pool)()
-	ref, err := h.poolToCreateIn(ctx, pool, spec)
+	// A unique name needs no scan, and the creation itself shows whether the pool has been stopped or replaced.
+	if ref, known := h.knownPool(path.Clean(pool.Path)); known && spec.Unique && !isSubfolder(pool) {
+		volume, err := h.createFile(ctx, action, ref, pool, spec)
+		if !errors.Is(err, hypervisor.ErrNotFound) && !errors.Is(err, hypervisor.ErrState) {
+			return volume, err
+		}
+		h.forgetPool(pool)
+	}
+	ref, err := h.poolToCreateIn(ctx, pool)
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
 	}
+	return h.createFile(ctx, action, ref, pool, spec)
+}
+
+// createFile creates a volume in ref, the libvirt pool that is taken to have the path of pool.
+func (h *host) createFile(
+	ctx context.Context, action string, ref golibvirt.StoragePool, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
 	permissions, err := h.filePermissions(ctx, ref, pool.Path)
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
@@ -231,12 +239,20 @@ func (h *host) CreateVolume(
 	if err != nil {
 		return hypervisor.Volume{}, h.failChange(action, h.explainCreateError(ctx, ref, pool, spec.Name, err))
 	}
+	if spec.Unique && path.Dir(created.Key) != path.Clean(pool.Path) { // A file's key is its path.
+		h.forgetPool(pool)
+		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused,
+			"libvirt's pool %s was given another path: remove the empty file %s, and try again", ref.Name, created.Key)
+	}
 	if exact > spec.Bytes {
 		if err := h.resizeVolumeRef(ctx, created, path.Join(pool.Path, spec.Name), exact); err != nil {
 			return hypervisor.Volume{}, h.failChange(action, err)
 		}
 	}
-	volume, err := h.describeVolume(ctx, created)
+	volume := hypervisor.Volume{Name: spec.Name, Path: path.Join(pool.Path, spec.Name)}
+	if !spec.NameOnly {
+		volume, err = h.describeVolume(ctx, created)
+	}
 	if hypervisor.IsPoolSilent(err) { // A refusal would say that there is no volume.
 		return volume, h.failAs(action, hypervisor.ErrUnknown, "%v", err)
 	}
