@@ -87,7 +87,8 @@ type followUpKey struct{}
 // followUpAge is how long the observation of a plan answers for the hosts' hardware and networks.
 const followUpAge = time.Minute
 
-// asFollowUp marks the observations that follow a plan in the same command. They read claims, domains and pools again.
+// asFollowUp marks the observations that follow a plan in the same command, or that serve only the trash. They read
+// claims, domains and pools again.
 func asFollowUp(ctx context.Context) context.Context {
 	return context.WithValue(ctx, followUpKey{}, true)
 }

@@ -108,11 +108,25 @@ func (b *Bin) sizesInTrash(ctx context.Context, st state.State) map[string]map[s
 // are in use are skipped and not marked as confirmed. Unreachable ones are deleted as soon as they can be reached.
 func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeResult, error) {
 	out := planner.PurgeResult{Kept: map[string]string{}}
-	chosen, err := b.commitConfirmation(ctx, e, out.Kept)
+	st := b.Record.State()
+	var chosen []*state.Trash
+	for _, id := range e.Trash {
+		if trash, ok := st.Trash.Get(id); ok {
+			chosen = append(chosen, trash)
+		}
+	}
+	if chosen = withoutReturning(st, chosen, out.Kept); len(chosen) == 0 {
+		return out, nil
+	}
+	p := b.preparePurge(ctx, st, chosen)
+	chosen, err := b.commitConfirmation(ctx, e, p.withoutUsed(ctx, chosen, out.Kept), out.Kept)
 	if err != nil || len(chosen) == 0 {
 		return out, err
 	}
-	left, forgotten := b.deleteTrash(ctx, b.Record.State(), chosen)
+	if !p.isReadyFor(chosen) {
+		p = b.preparePurge(ctx, b.Record.State(), chosen)
+	}
+	left, forgotten := p.deleteTrash(ctx, chosen)
 	for _, trash := range chosen {
 		if err := left[trash.ID]; err != nil {
 			out.Kept[trash.ID] = err.Error()
@@ -128,17 +142,9 @@ func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeR
 // commitConfirmation records the user's confirmation and returns the entries that it covers. They can't be undeleted
 // afterwards.
 func (b *Bin) commitConfirmation(
-	ctx context.Context, e planner.PurgeRequest, kept map[string]string,
+	ctx context.Context, e planner.PurgeRequest, chosen []*state.Trash, kept map[string]string,
 ) ([]*state.Trash, error) {
-	st := b.Record.State()
-	var chosen []*state.Trash
-	for _, id := range e.Trash {
-		if trash, ok := st.Trash.Get(id); ok {
-			chosen = append(chosen, trash)
-		}
-	}
-	chosen = b.withoutUsed(ctx, st, withoutReturning(st, chosen, kept), kept) // It reads hosts, so it holds no lock.
-	// No undelete may be approved from here on.
+	// No undelete may be approved from here on. The hosts were read before, so that no approval waits for them.
 	b.Approving.Lock()
 	defer b.Approving.Unlock()
 	chosen = withoutReturning(b.Record.State(), chosen, kept)
@@ -170,23 +176,26 @@ func withoutReturning(st state.State, chosen []*state.Trash, kept map[string]str
 
 // withoutUsed omits the entries that a domain or overlay uses, unless that overlay is deleted too. It adds the reasons
 // to kept.
-func (b *Bin) withoutUsed(
-	ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string,
-) []*state.Trash {
-	if len(chosen) == 0 {
-		return nil
-	}
-	p := b.preparePurge(ctx, st, chosen)
+func (p *purge) withoutUsed(ctx context.Context, chosen []*state.Trash, kept map[string]string) []*state.Trash {
 	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
 		err := p.left[trash.ID]
 		if err == nil {
 			err = p.check(ctx, trash)
+		}
+		if err != nil {
+			p.left[trash.ID] = err
 		}
 		if errors.Is(err, disk.ErrInUse) {
 			kept[trash.ID] = err.Error()
 		}
 		return errors.Is(err, disk.ErrInUse)
 	})
+}
+
+// isReadyFor reports whether the purge has exactly these entries, and withoutUsed has found no obstacle. Its look at
+// the hosts then serves the deletions too, for as long as the gate allows.
+func (p *purge) isReadyFor(confirmed []*state.Trash) bool {
+	return len(p.left)+len(p.abandoned) == 0 && slices.Equal(p.entries, confirmed)
 }
 
 // PurgeDue deletes the trash that has expired or whose deletion a user has confirmed.
@@ -209,8 +218,11 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 			due = append(due, trash)
 		}
 	}
+	if len(due) == 0 {
+		return nil
+	}
 	var errs []error
-	left, _ := b.deleteTrash(ctx, st, due)
+	left, _ := b.preparePurge(ctx, st, due).deleteTrash(ctx, due)
 	for _, err := range left {
 		if !errors.Is(err, errKept) {
 			errs = append(errs, err)
@@ -219,15 +231,11 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// deleteTrash deletes entries of the trash, and returns an error for each one that remains or leaves a file, by ID.
+// deleteTrash runs the purge of due, and returns an error for each entry that remains or leaves a file, by ID.
 // forgotten has those that it only took out of the record, because their host or pool is gone.
-func (b *Bin) deleteTrash(
-	ctx context.Context, st state.State, due []*state.Trash,
+func (p *purge) deleteTrash(
+	ctx context.Context, due []*state.Trash,
 ) (left map[string]error, forgotten map[string]bool) {
-	if len(due) == 0 {
-		return nil, nil
-	}
-	p := b.preparePurge(ctx, st, due)
 	left, forgotten = p.run(ctx), map[string]bool{}
 	for _, id := range p.abandoned {
 		forgotten[id] = left[id] == nil
@@ -240,7 +248,7 @@ func (b *Bin) deleteTrash(
 			err = fmt.Errorf("%w: %w", errKept, err)
 		}
 		if errors.Is(err, errKept) {
-			b.Log.Info("trash is kept", "of", string(trash.Instance), "why", err)
+			p.bin.Log.Info("trash is kept", "of", string(trash.Instance), "why", err)
 		}
 		if err != nil {
 			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
