@@ -282,8 +282,7 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 func undefine(rpc *golibvirt.Libvirt, dom golibvirt.Domain, text string) error {
 	flags := golibvirt.DomainUndefineManagedSave | golibvirt.DomainUndefineSnapshotsMetadata |
 		golibvirt.DomainUndefineCheckpointsMetadata
-	decoded, err := domainxml.Decode(text)
-	if err != nil || decoded.Stamp == nil || !decoded.Stamp.Adopted {
+	if !domainxml.IsAdopted(text) {
 		return rpc.DomainUndefineFlags(dom, flags|golibvirt.DomainUndefineNvram)
 	}
 	if strings.Contains(text, "<backend type='emulator'") {

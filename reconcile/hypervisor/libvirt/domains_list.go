@@ -144,14 +144,14 @@ func (h *host) describeDomain(
 	if err != nil {
 		return nil, err
 	}
-	decoded, err := h.decodeDomain(ctx, text)
+	decoded, dump, err := h.decodeDump(ctx, text)
 	if err != nil {
 		return nil, err
 	}
 	if decoded.Probe {
 		return nil, nil
 	}
-	domain, dump := domainOf(decoded), domainxml.ParseDump(text)
+	domain := domainOf(decoded)
 	domain.Persistent, domain.Autostart = flags.persistent[dom.UUID], flags.autostart[dom.UUID]
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
 	// A guest may stop after its state was read. Its definition's addresses must not pass for those that it had.
@@ -217,7 +217,7 @@ func (h *host) describeNext(
 	if err != nil {
 		return err
 	}
-	decoded, err := h.decodeDomain(ctx, text)
+	decoded, dump, err := h.decodeDump(ctx, text)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,6 @@ func (h *host) describeNext(
 	}
 	domain.Digest = digestIfAdopted(domain, text)
 	domain.Binding = domain.Binding.WithNext(decoded.Binding)
-	dump := domainxml.ParseDump(text)
 	saved := dump.Edits(h.libvirtVersion())
 	domain.Edits, domain.EditsGuessed = append(saved, live.LiveEdits(dump, saved)...), dump.IsGuessed()
 	if waiting, _ := dump.PCI(); domain.PCI != nil {

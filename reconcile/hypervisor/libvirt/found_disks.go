@@ -17,7 +17,13 @@ import (
 // decodeDomain is domainxml.Decode with the paths of the disks that are named by pool and volume. A path stays empty if
 // the host doesn't have the pool, or the volume is no file or device.
 func (h *host) decodeDomain(ctx context.Context, text string) (domainxml.Decoded, error) {
-	decoded, err := domainxml.Decode(text)
+	decoded, _, err := h.decodeDump(ctx, text)
+	return decoded, err
+}
+
+// decodeDump is decodeDomain, and also returns the XML as a dump.
+func (h *host) decodeDump(ctx context.Context, text string) (domainxml.Decoded, domainxml.Dump, error) {
+	decoded, dump, err := domainxml.DecodeDump(text)
 	if decoded.OnCeph { // Its other definition may not be, so this is never taken back.
 		h.ceph.domains.Store(decoded.UUID, true)
 	} else {
@@ -28,7 +34,7 @@ func (h *host) decodeDomain(ctx context.Context, text string) (domainxml.Decoded
 			decoded.Disks[i].Path, err = h.volumePath(ctx, disk.Pool, disk.Volume)
 		}
 	}
-	return decoded, err
+	return decoded, dump, err
 }
 
 func (h *host) volumePath(ctx context.Context, pool, volume string) (file string, err error) {

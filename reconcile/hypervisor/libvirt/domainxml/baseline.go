@@ -101,6 +101,10 @@ type Dump struct {
 // ParseDump parses a domain's XML. It returns the zero Dump if that is malformed.
 func ParseDump(text string) Dump {
 	root, _ := parseDomain(text)
+	return dumpOf(root)
+}
+
+func dumpOf(root *xmlpatch.Element) Dump {
 	d := Dump{root: root}
 	if stamp := findStamp(root); stamp != nil && stamp.Attr("adopted") != "yes" {
 		d.isBuilt, d.baseline = true, baselineOf(root)

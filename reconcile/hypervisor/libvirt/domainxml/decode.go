@@ -151,6 +151,23 @@ func Decode(text string) (Decoded, error) {
 	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
 		return Decoded{}, fmt.Errorf("domain XML: %w", err)
 	}
+	return decodedOf(&doc), nil
+}
+
+// DecodeDump returns the results of Decode and ParseDump, and parses the XML only once.
+func DecodeDump(text string) (Decoded, Dump, error) {
+	root, err := parseDomain(text)
+	if err != nil {
+		return Decoded{}, Dump{}, err
+	}
+	var doc decodedDomain
+	if err := root.Unmarshal(&doc); err != nil {
+		return Decoded{}, Dump{}, fmt.Errorf("domain XML: %w", err)
+	}
+	return decodedOf(&doc), dumpOf(root), nil
+}
+
+func decodedOf(doc *decodedDomain) Decoded {
 	out := Decoded{
 		UUID:      doc.UUID,
 		Name:      doc.Name,
@@ -197,7 +214,7 @@ func Decode(text string) (Decoded, error) {
 			out.Stamp = &stamp
 		}
 	}
-	return out, nil
+	return out
 }
 
 // addDisk sorts a disk element into the list for its kind, which its alias tells.

@@ -119,3 +119,12 @@ func WithoutStamp(text string) (string, bool) {
 	}
 	return text, false
 }
+
+// IsAdopted reports whether a domain's XML has the stamp of an adopted guest.
+func IsAdopted(text string) bool {
+	if !strings.Contains(text, "adopted") { // The attribute is missing, so the XML needn't be parsed.
+		return false
+	}
+	decoded, _ := Decode(text)
+	return decoded.Stamp != nil && decoded.Stamp.Adopted
+}
