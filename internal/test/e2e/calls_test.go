@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,6 +84,31 @@ func (m *metered) pad(files int) {
 }
 
 var purgeAll = []string{"destroy", "-purge", "-auto-approve", "-confirm", "e2e"}
+
+// TestCallsForEachGuest compares two fleets, so that what a command costs by itself cancels out.
+// docs/reference/performance.md says what each call is for.
+func TestCallsForEachGuest(t *testing.T) {
+	tier.Of(t, tier.CI)
+	const few, many = 2, 12
+	m := newMetered(t)
+	m.env = []string{"NOVAPLAN_HOST_TIMEOUTS=read=10m"} // Statistics that come late would be replaced by more calls.
+	count := func(n int) (create, purge int) {
+		m.want(n)
+		const serial = "-parallelism=1" // Operations that run together share some reads, by chance.
+		return m.calls(0, "apply", "-auto-approve", serial).withoutHeartbeats(),
+			m.calls(0, slices.Concat(purgeAll, []string{serial})...).withoutHeartbeats()
+	}
+	createFew, purgeFew := count(few)
+	createMany, purgeMany := count(many)
+	check := func(what string, calls int, want float64) {
+		each := float64(calls) / (many - few)
+		if t.Logf("%s: %.1f calls for each guest", what, each); each >= want+0.5 {
+			t.Errorf("%s takes %.1f calls for each guest, want %.0f", what, each, want)
+		}
+	}
+	check("apply", createMany-createFew, 20)
+	check("destroy -purge", purgeMany-purgeFew, 29)
+}
 
 // TestCallsFollowTheChange has limits that one more call for each instance or file would exceed.
 func TestCallsFollowTheChange(t *testing.T) {

@@ -27,6 +27,7 @@ func TestFiguresOfAFleet(t *testing.T) {
 	n := *fleetSize
 	m := newMetered(t)
 	m.want(n)
+	m.run("version").ok() // The first command builds the program, which must not count.
 	cpu := map[string][]time.Duration{}
 	spend := func(name string, do func()) {
 		before := m.processorTime()
