@@ -164,10 +164,25 @@ PROXY_PORT=16510
 
 proxy_launch() {
   local dir=$LAB_DIR/$1
+  forwarder_launch "$1"
   ! recall "$dir/proxy.pid" >/dev/null || return 0
   setsid ip netns exec "$LAB_NET.$1" /usr/bin/python3 "$LAB_SOURCES/lib/proxy.py" $PROXY_PORT "$dir" \
     </dev/null >>"$dir/log/proxy.out" 2>&1 9>&- &
   remember "$dir/proxy.pid" "$!" || die "the proxy of $1 ended at once; see $dir/log/proxy.out"
+}
+
+# forwarder_launch HOST: starts a libvirtd without drivers, which is what virtproxyd is.
+forwarder_launch() {
+  local dir=$LAB_DIR/$1 enter
+  ! recall "$dir/forwarder.pid" >/dev/null || return 0
+  rm -rf "$dir/run/forwarder"
+  mkdir -p "$dir/run/forwarder"
+  printf '%s\n' 'unix_sock_dir = "/run/libvirt/forwarder"' 'auth_unix_rw = "none"' >"$dir/run/forwarder/conf"
+  enter_host "$1"
+  setsid "${enter[@]}" env LIBVIRT_DRIVER_DIR=/nonexistent MALLOC_ARENA_MAX=1 \
+    /usr/sbin/libvirtd --config /run/libvirt/forwarder/conf --pid-file /run/libvirt/forwarder/pid \
+    </dev/null >>"$dir/log/forwarder.out" 2>&1 9>&- &
+  remember "$dir/forwarder.pid" "$!" || die "the forwarder of $1 ended at once; see $dir/log/forwarder.out"
 }
 
 host_socket() { echo "$LAB_DIR/$1/run/libvirt-sock"; }

@@ -5,7 +5,7 @@
 #   $LAB_ROOT/labs/NAME/        subnet, count, virt-type, migration-net, reaper.pid, hosts (name table)
 #     shared/                   /srv/shared inside every host
 #     ssh/, bin/ssh             keys, and an ssh that uses them
-#     kvm1/                     uuid, traits, libvirtd.pid, sshd.pid, proxy.pid
+#     kvm1/                     uuid, traits, libvirtd.pid, sshd.pid, proxy.pid, forwarder.pid
 #       etc lib run cache log   /etc/libvirt, /var/lib/libvirt, ... inside kvm1
 #   $LAB_ROOT/guest/            guest images, by the hash of their sources
 #   $LAB_ROOT/cache/            QEMU's capabilities and whether KVM works, found out once

@@ -99,6 +99,7 @@ store_traits() {
     [ ! -e "$dir/traits" ] || read -r had <"$dir/traits"
     [ "$had" != "${option#*:}" ] || continue
     end_remembered "$dir/proxy.pid"
+    end_remembered "$dir/forwarder.pid"
     end_remembered "$dir/libvirtd.pid"
     rm -rf "$dir/cache/qemu"
     mkdir -p "$dir"
