@@ -359,10 +359,15 @@ func TestAPlanSaysWhyItCopiesAllDisks(t *testing.T) {
 				}
 				w.obs.Hosts["host.h3"].Inventory.MemoryMiB = 8192
 			}},
-		"AppArmor": {want: "h3>h2", why: "AppArmor on h2", edit: func(w *testFleet, _ *spec.Spec) {
-			inv := &w.obs.Hosts["host.h2"].Inventory
-			inv.Capabilities, inv.MemoryMiB = map[string]string{"live_commit": "false"}, 8192
-		}},
+		"AppArmor": {want: "h3>h2", why: "under AppArmor, h2 needs room for a second copy",
+			edit: func(w *testFleet, _ *spec.Spec) {
+				inv := &w.obs.Hosts["host.h2"].Inventory
+				inv.Capabilities, inv.MemoryMiB = map[string]string{"live_commit": "false"}, 8192
+				inv.Pools = slices.Clone(inv.Pools)
+				for i := range inv.Pools {
+					inv.Pools[i].AvailableMiB = inv.Pools[i].CapacityMiB/10 + 1
+				}
+			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := replicaSpec(3, inst("db", "small"))
@@ -372,6 +377,19 @@ func TestAPlanSaysWhyItCopiesAllDisks(t *testing.T) {
 			wantMessage(t, p, "the disks of instance.db are copied in full: "+tc.why)
 			w.wantPairs(tc.want)
 		})
+	}
+}
+
+func TestALiveMoveUnderAppArmorTakesTheReplicaAndSaysWhatFollows(t *testing.T) {
+	s := replicaSpec(3, inst("db", "small"))
+	w := replicatedFleet(t, s, 1)
+	for _, h := range w.obs.Hosts {
+		h.Inventory.Capabilities = map[string]string{"live_commit": "false"}
+	}
+	p := w.converge(drain(s, "h1", spec.ModeDrain))
+	wantMoves(t, p.Operations, 1, 0)
+	if text := fmt.Sprint(p.Changes); !strings.Contains(text, "the new host then rewrites its disks, for about") {
+		t.Errorf("the plan doesn't tell: %s", text)
 	}
 }
 

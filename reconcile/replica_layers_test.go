@@ -192,21 +192,46 @@ func TestRevertRefusesALayerWithoutWhichTheGuestHasRun(t *testing.T) {
 	})
 }
 
-func TestLiveMoveLaysNoLayerThatAHostCannotMerge(t *testing.T) {
-	for host := range 2 {
+// confine gives all hosts an AppArmor that forbids commits.
+func (g *movingGuest) confine() {
+	for i := range g.spec.Hosts {
+		g.spec.Hosts[i].Capabilities = map[string]string{"security_model": string(hypervisor.SecurityAppArmor)}
+	}
+	g.apply()
+}
+
+// TestLiveMoveUnderAppArmor: the destination rewrites its base, or the source if the migration fails. The guest keeps
+// its writes if that breaks off, whether it runs on or is stopped.
+func TestLiveMoveUnderAppArmor(t *testing.T) {
+	breaks := sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 1}
+	fails := sim.Fault{Kind: sim.Fail, Method: "Migrate"}
+	for _, c := range []struct {
+		faults []sim.Fault
+		stops  bool
+		host   string
+	}{
+		{nil, false, "kvm2"}, {[]sim.Fault{breaks}, false, "kvm2"}, {[]sim.Fault{breaks}, true, "kvm2"},
+		{[]sim.Fault{fails}, false, "kvm1"}, {[]sim.Fault{fails, breaks}, true, "kvm1"},
+	} {
 		whileMoving(t, "", nil, func(g *movingGuest) {
-			g.spec.Hosts[host].Capabilities = map[string]string{"security_model": string(hypervisor.SecurityAppArmor)}
-			g.apply()
-			drainFirst(g.lab)
-			g.apply()
-			g.checkFailedWith(state.Migrate, "AppArmor on "+g.spec.Hosts[host].Name)
-			g.checkHasAll("kvm1")
-			if layers := g.only().Layers; len(layers) > 0 {
-				g.t.Errorf("it has the layers %v", layers)
+			g.confine()
+			for _, f := range c.faults {
+				g.world.Inject(f)
 			}
-			migrateCold(g.lab)
+			ask(planner.Ask{Action: planner.AskMigrate, Instance: g.only().Address})(g.lab)
 			g.apply()
-			g.checkHasAll("kvm2")
+			g.write()
+			if c.stops {
+				g.setPower(spec.Stopped)
+				g.apply()
+			}
+			g.checkReplicasFollow()
+			g.setPower(spec.Running)
+			g.apply()
+			g.checkHasAll(c.host)
+			if layers := g.only().Layers; len(layers) > 0 {
+				g.t.Errorf("%+v: it has the layers %v", c, layers)
+			}
 		})
 	}
 }

@@ -14,12 +14,16 @@ type Layers interface {
 	MarkFile(ctx context.Context, uuid, path, mark string) error
 	// AddLayers makes an active domain write to each Top from one instant on, for all or for none. Each Top is an empty
 	// volume whose backing file is Base, a disk of the domain. The persistent definition follows, and the marks go on.
-	// It returns ErrState if the domain is off, ErrNotFound if a file is missing, and ErrUnsupported unless
-	// HostInfo.CanCommit. The name of each Top begins with "np-".
+	// It returns ErrState if the domain is off, ErrNotFound if a file is missing, and ErrUnsupported if the host couldn't
+	// merge a layer into its Base. The name of each Top begins with "np-".
 	AddLayers(ctx context.Context, uuid string, layers []Layer) error
 	// CommitLayer merges Top, a disk of a domain that may be off, into its backing file Base. It returns once the domain
 	// and its persistent definition use Base, which then has the marks of Top. Top is then unused, and may be deleted.
 	// It returns ErrNotFound if the domain has neither disk, and ErrState if it has a managed save with Top.
+	//
+	// Unless HostInfo.CanCommit, the Top of an active domain first gets all data of Base, which needs that much room,
+	// and no longer stands on it. Base is then written anew. It loses the marks that Top lacks, or all if the domain is
+	// off. After an error, Top is always right, and Base may be anything.
 	CommitLayer(ctx context.Context, uuid string, l Layer, progress func(JobProgress)) error
 }
 
@@ -29,9 +33,9 @@ type Layer struct{ Base, Top string }
 // CapabilityLiveCommit is "false" among the capabilities of a host that forbids commits, and absent elsewhere.
 const CapabilityLiveCommit = "live_commit"
 
-// CanCommit reports whether AddLayers and CommitLayer work on the host. Before libvirt 12.1, a guest's AppArmor profile
-// denies writes to its backing files, which outranks the permission that libvirt adds for a commit. Ubuntu's package
-// leaves that rule out.
+// CanCommit reports whether CommitLayer writes only the clusters of the layer. Before libvirt 12.1, a guest's
+// AppArmor profile denies writes to its backing files, which outranks the permission that libvirt adds for a commit.
+// Ubuntu's package leaves that rule out.
 func (i HostInfo) CanCommit() bool {
 	return i.System.Security != SecurityAppArmor || i.LibvirtVersion >= 12_001_000 || i.System.Family == FamilyUbuntu
 }

@@ -172,7 +172,7 @@ func (r *Runner) commitLayer(ctx context.Context, host spec.Address, l state.Lay
 	if err := r.releaseLayer(ctx, l); err != nil {
 		return false, err
 	}
-	err = h.CommitLayer(ctx, r.inst.UUID, hostLayer(l), r.reportMerging)
+	err = r.commitWhileRoomLasts(ctx, h, host, &d, l)
 	if err == nil || isUnanswered(err) {
 		return err == nil, err
 	}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // addLayers makes the guest write to new layers. No name is sent twice, so a late call finds an empty file or none, and
@@ -23,7 +21,7 @@ func addLayers(ctx context.Context, r *Runner) error {
 	if _, err := r.requireDomain(ctx); err != nil {
 		return err
 	}
-	if err := r.checkCanCommit(ctx); err != nil {
+	if err := r.checkRoomToMerge(ctx); err != nil {
 		return err
 	}
 	if c := r.copyAtDest(); c != nil {
@@ -56,26 +54,6 @@ func addLayers(ctx context.Context, r *Runner) error {
 		l.Needed = true
 		if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// checkCanCommit fails unless both hosts can merge a layer under a running guest. The plan has asked the same, but a
-// host may have changed since.
-func (r *Runner) checkCanCommit(ctx context.Context) error {
-	for _, host := range []spec.Address{r.op.From, r.op.To} {
-		h, err := r.host(ctx, host)
-		if err != nil {
-			return err
-		}
-		info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
-		if err != nil {
-			return err
-		}
-		if !info.CanCommit() {
-			return fmt.Errorf("%w: AppArmor on %s lets no disk be merged under a running guest before libvirt 12.1; "+
-				"plan again", ErrInvalid, r.hostName(host))
 		}
 	}
 	return nil

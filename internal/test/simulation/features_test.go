@@ -22,6 +22,7 @@ type features struct {
 	hasReplicas, hasHardware          bool
 	hasTPMs, hasUEFI                  bool
 	isFromNova, importsVolume         bool
+	hasAppArmor                       bool // as Debian has it, which forbids commits
 
 	hasPoolTrouble, hasDeafGuests, hasWipes, hasClockJumps bool
 }
@@ -48,7 +49,7 @@ func drawFeatures(seed uint64) features {
 		hasFencing: has("fencing", 9), hasLeases: has("leases", 3),
 		hasReplicas: has("replicas", 5), hasHardware: has("hardware", 2),
 		hasTPMs: has("TPMs", 3), hasUEFI: has("UEFI", 3),
-		isFromNova: has("Nova", 2), importsVolume: has("import", 3),
+		isFromNova: has("Nova", 2), importsVolume: has("import", 3), hasAppArmor: has("AppArmor", 4),
 
 		hasPoolTrouble: has("pool trouble", 4), hasDeafGuests: has("deaf guests", 4),
 		hasWipes: has("wipes", 3), hasClockJumps: has("clock jumps", 2),

@@ -45,6 +45,7 @@ func (s *simulation) addReplicas() {
 	s.world.UseExactMarks()
 	s.replicas.Store(&replicas{heard: map[string]time.Time{}, files: map[string]bool{}})
 	w := s.workload
+	w.appArmor = s.hasAppArmor
 	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute, Quiesce: true}
 	for _, b := range w.blocks {
 		b.replica = &spec.Replica{Interval: time.Minute, CompareInterval: 10 * time.Minute}

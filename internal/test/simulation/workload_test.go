@@ -61,7 +61,8 @@ type workload struct {
 	retired   string        // the name of a host that has no block
 	fencing   *spec.Fencing // nil if the hosts have no fence blocks either
 	storage   *storage      // may be nil
-	hardware  bool          // see addHardware
+	appArmor  bool
+	hardware  bool // see addHardware
 
 	adoptedReplica *spec.Replica
 }
@@ -135,6 +136,9 @@ func (w *workload) spec() *spec.Spec {
 			Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: w.modes[i],
 			Capacity: &spec.Capacity{VCPUs: hostCPUs, RAM: hostRAM, Disk: hostDisk}, NovaComputeOff: w.fromNova,
 		})
+		if w.appArmor {
+			s.Hosts[i].Capabilities = map[string]string{"security_model": "apparmor", "live_commit": "false"}
+		}
 		if w.fencing != nil {
 			s.Fencing = *w.fencing
 			addFences(&s.Hosts[i], i)

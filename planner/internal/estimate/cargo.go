@@ -20,6 +20,7 @@ type cargo struct {
 	isRelayed      bool  // it crosses the controller's link
 
 	comparing time.Duration // before anything is copied
+	rewriting time.Duration // afterwards
 }
 
 func (c *cargo) bytes() int64 { return c.disks + c.memory }
@@ -72,6 +73,9 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 			}
 			c.memory = min(max(resident-qemuMiB, resident/16)*mib, most)
 		}
+	}
+	if op.OntoReplica && op.Kind == state.Live {
+		c.rewriting = Rewrite(m.st, m.seen, in, op.To)
 	}
 	if op.Compares {
 		c.comparing = Comparison(m.st, m.seen, in)

@@ -114,7 +114,8 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	if c.isRelayed {
 		t.relayed += float64(c.bytes()) / t.link
 	}
-	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond+c.comparing.Seconds(), 0.0
+	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond, 0.0
+	seconds += (c.comparing + c.rewriting).Seconds()
 	for _, id := range op.After {
 		begins = max(begins, t.ends[id])
 	}

@@ -45,4 +45,8 @@ func planComparison(given *input.Given, p *plan.Plan, op *state.Operation, line 
 	default:
 		line.Details = append(line.Details, "the replica "+last)
 	}
+	if rewrite := estimate.Rewrite(st, given.Observed, in, op.To); line != nil && op.Kind == state.Live && rewrite > 0 {
+		line.Details = append(line.Details, "under AppArmor the new host then rewrites its disks, for about "+
+			phrase.Seconds(rewrite.Seconds()))
+	}
 }

@@ -2,8 +2,10 @@ package schedule
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // ReplicaFor returns the replica onto which an instance can move, or nil. If it has a replica that a move can't use,
@@ -34,13 +36,28 @@ func (pk *Picker) ReplicaFor(inst *fleet.Instance) (_ *placement.Replica, why st
 	if why := inst.Have.WhyNotOntoReplica(&op); why != "" {
 		return nil, why
 	}
-	for _, h := range []*fleet.Host{inst.Host, pk.hosts.All[to]} {
-		if op.Kind == state.Live && h.Inventory().Capabilities["live_commit"] == "false" {
-			return nil, "AppArmor on " + h.Name() + " lets no disk be merged under a running guest " +
-				"before libvirt 12.1, so only a cold move can use its replica"
-		}
+	if op.Kind == state.Live && pk.lacksRoomToRewrite(inst.Have, r.Host) {
+		return nil, "under AppArmor, " + pk.given.HostName(r.Host) + " needs room for a second copy of a disk, " +
+			"so only a cold move can use its replica"
 	}
 	return fleet.NewReplica(inst.Have, inst.Host.Ordinal, to, pk.Carried(inst)), ""
+}
+
+// lacksRoomToRewrite reports whether a host would run short of room while it rewrites a guest's replica. A tenth of each
+// pool is to stay free.
+func (pk *Picker) lacksRoomToRewrite(in *state.Instance, host spec.Address) bool {
+	st, seen := pk.given.State, pk.given.Observed
+	h := seen.Hosts[host]
+	if h == nil || !estimate.RewritesReplicas(h.Inventory) {
+		return false
+	}
+	for _, d := range in.ReplicatedDisks() {
+		room := seen.SpaceOf(h, in.PoolOf(d.Disk).Path)
+		if room.FreeMiB -= estimate.Held(st, seen, in, d.Disk) >> 20; room.SizeMiB > 0 && room.IsFilling() {
+			return true
+		}
+	}
+	return false
 }
 
 // moveKind returns whether an instance would move live or cold.

@@ -21,8 +21,8 @@ import (
 type layeredDomain struct {
 	ref    golibvirt.Domain
 	active bool
-	all    []string          // the names of all its drives
-	devs   map[string]string // those of its disks, by path
+	drives map[string]domainxml.LiveDisk // by name
+	devs   map[string]string             // the names of its disks, by path
 }
 
 func (h *host) readLayered(ctx context.Context, dom golibvirt.Domain) (layeredDomain, error) {
@@ -36,7 +36,7 @@ func (h *host) readLayered(ctx context.Context, dom golibvirt.Domain) (layeredDo
 		return d, err
 	}
 	decoded, err := h.decodeDomain(ctx, text)
-	d.active, d.all = decoded.Live, slices.Sorted(maps.Keys(drives))
+	d.active, d.drives = decoded.Live, drives
 	for _, disk := range decoded.Disks {
 		d.devs[disk.Path] = disk.Dev
 	}
@@ -47,13 +47,6 @@ func (h *host) readLayered(ctx context.Context, dom golibvirt.Domain) (layeredDo
 func (h *host) AddLayers(ctx context.Context, id string, layers []hypervisor.Layer) error {
 	ctx = h.apartIfOnCeph(ctx, id)
 	return h.moveDisks("add layers to the disks", id, func(dom golibvirt.Domain) error {
-		info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
-		if err != nil {
-			return err
-		}
-		if !info.CanCommit() {
-			return fmt.Errorf("%w: AppArmor lets no layer be committed before libvirt 12.1", hypervisor.ErrUnsupported)
-		}
 		d, err := h.readLayered(ctx, dom)
 		if err != nil {
 			return err
@@ -74,6 +67,10 @@ func (h *host) AddLayers(ctx context.Context, id string, layers []hypervisor.Lay
 
 // snapshotOnto adds the layers that an active domain doesn't have yet.
 func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hypervisor.Layer) error {
+	canCommit, err := h.canCommit(ctx)
+	if err != nil {
+		return err
+	}
 	tops := map[string]string{}
 	for _, l := range layers {
 		if d.devs[l.Top] != "" {
@@ -87,6 +84,8 @@ func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hyper
 			return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
 		case top.BackingPath != l.Base || top.Bytes != base.Bytes: // libvirt checks neither.
 			return fmt.Errorf("%w: %s is no overlay of %s with its size", hypervisor.ErrRefused, l.Top, l.Base)
+		case !canCommit && !takesShallowMirror(&base, &top):
+			return errOddOverlay(l.Base)
 		}
 		tops[d.devs[l.Base]] = l.Top
 	}
@@ -103,7 +102,8 @@ func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hyper
 		if err := (bitmaps{rpc, d.ref}).forget(); err != nil { // An older libvirt takes no snapshot beside checkpoints.
 			return err
 		}
-		_, err := rpc.DomainSnapshotCreateXML(d.ref, storagexml.EncodeLayers(d.all, tops), uint32(flags))
+		text := storagexml.EncodeLayers(slices.Sorted(maps.Keys(d.drives)), tops)
+		_, err := rpc.DomainSnapshotCreateXML(d.ref, text, uint32(flags))
 		return err
 	})
 }
@@ -148,7 +148,19 @@ func (h *host) commitRunning(
 	if err := h.pointAtTop(ctx, id, l); err != nil { // After a crash, the guest must not start on half a commit.
 		return err
 	}
+	canCommit, err := h.canCommit(ctx)
+	if err != nil {
+		return err
+	}
+	if dev := d.devs[l.Top]; !canCommit || !standsOn(d.drives[dev], l.Base) {
+		return h.rewriteBase(ctx, d.ref, dev, l, progress)
+	}
 	return h.commitAndPivot(ctx, d.ref, d.devs[l.Top], l, progress)
+}
+
+func (h *host) canCommit(ctx context.Context) (bool, error) {
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, time.Minute))
+	return info.CanCommit(), err
 }
 
 // commitStopped has a copier commit the layer. QEMU's locks keep the guest from starting only until that has ended.
@@ -164,17 +176,7 @@ func (h *host) commitStopped(
 	if saved != 0 {
 		return fmt.Errorf("%w: its managed save names that layer, so it must be started first", hypervisor.ErrState)
 	}
-	if _, _, err := h.readLayer(ctx, l); err != nil {
-		return err
-	}
-	if err := h.endCopier(ctx, copierID(id)); err != nil {
-		return err
-	}
-	disks := []domainxml.CopierSource{{Path: l.Top, Format: "qcow2", Sparse: true}}
-	err = h.withCopier(ctx, copierID(id), disks, func(copier golibvirt.Domain) error {
-		return h.commitAndPivot(ctx, copier, domainxml.CopierDisk(0), l, progress)
-	})
-	if err == nil {
+	if err = h.commitInCopier(ctx, id, l, progress); err == nil {
 		err = h.pointAtBase(ctx, id, l)
 	}
 	if err != nil {
@@ -187,9 +189,39 @@ func (h *host) commitStopped(
 	return err
 }
 
+func (h *host) commitInCopier(
+	ctx context.Context, id string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+) error {
+	_, top, err := h.readLayer(ctx, l)
+	if err != nil {
+		return err
+	}
+	if canCommit, err := h.canCommit(ctx); err != nil {
+		return err
+	} else if !canCommit || top.BackingPath != l.Base {
+		return h.MergeLayer(ctx, id, l, progress)
+	}
+	if err := h.endCopier(ctx, copierID(id)); err != nil {
+		return err
+	}
+	disks := []domainxml.CopierSource{{Path: l.Top, Format: "qcow2", Sparse: true}}
+	return h.withCopier(ctx, copierID(id), disks, func(copier golibvirt.Domain) error {
+		return h.commitAndPivot(ctx, copier, domainxml.CopierDisk(0), l, progress)
+	})
+}
+
 // commitAndPivot commits the topmost file of an active domain's disk, or goes on with that, until the disk is Base.
 func (h *host) commitAndPivot(
 	ctx context.Context, dom golibvirt.Domain, dev string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+) error {
+	begin := func(rpc *golibvirt.Libvirt) error { return beginCommit(rpc, dom, dev, l.Base) }
+	return h.fillBaseAndPivot(ctx, dom, l, begin, progress)
+}
+
+// fillBaseAndPivot has begin start a job that writes the layer into Base, unless one runs, and makes Base the disk.
+func (h *host) fillBaseAndPivot(
+	ctx context.Context, dom golibvirt.Domain, l hypervisor.Layer, begin func(*golibvirt.Libvirt) error,
+	progress func(hypervisor.JobProgress),
 ) error {
 	_, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (struct{}, error) {
 		state, err := readMirror(rpc, dom, l.Base)
@@ -199,7 +231,7 @@ func (h *host) commitAndPivot(
 		if err := activateDisks(rpc, dom); err != nil {
 			return struct{}{}, err
 		}
-		return struct{}{}, beginCommit(rpc, dom, dev, l.Base)
+		return struct{}{}, begin(rpc)
 	})
 	if err == nil {
 		err = h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollMirror(rpc, dom, l.Base, progress) })

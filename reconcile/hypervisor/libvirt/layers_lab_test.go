@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
 )
 
 const replicatedBytes = 16 << 30
@@ -36,19 +37,24 @@ type replicatedGuest struct {
 	def         hypervisor.Definition
 	disk, mark  string
 	model       string
+	isConfined  bool // its hosts seem to have AppArmor
 }
 
 // TestLayersByContent takes a disk through rounds, undone moves, and a move in each direction.
 func TestLayersByContent(t *testing.T) {
 	tier.Of(t, tier.All)
-	for _, release := range []string{"bookworm", "trixie"} {
-		t.Run(release, func(t *testing.T) {
+	for _, name := range []string{"bookworm", "trixie", "bookworm confined", "trixie confined"} {
+		t.Run(name, func(t *testing.T) {
+			release, isConfined := strings.CutSuffix(name, " confined")
 			traits := []string{"user=libvirt-qemu"}
 			if release != "bookworm" {
 				traits = append(traits, "release="+release)
 			}
 			lab := labtest.Up(t, 2, labtest.Traits("kvm1", traits...), labtest.Traits("kvm2", traits...))
 			g := newReplicatedGuest(t, lab)
+			if isConfined {
+				g.confine()
+			}
 			g.write("write -P 2 1M 5M", "write -P 2 12G 1M")
 			g.round(false)
 			g.write("write -P 3 5M 100k", "write -z -u 1M 1M", "write -P 0 7M 64k", "discard 8M 1M", "write -z 12G 4k")
@@ -80,6 +86,25 @@ func newReplicatedGuest(t *testing.T, lab *labtest.Lab) *replicatedGuest {
 	must(t, g.here.DefineDomain(t.Context(), g.def))
 	must(t, g.here.StartDomain(t.Context(), g.def.UUID))
 	return g
+}
+
+// confine makes the hosts report AppArmor. The lab can't enforce it.
+func (g *replicatedGuest) confine() {
+	g.isConfined = true
+	for _, h := range []*layerHost{g.here, g.there} {
+		opened, err := libvirt.New(libvirt.Options{Dial: dialAsAppArmorHost}).
+			Open(g.Context(), hypervisor.Target{Name: h.lab.Name, URI: h.lab.URI})
+		must(g.T, err)
+		plain := h.Host
+		g.Cleanup(func() {
+			h.Host = plain // for the cleanups that follow
+			opened.Close()
+		})
+		if info, err := opened.HostInfo(g.Context()); err != nil || info.CanCommit() {
+			g.Fatalf("%s can commit: %v", h.lab.Name, err)
+		}
+		h.Host = opened
+	}
 }
 
 func (h *layerHost) outside(file string) string {
@@ -202,7 +227,7 @@ func (g *replicatedGuest) undoFailedMigration() {
 		}
 		g.write("write -P 6 28M 4k")
 		g.commit(l)
-		g.round(inBase)
+		g.round(inBase && !g.isConfined)
 	}
 }
 
@@ -258,7 +283,7 @@ func (g *replicatedGuest) crashOnLayer() {
 	crash()
 	g.commit(l)
 	must(g.T, g.here.StartDomain(g.Context(), g.def.UUID))
-	g.round(true) // The mark in the base was stored when that became a backing file, and has seen the commit.
+	g.round(!g.isConfined) // The mark in the base was stored when that became a backing file, and has seen the commit.
 	crash()
 	top := g.create(g.here, "")
 	for _, file := range []string{g.model, g.here.outside(top)} {
@@ -318,4 +343,52 @@ func TestMergeIntoOddOverlays(t *testing.T) {
 		must(t, g.here.MergeLayer(t.Context(), g.def.UUID, l, nil))
 		g.compare(g.here, l.Base)
 	}
+}
+
+// TestRewriteBreaksOff ends the rewriting of a base in its pull. One guest is stopped in the mirror too. The jobs begin
+// by hand, so that they crawl. A base into which no mirror can write zeros gets no layer.
+func TestRewriteBreaksOff(t *testing.T) {
+	tier.Of(t, tier.All)
+	for options, stops := range map[string]bool{"compat=0.10": false, "cluster_size=16k": false, "compat=1.1": true} {
+		t.Run(options, func(t *testing.T) { breakOffRewrite(t, options, stops) })
+	}
+}
+
+func breakOffRewrite(t *testing.T, options string, stops bool) {
+	g := newReplicatedGuest(t, shared.Get(t))
+	g.confine()
+	must(t, g.here.DestroyDomain(t.Context(), g.def.UUID))
+	image := g.create(g.here, "")
+	g.run("cp", g.model, g.here.outside(image))
+	g.lab.Exec("kvm1", "qemu-img", "create", "-f", "qcow2", "-o", options, "-b", image, "-F", "qcow2", g.disk)
+	must(t, g.here.StartDomain(t.Context(), g.def.UUID))
+	g.write("write -P 2 1M 30M", "write -z 40M 2M")
+	if options == "compat=0.10" {
+		layers := []hypervisor.Layer{{Base: g.disk, Top: g.create(g.here, g.disk)}}
+		wantError(t, "add a layer", g.here.AddLayers(t.Context(), g.def.UUID, layers), hypervisor.ErrUnsupported)
+		return
+	}
+	l := g.addLayer()
+	g.write("write -P 3 2M 4k", "write -z 4M 2M", "write -z 44M 64k", "write -P 3 46M 64k")
+	crawl := func(job ...string) {
+		g.lab.Virsh("kvm1", append(job, "--bytes", "--bandwidth", "1")...)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		wantError(t, job[0], g.here.CommitLayer(ctx, g.def.UUID, l, func(hypervisor.JobProgress) { cancel() }),
+			context.Canceled)
+		must(t, g.here.EndCopy(t.Context(), g.def.UUID))
+		eventually(t, "the job's end", func() bool {
+			return !strings.Contains(g.lab.Virsh("kvm1", "blockjob", g.def.Name, "vda"), "%")
+		})
+		g.write("write -P 4 8M 4k")
+		g.compare(g.here, l.Top)
+	}
+	crawl("blockpull", g.def.Name, "vda")
+	if stops {
+		g.lab.Virsh("kvm1", "blockpull", g.def.Name, "vda", "--base", image, "--wait")
+		crawl("blockcopy", g.def.Name, "vda", l.Base, "--shallow", "--reuse-external", "--transient-job")
+		must(t, g.here.DestroyDomain(t.Context(), g.def.UUID))
+	}
+	g.commit(l)
+	g.compare(g.here, l.Base)
 }

@@ -33,13 +33,17 @@ func (h *host) MergeLayer(
 				return err
 			}
 		}
-		// libvirt opens a mirror's target without its backing file, which QEMU needs to write a part of a cluster, and
-		// to zero one in version 2.
-		if base.BackingPath != "" && (base.header.Version < 3 || base.header.ClusterBits > top.header.ClusterBits) {
+		if !takesShallowMirror(&base, &top) {
 			return s.mergeByCommit(ctx, l, progress)
 		}
 		return s.mergeByMirror(ctx, l, &top, progress)
 	}))
+}
+
+// takesShallowMirror reports whether base can be written without its backing file, as libvirt opens the target of such
+// a mirror. QEMU needs that file to write a part of a cluster, and to zero one in version 2.
+func takesShallowMirror(base, top *imageFile) bool {
+	return base.BackingPath == "" || base.header.Version >= 3 && base.header.ClusterBits <= top.header.ClusterBits
 }
 
 // readLayer reads the headers of a layer's files.

@@ -82,6 +82,40 @@ func TestConfinedGuestMovesToAnotherSecurityModel(t *testing.T) {
 func dialAsConfined(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
 	const procDomainXML, procBeginMigration, flagInactive = 14, 302, 2
 	const label = "<seclabel type='dynamic' model='apparmor' relabel='yes'><label>libvirt-1</label></seclabel>"
+	var live atomic.Bool
+	return dialAltering(ctx, e, []uint32{procDomainXML, procBeginMigration},
+		func(call []byte) { live.Store(call[len(call)-1]&flagInactive == 0) },
+		func(answer []byte) []byte {
+			if !live.Load() {
+				return answer
+			}
+			return replaceInXML(answer, "<domain ", "</domain>", label+"</domain>")
+		})
+}
+
+// dialAsAppArmorHost names AppArmor in a host's capabilities.
+func dialAsAppArmorHost(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
+	const procCapabilities = 7
+	return dialAltering(ctx, e, []uint32{procCapabilities}, func([]byte) {}, func(answer []byte) []byte {
+		return replaceInXML(answer, "<capabilities>", "<model>none</model>", "<model>apparmor</model>")
+	})
+}
+
+// replaceInXML replaces a text by a longer one in the document of an answer, which begins with root.
+func replaceInXML(answer []byte, root, old, longer string) []byte {
+	if !bytes.Contains(answer, []byte(old)) {
+		return answer
+	}
+	longer = strings.Repeat(" ", (len(old)-len(longer))&3) + longer
+	length := answer[bytes.Index(answer, []byte(root))-4:]
+	binary.BigEndian.PutUint32(length, binary.BigEndian.Uint32(length)+uint32(len(longer)-len(old)))
+	return bytes.Replace(answer, []byte(old), []byte(longer), 1)
+}
+
+// dialAltering shows see the calls of some procedures, and has alter change their answers.
+func dialAltering(
+	ctx context.Context, e dial.Endpoint, procedures []uint32, see func(call []byte), alter func(answer []byte) []byte,
+) (net.Conn, error) {
 	daemon, err := dial.Libvirtd(ctx, e)
 	if err != nil {
 		return nil, err
@@ -95,27 +129,17 @@ func dialAsConfined(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
 			if _, err := io.ReadFull(from, packet); err != nil {
 				return
 			}
-			if proc := order.Uint32(packet[8:]); proc == procDomainXML || proc == procBeginMigration {
+			if slices.Contains(procedures, order.Uint32(packet[8:])) {
 				packet = alter(packet)
 			}
 			_, _ = to.Write(append(order.AppendUint32(nil, uint32(len(packet)+4)), packet...))
 		}
 	}
-	var live atomic.Bool
 	go relay(theirs, daemon, func(call []byte) []byte {
-		live.Store(call[len(call)-1]&flagInactive == 0)
+		see(call)
 		return call
 	})
-	go relay(daemon, theirs, func(answer []byte) []byte {
-		end := bytes.Index(answer, []byte("</domain>"))
-		if !live.Load() || end < 0 {
-			return answer
-		}
-		padded := []byte(label + strings.Repeat(" ", -len(label)&3))
-		length := answer[bytes.Index(answer, []byte("<domain "))-4:]
-		order.PutUint32(length, order.Uint32(length)+uint32(len(padded)))
-		return slices.Insert(answer, end, padded...)
-	})
+	go relay(daemon, theirs, alter)
 	return ours, nil
 }
 

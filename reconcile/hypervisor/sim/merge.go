@@ -68,11 +68,17 @@ func (c *conn) CommitLayer(
 		if err != nil {
 			return nil, err
 		}
-		if t.w.findFile(h, f.top.BackingPath).volume != f.base.volume {
+		isPulled := f.top.BackingPath == f.base.BackingPath
+		if !isPulled && t.w.findFile(h, f.top.BackingPath).volume != f.base.volume {
 			return nil, fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
 		}
 		if err := d.requireNoJob(); err != nil {
 			return nil, err
+		}
+		if isPulled || !h.info().CanCommit() {
+			if err := t.prepareRewrite(h, f, d.Power.Active(), isPulled); err != nil {
+				return nil, err
+			}
 		}
 		return t.beginMerge(h, method, uuid, &merge{layerFiles: f, inside: d.Power.Active()}, func(t *txn) error {
 			if h.domains[uuid] != d || d.diskIndex(l.Top) < 0 {
@@ -85,6 +91,28 @@ func (c *conn) CommitLayer(
 			return t.switchDisks(h, d, back)
 		})
 	})
+}
+
+// prepareRewrite does what precedes a merge on a host that forbids commits. An active guest's layer pulls in its base,
+// which the mirror then empties.
+func (t *txn) prepareRewrite(h *host, f layerFiles, isActive, isPulled bool) error {
+	if isActive && !isPulled {
+		if t.w.freeBytes(h, f.top.pool) == 0 {
+			return fmt.Errorf("pull into %s: %w", f.top.name, hypervisor.ErrNoSpace)
+		}
+		dirty := maps.Clone(f.top.Dirty)
+		f.top.BackingPath, f.top.BackingFormat = f.base.BackingPath, f.base.BackingFormat
+		t.overwrite(f.top, f.top.layer().Over(f.base.layer()))
+		f.top.Dirty = dirty
+		t.logVolume(f.top.pool, f.top.name)
+	}
+	f.base.Marks, f.base.Dirty = "", nil
+	if isActive {
+		t.overwrite(f.base, Data{})
+	} else {
+		f.top.Marks, f.top.Dirty = "", nil
+	}
+	return nil
 }
 
 // passMarksDown gives a base the history of its committed layer. It keeps the marks that the layer has lost, and those

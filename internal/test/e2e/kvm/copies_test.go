@@ -4,6 +4,7 @@ package kvm
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,8 @@ import (
 func TestKVMCopies(t *testing.T) {
 	tier.Of(t, tier.Manual)
 	runChecks(t, "-copies", []check{
-		{"copies-backup", backUpTwoDisks}, {"copies-replica", replicaOfTwoDisks}, {"copies-live", liveOntoReplica},
+		{"copies-backup", backUpTwoDisks}, {"copies-macvtap", copiesKeepAMacvtap}, {"copies-replica", replicaOfTwoDisks},
+		{"copies-live", liveOntoReplica}, {"copies-ubuntu", liveOntoReplicaOnUbuntu},
 	})
 }
 
@@ -28,7 +30,7 @@ func (f fleet) setMail(lines string) {
 pool "local" { path = "/var/lib/libvirt/images" }
 pool "backups" { path = "/var/lib/libvirt/images/backups" }
 volume "spool" {
-  size = "64MiB"
+  size = "256MiB"
   pool = pool.local
 }
 instance "mail" {
@@ -89,6 +91,47 @@ func backUpTwoDisks(f fleet) {
 	}
 }
 
+// macvtapGuests are a guest whose card is served by the kernel, and one whose card is served by its QEMU.
+const macvtapGuests = `
+pool "macvtap" { path = "/var/lib/libvirt/images/macvtap" }
+network "direct" { macvtap = "br0" }
+instance "tap" {
+  for_each = { kernel = host.kvm1, qemu = host.kvm2 }
+  flavor   = flavor.small
+  image    = image.debian
+  pool     = pool.macvtap
+  host     = each.value
+  backup {
+    interval = "24h"
+    pool     = pool.macvtap
+  }
+  dynamic "nic" {
+    for_each = each.key == "kernel" || %t ? [1] : []
+    content { network = network.direct }
+  }
+}
+`
+
+// copiesKeepAMacvtap backs up guests whose macvtap libvirt drops from their profile at the end of each job. A card that
+// is added to a running guest without one has no vhost.
+func copiesKeepAMacvtap(f fleet) {
+	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
+	addresses := map[string]string{`instance.tap["kernel"]`: "10.99.0.101", `instance.tap["qemu"]`: "10.99.0.102"}
+	f.write("tap.np.hcl", fmt.Sprintf(macvtapGuests, false))
+	f.apply()
+	for guest := range addresses {
+		f.awaitBoot(f.instances()[guest])
+	}
+	f.write("tap.np.hcl", fmt.Sprintf(macvtapGuests, true))
+	f.apply()
+	for guest, address := range addresses {
+		f.inGuest(guest, raiseNIC(f.instances()[guest].NICs[0].MAC, address)+"; ping -c1 -W60 10.99.0.1")
+		f.run("backup", guest)
+		f.Log(guest, f.inGuest(guest, "ping -c1 -W30 10.99.0.1 || echo LOST"))
+		f.Log(f.on(f.instances()[guest].HostName, "dmesg | grep DENIED | tail -n 3; cat /etc/apparmor.d/libvirt/*"+f.instances()[guest].UUID+".files"))
+	}
+}
+
 // awaitRound applies until the replica has all that was written so far.
 func (f fleet) awaitRound() {
 	f.Helper()
@@ -101,7 +144,7 @@ func (f fleet) awaitRound() {
 	f.Fatal("the replica stays behind")
 }
 
-// replicaOfTwoDisks has confined QEMUs merge the rounds, a cold move and a failover. They can't do so in a live move.
+// replicaOfTwoDisks has confined QEMUs merge the rounds, a cold move and a failover.
 func replicaOfTwoDisks(f fleet) {
 	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
 	f.setMail("replica { interval = \"10s\" }\n  on_host_loss = \"restore\"")
@@ -112,7 +155,7 @@ func replicaOfTwoDisks(f fleet) {
 	f.want(f.run("migrate", "-cold", mail), "onto its replica")
 	f.wantMail(1, 2)
 	f.writeMail(2, 3)
-	f.want(f.run("migrate", mail), "copied in full", "AppArmor")
+	f.awaitRound()
 	f.wantMail(1, 2, 3)
 	f.awaitRound()
 	f.writeMail(3, 4)
@@ -136,21 +179,57 @@ const imitateUbuntu = `sed -i 's/  deny "%s/  #eny "%s/' /usr/lib/libvirt/virt-a
 	sed -i 's/microvm-machine/ubuntu-machine\x00/g' /usr/bin/qemu-system-x86_64
 	systemctl restart libvirtd; virsh capabilities | grep '>ubuntu<'`
 
-// liveOntoReplica has confined QEMUs commit the layers of two disks, one after the other.
+// liveOntoReplica has confined QEMUs rewrite two disks, one after the other.
 func liveOntoReplica(f fleet) {
+	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
+	f.setMail("replica { interval = \"10s\" }\n  on_host_loss = \"restore\"")
+	f.apply()
+	in := f.instances()[mail]
+	f.on(in.HostName, fmt.Sprintf(`virsh qemu-monitor-command %s --hmp `+
+		`'qemu-io -d /machine/peripheral/virtio-disk1/virtio-backend "write -P 9 64M %dM"'`, in.Domain, mailDataMiB))
+	f.moveThereAndBack("then rewrites its disks")
+}
+
+// mailDataMiB is the data that a move must not send. It is more than the guest's memory.
+const mailDataMiB = 160
+
+// liveOntoReplicaOnUbuntu has confined QEMUs commit the layers.
+func liveOntoReplicaOnUbuntu(f fleet) {
 	for _, host := range hosts {
 		f.on(host, imitateUbuntu)
 	}
-	for _, pattern := range []int{6, 7} { // there and back
+	f.moveThereAndBack("live, onto its replica")
+}
+
+// sentMiB returns what a host has sent so far.
+func (f fleet) sentMiB(host string) int {
+	sent, err := strconv.Atoi(strings.TrimSpace(f.on(host,
+		`cat /sys/class/net/e*/statistics/tx_bytes | awk '{ sum += $1 } END { printf "%d", sum / 1048576 }'`)))
+	if err != nil {
+		f.Fatal(err)
+	}
+	return sent
+}
+
+// moveThereAndBack moves the guest onto its replica twice. Its host must send little more than the guest's memory.
+func (f fleet) moveThereAndBack(says string) {
+	f.writeMail(1, 2)
+	f.awaitRound()
+	for _, pattern := range []int{6, 7} {
 		f.writeMail(0, pattern)
-		out := f.run("migrate", mail)
-		if f.want(out, "live, onto its replica"); strings.Contains(out, "Warning") {
+		from := f.instances()[mail].HostName
+		before := f.sentMiB(from)
+		out := f.run("migrate", "-no-compare", mail)
+		sent, now := f.sentMiB(from)-before, f.instances()[mail]
+		if f.Logf("%s has sent %d MiB", from, sent); sent >= mailDataMiB {
+			f.Fatal("that is more than the memory and the difference")
+		}
+		if f.want(out, says); strings.Contains(out, "Warning") {
 			f.Fatal("the move has warned")
 		}
-		in := f.instances()[mail]
-		if disks := f.on(in.HostName, "virsh domblklist "+in.Domain); strings.Contains(disks, "-top") {
+		if disks := f.on(now.HostName, "virsh domblklist "+now.Domain); strings.Contains(disks, "-top") {
 			f.Fatalf("it has kept layers:\n%s", disks)
 		}
-		f.wantMail(pattern, 2, 3, 4)
+		f.wantMail(pattern, 2)
 	}
 }

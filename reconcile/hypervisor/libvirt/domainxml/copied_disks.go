@@ -12,7 +12,18 @@ type LiveDisk struct {
 	Node   string // QEMU's name for the format layer of the topmost file
 	// StandsAlone is set if libvirt states that the disk has no backing file.
 	StandsAlone bool
+	Backing     []LiveFile // the nearest first
+	MirrorNode  string     // like Node, for the target of a block copy
 }
+
+// LiveFile is a backing file of a LiveDisk.
+type LiveFile struct {
+	Path  string // "" if it is no file
+	Index string // by which libvirt's block jobs know it
+}
+
+// Node returns QEMU's name for the format layer of the file.
+func (f LiveFile) Node() string { return "libvirt-" + f.Index + "-format" }
 
 // LiveDisks returns the disks in the live XML of a domain, by device.
 func LiveDisks(text string) (map[string]LiveDisk, error) {
@@ -22,11 +33,17 @@ func LiveDisks(text string) (map[string]LiveDisk, error) {
 	}
 	disks := map[string]LiveDisk{}
 	for _, e := range root.Child("devices").All("disk") {
-		format := e.Child("driver").Attr("type")
-		disks[e.Child("target").Attr("dev")] = LiveDisk{
-			Format: format, Node: "libvirt-" + e.Child("source").Attr("index") + "-format",
+		disk := LiveDisk{
+			Format: e.Child("driver").Attr("type"), Node: LiveFile{Index: e.Child("source").Attr("index")}.Node(),
 			StandsAlone: e.Has("backingStore") && len(e.Child("backingStore").Children()) == 0,
 		}
+		for below := e.Child("backingStore"); below.Has("source"); below = below.Child("backingStore") {
+			disk.Backing = append(disk.Backing, LiveFile{below.Child("source").Attr("file"), below.Attr("index")})
+		}
+		if e.Has("mirror") {
+			disk.MirrorNode = LiveFile{Index: e.Child("mirror").Child("source").Attr("index")}.Node()
+		}
+		disks[e.Child("target").Attr("dev")] = disk
 	}
 	return disks, nil
 }
