@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -55,7 +54,7 @@ func TestCeph(t *testing.T) {
 		f.Hosts[0].Ceph, f.Hosts[1].Ceph, f.Pools = c.logins, c.logins, []hypervisor.Pool{c.pool}
 		return f
 	})
-	t.Run("Staging", c.testStaging)
+	t.Run("Staging", c.testUpload)
 	t.Run("Clones", c.testClones)
 	t.Run("Holes", c.testHoles)
 	t.Run("LargerTarget", c.testLargerTarget)
@@ -152,34 +151,18 @@ func (c cephLab) testLogins(t *testing.T) {
 	}
 }
 
-// testStaging sends data in two parts, the last of which is less than a sector.
-func (c cephLab) testStaging(t *testing.T) {
-	c.opts.StagingBytes = 12 << 20
+// testUpload sends data that has a hole, and ends within a sector.
+func (c cephLab) testUpload(t *testing.T) {
 	ctx, host, data := t.Context(), c.open(t, 0), make([]byte, 12<<20+100)
 	rand.Read(data[:100])
 	rand.Read(data[12<<20:])
-	dir := c.lab.Hosts[0].Local.Outside
-	must(t, os.WriteFile(dir+"/np-look-1-leftover", nil, 0o600))
-	must(t, errorOf(host.EnsurePool(ctx, hypervisor.Pool{Path: c.lab.Hosts[0].Local.Inside})))
-	must(t, errorOf(host.CreateVolume(ctx, c.pool, hypervisor.VolumeSpec{Name: "staged", Format: "raw"})))
-	must(t, host.UploadCompared(ctx, c.pool, "staged", bytes.NewReader(data), int64(len(data)), nil))
-	if got := c.Run("rbd", "export", c.Pool+"/staged", "-"); got != string(data)+string(make([]byte, 412)) {
+	must(t, errorOf(host.CreateVolume(ctx, c.pool, hypervisor.VolumeSpec{Name: "uploaded", Format: "raw"})))
+	must(t, host.UploadCompared(ctx, c.pool, "uploaded", bytes.NewReader(data), int64(len(data)), nil))
+	if got := c.Run("rbd", "export", c.Pool+"/uploaded", "-"); got != string(data)+string(make([]byte, 412)) {
 		t.Errorf("Ceph has %d other bytes", len(got))
 	}
-	if v, err := host.GetVolume(ctx, c.pool, "staged"); err != nil || v.Allocated > 8<<20 {
+	if v, err := host.GetVolume(ctx, c.pool, "uploaded"); err != nil || v.Allocated > 8<<20 {
 		t.Errorf("its hole is filled: %+v, %v", v, err)
-	}
-	err := host.UploadVolume(ctx, c.pool, "staged", bytes.NewReader(data), 100, func(int64) {
-		staged, _ := filepath.Glob(dir + "/np-look-*")
-		for _, file := range staged {
-			os.Remove(file)
-		}
-	})
-	if err == nil || errors.Is(err, hypervisor.ErrNotFound) {
-		t.Errorf("the temporary file has vanished, but not the volume: %v", err)
-	}
-	if left, _ := filepath.Glob(dir + "/np-look-*"); len(left) > 0 {
-		t.Errorf("%v are left", left)
 	}
 }
 

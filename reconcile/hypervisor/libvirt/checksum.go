@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -74,21 +73,18 @@ func (h *host) readStart(ctx context.Context, pool hypervisor.Pool, name string,
 	if err != nil {
 		return nil, 0, err
 	}
-	var start []byte
-	var length uint64
-	err = h.transfer(ctx, func() int64 { return 0 }, func(s *session) (err error) {
-		if _, _, length, err = s.rpc.StorageVolGetInfoFlags(ref, uint32(golibvirt.StorageVolGetPhysical)); err == nil {
-			start, err = s.readRange(ref, 0, n)
-		}
-		return err
-	})
+	length, err := h.measureLength(ctx, ref)
 	if err != nil {
 		return nil, 0, err
 	}
-	if int64(len(start)) != min(n, int64(length)) {
+	start, err := h.readRange(ctx, ref, 0, n)
+	if err != nil {
+		return nil, 0, err
+	}
+	if int64(len(start)) != min(n, length) {
 		return nil, 0, fmt.Errorf("%w: only %d bytes have arrived", hypervisor.ErrAborted, len(start))
 	}
-	return start, int64(length), nil
+	return start, length, nil
 }
 
 // hasher returns the SHA-256 of a piece of a disk. disk and length are positions in the arguments of withHasher.
@@ -122,15 +118,10 @@ func (h *host) onHasher(
 	}
 	return h.withStaging(ctx, copierID(id), func(s staging) error {
 		return s.withFile(ctx, "raw", 0, func(file domainxml.CopierSource, ref golibvirt.StorageVol) error {
-			err := h.transfer(ctx, func() int64 { return 0 }, func(own *session) error {
-				return own.stream(func(rpc *golibvirt.Libvirt) error {
-					return rpc.StorageVolUpload(ref, bytes.NewReader(frames), 0, uint64(len(frames)), 0)
-				})
-			})
-			file.ReadOnly = true
-			if err != nil {
+			if err := h.writeRange(ctx, ref, 0, frames); err != nil {
 				return err
 			}
+			file.ReadOnly = true
 			return h.onBackupCopier(ctx, s.id, append(slices.Clip(disks), file), run)
 		})
 	})

@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
 	"path"
 
@@ -109,16 +108,6 @@ func (h *host) withConsoleLog(
 
 // readLog returns the rest of a file.
 func (h *host) readLog(ctx context.Context, file logFile, from int64) ([]byte, error) {
-	if from = max(0, from); from >= file.size {
-		return nil, nil
-	}
-	var text bytes.Buffer
-	target := newStreamWriter(&text, nil)
-	err := h.transfer(ctx, target.transferred, func(s *session) error {
-		target.onError = func(err error) { s.close(err) }
-		return s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.StorageVolDownload(file.volume, target, uint64(from), uint64(file.size-from), 0)
-		})
-	})
-	return text.Bytes(), err
+	from = max(0, from)
+	return h.readRange(ctx, file.volume, from, file.size-from)
 }

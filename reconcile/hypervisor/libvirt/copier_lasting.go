@@ -17,12 +17,13 @@ import (
 )
 
 // When a domain ends, libvirt opens its files with the domain locked. If their storage hangs, nobody can list the
-// host's domains until it is back. A copier of backups works on a NAS for hours, so it is a lasting one: it doesn't end
-// with its connection, and is ended only while its folders answer. It writes to nothing but a file of its backup.
+// host's domains until it is back. The copier of a backup or a transfer may work on a NAS for hours, so it is a lasting
+// one: it doesn't end with its connection, and is ended only while its folders answer. It writes to no guest's disk.
 
 const (
 	copierPrefix = "np-copy-"
-	lastingMark  = "<title>A copier of backups. Do not end it while their storage hangs.</title>"
+	lastingMark  = "Do not end it while"
+	lastingTitle = "<title>A copier. " + lastingMark + " its storage hangs.</title>"
 	// These are the first and the longest pause between two attempts to end a lasting copier.
 	firstEndPause   = 5 * time.Second
 	longestEndPause = time.Minute
@@ -44,6 +45,14 @@ func backupFolders(files []string) (dirs []string) {
 	return dirs
 }
 
+// foldersThatMayHang returns the folders for which a lasting copier with these files is one.
+func foldersThatMayHang(files []string) []string {
+	if dirs := backupFolders(files); len(dirs) > 0 || len(files) == 0 {
+		return dirs
+	}
+	return []string{path.Dir(files[0])} // A transfer has one file.
+}
+
 func pathsOf(disks []domainxml.CopierSource) (files []string) {
 	for _, d := range disks {
 		files = append(files, d.Path)
@@ -55,8 +64,7 @@ func pathsOf(disks []domainxml.CopierSource) (files []string) {
 func (h *host) onBackupCopier(
 	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
 ) error {
-	dirs := backupFolders(pathsOf(disks))
-	if len(dirs) == 0 {
+	if len(backupFolders(pathsOf(disks))) == 0 {
 		return h.onCopier(ctx, id, disks, fn)
 	}
 	id = lastingID(id)
@@ -64,12 +72,19 @@ func (h *host) onBackupCopier(
 		return err
 	}
 	h.busyCopiers.Store(id, nil)
+	return h.onLastingCopier(ctx, id, disks, fn)
+}
+
+// onLastingCopier is onCopier with a lasting one. It removes id from host.busyCopiers, where the caller has put it.
+func (h *host) onLastingCopier(
+	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
+) error {
 	defer h.busyCopiers.Delete(id)
 	shared, text, err := h.prepareCopier(ctx, id, disks)
 	if err != nil {
 		return err
 	}
-	text = strings.Replace(text, "<metadata>", lastingMark+"<metadata>", 1)
+	text = strings.Replace(text, "<metadata>", lastingTitle+"<metadata>", 1)
 	return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
 		go s.endWith(shared)
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused)
@@ -81,7 +96,7 @@ func (h *host) onBackupCopier(
 			err = stopCopier(ctx, s.rpc, dom)
 		}
 		if err != nil {
-			_ = h.endLastingCopier(h.background, dom, dirs) // It goes on trying.
+			_ = h.endLastingCopier(h.background, dom, foldersThatMayHang(pathsOf(disks))) // It goes on trying.
 		}
 		return err
 	})
@@ -110,7 +125,7 @@ func (h *host) endDomainIfLasting(ctx context.Context, dom golibvirt.Domain) err
 	if err != nil {
 		return err
 	}
-	return h.endLastingCopier(ctx, dom, backupFolders(decoded.Paths()))
+	return h.endLastingCopier(ctx, dom, foldersThatMayHang(decoded.Paths()))
 }
 
 // endOrphanedCopiers ends the lasting copiers that earlier controllers have left. Only the one that holds the claim may

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"path"
 	"strings"
-	"sync/atomic"
 
 	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -30,16 +29,10 @@ func (h *host) MeasureCopy(ctx context.Context, pool hypervisor.Pool, name strin
 	if err != nil {
 		return 0, h.failRead(action, err)
 	}
-	var reads, saved atomic.Int64
-	err = h.transfer(ctx, reads.Load, func(s *session) error {
-		n, err := savedByCompression(func(offset, length uint64) ([]byte, error) {
-			reads.Add(1)
-			return s.readRange(ref, int64(offset), int64(length))
-		})
-		saved.Store(n)
-		return err
+	saved, err := savedByCompression(func(offset, length uint64) ([]byte, error) {
+		return h.readRange(ctx, ref, int64(offset), int64(length))
 	})
-	return volume.Allocated + saved.Load(), h.failRead(action, err)
+	return volume.Allocated + saved, h.failRead(action, err)
 }
 
 // measureCephCopy returns the most data that one of novaplan's images can show. libvirt counts only an image's own

@@ -12,12 +12,13 @@
 //   - A supervisor keeps one session to a host alive, with heartbeats and redialling. It also replaces a session that
 //     has lost one of the host's modular daemons (subdrivers.go).
 //   - A host implements the port, using package domainxml for the XML of domains. Short calls share the supervisor's
-//     session. Each transfer, migration, managed save and console has its own session, because the protocol delivers
-//     replies in sequence and one slow reader would stall all others.
+//     session. Each stream, migration, managed save and console has a session to itself, because the protocol delivers
+//     replies in sequence and one slow reader would stall all others. session_spare.go says which are kept.
 //
 // Files that share a prefix share a subject: found_* inspect domains and storage that novaplan didn't make, without
 // lasting changes, and route_* find the route for a migration's data by experiment. leases* put questions to sanlock.
 // ceph_* keep the volumes of Ceph pools, with as few scans as the truth allows; start with ceph_calls.go.
+// transfer* carry the bytes of volumes, and volume_stream.go says why libvirt's own streams must stay short.
 // pools_hangs.go keeps a pool whose storage hangs from holding up the others. A new call of the storage driver says in
 // its context which pool it waits for, with forPool or one of its kin.
 //

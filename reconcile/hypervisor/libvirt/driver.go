@@ -22,6 +22,7 @@ import (
 // Driver opens libvirt hosts.
 type Driver struct {
 	opts         Options
+	hosts        sync.Map // the latest open *host of each URI
 	leaseWatches sync.Map // a *sanlock.Watch for each directory of leases
 	cloneParents sync.Map // for each path, a channel that is closed once it has a clone
 }
@@ -33,6 +34,24 @@ var _ hypervisor.Driver = (*Driver)(nil)
 
 // Open implements hypervisor.Driver. It fails when a URI can't be parsed; the host is dialled in the background.
 func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
+	h, err := d.open(target)
+	if err != nil {
+		return nil, err
+	}
+	d.hosts.Store(h.uri, h)
+	return h, nil
+}
+
+// borrow returns another host than the one that is called. It prefers one that is open, for its spare sessions.
+func (d *Driver) borrow(target hypervisor.Target) (h *host, release func(), err error) {
+	if open, ok := d.hosts.Load(target.URI); ok {
+		return open.(*host), func() {}, nil
+	}
+	h, err = d.open(hypervisor.Target{Name: target.Name, URI: target.URI})
+	return h, func() { _ = h.Close() }, err
+}
+
+func (d *Driver) open(target hypervisor.Target) (*host, error) {
 	endpoint, err := dial.ParseURI(target.URI)
 	if err != nil {
 		return nil, fmt.Errorf("host %s: %w", target.Name, err)
@@ -49,7 +68,9 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	}
 	endpoint.Timeout = d.opts.DialTimeout
 	h := &host{
+		driver:   d,
 		name:     target.Name,
+		uri:      target.URI,
 		virtType: target.VirtType,
 		endpoint: endpoint,
 		opts:     d.opts,
@@ -71,7 +92,9 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 
 // host is one libvirt host.
 type host struct {
+	driver   *Driver
 	name     string
+	uri      string
 	virtType string
 	endpoint dial.Endpoint
 	opts     Options
@@ -147,6 +170,7 @@ func (h *host) ShowWait(stage hypervisor.Stage) (done func()) {
 
 // Close implements hypervisor.Host.
 func (h *host) Close() error {
+	h.driver.hosts.CompareAndDelete(h.uri, h)
 	h.leaveSubfolders()
 	h.stop()
 	for own := range h.ownSessions.Range {

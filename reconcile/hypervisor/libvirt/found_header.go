@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -64,7 +63,7 @@ func (h *host) readImage(ctx context.Context, name, format string) (f imageFile,
 	read := func(ref golibvirt.StorageVol) (err error) {
 		f.FoundFile, err = h.readFoundFile(ctx, ref)
 		if err == nil && f.FileBytes > 0 {
-			f.head, err = h.readHead(ctx, ref, min(headBytes, f.FileBytes))
+			f.head, err = h.readRange(ctx, ref, 0, min(headBytes, f.FileBytes))
 		}
 		return err
 	}
@@ -125,16 +124,4 @@ func resolveHeaderName(dir, name string) string {
 		return path.Clean(name)
 	}
 	return path.Join(dir, name)
-}
-
-// readHead downloads the first n bytes of a file.
-func (h *host) readHead(ctx context.Context, ref golibvirt.StorageVol, n int64) ([]byte, error) {
-	var head bytes.Buffer
-	err := h.withSpareSession(ctx, func(s *session) error {
-		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, &head, 0, uint64(n), 0) })
-	})
-	if err != nil {
-		return nil, err
-	}
-	return head.Bytes(), nil
 }

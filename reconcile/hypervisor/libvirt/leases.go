@@ -194,7 +194,7 @@ var errNoDiskLeases = leaseProblemf(`libvirt keeps no leases there: it needs loc
 	"auto_disk_leases, disk_lease_dir and host_id, and a restart while sanlock runs")
 
 func (d leaseDir) readLockspace(ctx context.Context) (sanlock.Lockspace, error) {
-	data, err := d.h.readHead(ctx, volumeRef(d.pool, sanlock.LockspaceFile), sanlock.LockspaceBytes)
+	data, err := d.h.readRange(ctx, volumeRef(d.pool, sanlock.LockspaceFile), 0, sanlock.LockspaceBytes)
 	if isFileMissing(err) {
 		return nil, errNoDiskLeases
 	} else if err != nil {
@@ -213,7 +213,7 @@ func (d leaseDir) readLease(ctx context.Context, disk string) (lease sanlock.Rec
 	if err != nil {
 		return lease, err
 	}
-	data, err := d.h.readHead(ctx, ref, sanlock.LeaseBytes)
+	data, err := d.h.readRange(ctx, ref, 0, sanlock.LeaseBytes)
 	if err != nil {
 		return lease, err
 	}

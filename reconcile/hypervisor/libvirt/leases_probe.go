@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
 	"path"
 
@@ -36,9 +35,7 @@ func (d leaseDir) takeLease(ctx context.Context, probe leaseProbe, holder *sanlo
 		}
 		if err == nil && holder != nil {
 			file, data := volumeRef(d.pool, sanlock.LeaseFile(disk)), sanlock.Challenge(lease, *holder).Encode()
-			err = s.stream(func(rpc *golibvirt.Libvirt) error {
-				return rpc.StorageVolUpload(file, bytes.NewReader(data), 0, uint64(len(data)), 0)
-			})
+			err = d.h.writeRange(ctx, file, 0, data)
 		}
 		if err == nil {
 			err = s.rpc.DomainResume(dom)

@@ -2,9 +2,12 @@ package libvirt
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // changeDomainPatiently is changeDomain for a call that takes minutes if QEMU has much memory to allocate or read. The
@@ -47,4 +50,25 @@ func (h *host) hasStartJob(ctx context.Context, dom golibvirt.Domain) bool {
 		return state, err
 	})
 	return err != nil || state == uint32(golibvirt.DomainControlOk) || state == uint32(golibvirt.DomainControlJob)
+}
+
+// whileAdvancing runs fn on a dedicated connection, which is closed if ctx ends or a count stays the same for
+// Options.TransferIdle.
+func (h *host) whileAdvancing(ctx context.Context, count func() int64, fn func(s *session) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for last := int64(-1); pause(ctx, h.opts.TransferIdle); {
+			now := count()
+			if now == last {
+				cancel(fmt.Errorf("nothing moved for %s: %s", h.opts.TransferIdle, hypervisor.Reading.Advice()))
+			}
+			last = now
+		}
+	}()
+	err := h.withOwnSession(ctx, closeOnCancel, fn)
+	if cause := context.Cause(ctx); cause != nil && err != nil {
+		return &lostError{cause}
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -24,9 +23,6 @@ type Options struct {
 	HeartbeatTimeout  time.Duration // after which a silent host is disconnected; 0: DialTimeout, at least 10 s
 	BackoffMin        time.Duration // pause after the first failed dial; 0: 200 ms
 	BackoffMax        time.Duration // longest pause between dials; 0: 15 s
-
-	// StagingBytes is the most room that a transfer to or from Ceph takes on the host, in whole sectors; 0: 256 MiB.
-	StagingBytes int64
 
 	// ShowWait implements hypervisor.Remote.ShowWait. It may be nil.
 	ShowWait func(host string, stage hypervisor.Stage) (done func())
@@ -56,7 +52,6 @@ func (o Options) withDefaults() Options {
 			*d.value = d.standard
 		}
 	}
-	o.StagingBytes = cmp.Or(o.StagingBytes, 256<<20)
 	if o.Dial == nil {
 		o.Dial = dial.Libvirtd
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"path"
 	"sync/atomic"
@@ -15,7 +14,6 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
@@ -27,7 +25,7 @@ const edgeBytes = 64 << 10
 // sending is one run of SendVolume, on connections that serve nothing else.
 type sending struct {
 	hypervisor.SendRequest
-	h            *host
+	h, destHost  *host
 	guest        string // its UUID
 	source, dest *session
 	from, to     golibvirt.StorageVol
@@ -48,25 +46,26 @@ func (h *host) SendVolume(
 		return h.failAs(action, hypervisor.ErrRefused, "only files are sent from host to host")
 	}
 	var err error
-	endpoint := h.endpoint
+	s := &sending{SendRequest: req, h: h, destHost: h, guest: id, progress: progress}
 	if !req.IsLocal() {
-		if endpoint, err = dial.ParseURI(req.Dest.URI); err != nil {
+		var release func()
+		if s.destHost, release, err = h.driver.borrow(req.Dest); err != nil {
 			return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 		}
+		defer release()
 	}
-	s := &sending{SendRequest: req, h: h, guest: id, progress: progress}
 	defer h.holdSubfolder(req.FromPool)()
 	s.from, err = h.findFile(ctx, req.FromPool, req.From)
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	s.dest, err = openSession(ctx, endpoint, h.opts)
+	s.dest, err = openSession(ctx, s.destHost.endpoint, h.opts)
 	if err != nil {
 		return h.failRead(action, &rpcconn.NotSentError{Err: err})
 	}
 	defer s.dest.close(errClosed)
 	var refusal error
-	err = h.transfer(ctx, s.countAdvances, func(source *session) error {
+	err = h.whileAdvancing(ctx, s.countAdvances, func(source *session) error {
 		s.source = source
 		err := s.run(ctx)
 		if isRefusal(err) {
@@ -90,7 +89,7 @@ func isRefusal(err error) bool {
 		errors.Is(err, hypervisor.ErrAborted) || errors.Is(err, errReadBackDiffers)
 }
 
-// countAdvances is the measure of progress for host.transfer. The time until busyUntil counts.
+// countAdvances is the measure of progress for host.whileAdvancing. The time until busyUntil counts.
 func (s *sending) countAdvances() int64 {
 	if until := s.busyUntil.Load(); until != nil && time.Now().Before(*until) {
 		s.advances.Add(1)
@@ -133,37 +132,39 @@ func (s *sending) run(ctx context.Context) error {
 	}
 	size := int64(length)
 	if size <= 2*edgeBytes {
-		return s.carry(ctx, uploadPart{size: size, last: true})
+		return s.carry(ctx, 0, size, true)
 	}
 	tail := (size - 1) / edgeBytes * edgeBytes
-	if err := s.carry(ctx, uploadPart{offset: tail, size: size - tail, last: true}); err != nil {
+	if err := s.carry(ctx, tail, size-tail, true); err != nil {
 		return err
 	}
 	if err := s.sendRange(ctx, edgeBytes, tail-edgeBytes); err != nil {
 		return err
 	}
-	return s.carry(ctx, uploadPart{size: edgeBytes})
+	return s.carry(ctx, 0, edgeBytes, false)
 }
 
 // carry copies a small part of the file through this process, and reads it back.
-func (s *sending) carry(ctx context.Context, p uploadPart) error {
+func (s *sending) carry(ctx context.Context, offset, length int64, isLast bool) error {
 	defer s.advances.Add(1)
-	data, err := s.source.readRange(s.from, p.offset, p.size)
+	data, err := s.h.readRange(ctx, s.from, offset, length)
 	if err != nil {
 		return err
 	}
-	var content io.Reader = bytes.NewReader(data)
-	if p.offset == 0 && s.EditHeader != nil {
-		if content, err = s.EditHeader(content); err != nil {
+	if offset == 0 && s.EditHeader != nil {
+		edited, err := s.EditHeader(bytes.NewReader(data))
+		if err == nil {
+			data, err = io.ReadAll(edited)
+		}
+		if err != nil {
 			return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 		}
 	}
-	u := newComparedUpload(s.h, s.to, content, p.size, nil)
-	var sum maphash.Hash
-	sum.SetSeed(u.seed)
-	if err := u.sendPart(ctx, s.dest, p, io.TeeReader(u.source, &sum)); err != nil || s.SkipComparison {
+	if int64(len(data)) != length {
+		return errShortFile
+	}
+	if err := s.destHost.writeRange(ctx, s.to, offset, data); err != nil || s.SkipComparison {
 		return err
 	}
-	p.sum = sum.Sum64()
-	return u.comparePart(s.dest, p)
+	return s.destHost.checkRange(ctx, s.to, offset, data, isLast)
 }

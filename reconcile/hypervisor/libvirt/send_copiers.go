@@ -185,7 +185,7 @@ func (s *sending) compare(
 	}
 	if isRefusal(err) {
 		s.h.opts.Logger.Info("QEMU can't compare the copy, so samples are compared", "file", s.From, "error", err)
-		return s.compareSamples(offset, length)
+		return s.compareSamples(ctx, offset, length)
 	}
 	if err != nil {
 		return err

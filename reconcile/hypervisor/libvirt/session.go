@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -115,7 +116,7 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 		renewNow:     make(chan renewal),
 		replaced:     make(chan struct{}),
 		pingTimeout:  opts.HeartbeatTimeout,
-		unprivileged: e.Remote == "qemu:///session",
+		unprivileged: strings.HasSuffix(e.Remote, "/session"),
 	}, nil
 }
 
@@ -168,6 +169,14 @@ func (s *session) stream(call func(rpc *golibvirt.Libvirt) error) error {
 	}
 	defer s.conn.EndStreamOpen()
 	return call(s.rpc)
+}
+
+// finishStream ends a stream of which all has been sent or received, so that the session can carry the next. libvirtd
+// keeps its descriptors until then. If it doesn't confirm the end, the session is closed.
+func (s *session) finishStream() {
+	if !s.conn.FinishStream() {
+		s.close(errClosed)
+	}
 }
 
 // done returns a channel that is closed when the session has ended.

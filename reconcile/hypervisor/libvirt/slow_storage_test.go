@@ -1,8 +1,6 @@
 package libvirt
 
 import (
-	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -33,25 +31,6 @@ func TestCopyOutlastsASlowFlush(t *testing.T) {
 			})
 			if (err != nil) != c.fails {
 				t.Errorf("%s: %v", name, err)
-			}
-		})
-	}
-}
-
-func TestUploadOutlastsASlowFlush(t *testing.T) {
-	for unsent, fails := range map[int64]bool{0: false, 1: true} {
-		bubble(t, Options{}, func(t *testing.T, _ *fakeLibvirtd, h *host) {
-			source := newStreamReader(strings.NewReader("x"), unsent, nil)
-			err := h.transfer(t.Context(), h.awaitingFlush(source), func(s *session) error {
-				select {
-				case <-time.After(5 * time.Minute):
-					return nil
-				case <-s.done():
-					return errors.New("closed")
-				}
-			})
-			if (err != nil) != fails {
-				t.Errorf("silence with %d bytes to send: %v", unsent, err)
 			}
 		})
 	}

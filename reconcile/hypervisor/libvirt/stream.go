@@ -1,7 +1,7 @@
 package libvirt
 
 import (
-	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"sync"
@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// streamEnd is the local end of a libvirt stream. It counts bytes, and keeps its own errors apart from the host's.
+// streamEnd is the local end of a transfer or a stream. It counts bytes, and keeps its own errors apart from the host's.
 type streamEnd struct {
 	done     atomic.Int64
 	progress func(int64)
@@ -45,38 +45,30 @@ func (e *streamEnd) failure() error {
 	return e.err
 }
 
-// streamReader reads the source of an upload, and fails if it has fewer bytes than announced.
+// streamReader reads the source of an upload until its context ends. It fails if there are fewer bytes than announced.
 type streamReader struct {
 	streamEnd
-	r    io.Reader
-	size int64
-	// tail holds the last bytes that aren't all zero, which begin at tailAt.
-	tail   []byte
-	tailAt int64
-
-	reading, ended atomic.Bool // it waits for r; r has no more
+	ended <-chan struct{}
+	r     io.Reader
+	size  int64
 }
 
-// tailBytes is the longest that streamReader.tail gets.
-const tailBytes = 512
-
 // newStreamReader returns a reader of the first size bytes of r. progress may be nil.
-func newStreamReader(r io.Reader, size int64, progress func(int64)) *streamReader {
+func newStreamReader(ctx context.Context, r io.Reader, size int64, progress func(int64)) *streamReader {
 	if size != hypervisor.UntilEOF {
 		r = io.LimitReader(r, size)
 	}
-	return &streamReader{streamEnd: streamEnd{progress: progress}, r: r, size: size}
+	return &streamReader{streamEnd: streamEnd{progress: progress}, ended: ctx.Done(), r: r, size: size}
 }
 
 // Read implements io.Reader.
 func (u *streamReader) Read(p []byte) (int, error) {
-	u.reading.Store(true)
+	if hasEnded(u.ended) {
+		return 0, context.Canceled
+	}
 	n, err := u.r.Read(p)
-	u.reading.Store(false)
-	u.ended.Store(err != nil)
-	if last := len(bytes.TrimRight(p[:n], "\x00")); last > 0 {
-		begin := max(0, last-tailBytes)
-		u.tail, u.tailAt = append(u.tail[:0], p[begin:last]...), u.transferred()+int64(begin)
+	if hasEnded(u.ended) {
+		return 0, context.Canceled
 	}
 	u.add(n)
 	switch {
@@ -100,7 +92,7 @@ type streamWriter struct {
 
 // newStreamWriter returns a writer to w. progress may be nil.
 func newStreamWriter(w io.Writer, progress func(int64)) *streamWriter {
-	return &streamWriter{streamEnd: streamEnd{progress: progress}, w: w}
+	return &streamWriter{streamEnd: streamEnd{progress: progress}, w: w, onError: func(error) {}}
 }
 
 // Write implements io.Writer.

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"time"
@@ -56,17 +57,17 @@ func (h *host) withTPM(
 	}
 	h.hangs.folders.Store(pool.Name, dir)
 	defer h.destroyTransientPool(ctx, pool)
-	var content bytes.Buffer
+	var content []byte
 	file, err := h.lookupInPool(ctx, pool, name)
 	if err == nil {
-		err = h.downloadRef(ctx, "download "+name, file, newStreamWriter(&content, nil), maxTPMState)
+		content, err = h.readRange(ctx, file, 0, maxTPMState)
 	} else if reply.HasCode(err, golibvirt.ErrNoStorageVol) {
 		err = nil
 	}
 	if err != nil {
 		return err
 	}
-	return fn(pool, name, content.Bytes())
+	return fn(pool, name, content)
 }
 
 // ReadTPM implements hypervisor.TPMs. swtpm replaces its file by renaming another, so it is whole while the guest runs.
@@ -101,8 +102,13 @@ func (h *host) SwapTPM(ctx context.Context, id, version string, old, next []byte
 		if err != nil {
 			return err
 		}
-		source := newStreamReader(bytes.NewReader(next), int64(len(next)), nil)
-		return h.uploadRef(ctx, "upload "+name, hypervisor.Pool{}, file, source)
+		if err = h.writeRange(ctx, file, 0, next); err == nil {
+			err = h.checkRange(ctx, file, 0, next, true)
+		}
+		if errors.Is(err, errReadBackDiffers) {
+			return fmt.Errorf("%w: %w", hypervisor.ErrAborted, err)
+		}
+		return mapWriteError(err)
 	}
 	return h.failChange("replace the TPM of domain "+id,
 		h.withTPM(ctx, id, version, golibvirt.StoragePoolCreateWithBuild, swap))

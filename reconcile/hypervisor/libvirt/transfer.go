@@ -2,12 +2,10 @@ package libvirt
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path"
 	"time"
 
@@ -16,63 +14,86 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// smallUpload is the size up to which an upload counts as a short stream. That covers config drives and labels.
-const smallUpload = 512 << 10
+// The bytes of a volume take one of two ways. Bulk data goes through a copier and the tunnel, where storage that hangs
+// holds up only that QEMU, and no daemon buffers more than was asked for. Small files, such as config drives and
+// labels, go through libvirt's streams, because a copier takes far longer to start. So does all data on a host that
+// refuses the copier.
+
+// smallFile is the most that goes through a stream by choice.
+const smallFile = 1 << 20
+
+// transferred is a volume whose bytes are read or written.
+type transferred struct {
+	path   string
+	ref    golibvirt.StorageVol // zero for Ceph, which has no streams
+	length int64                // before the transfer, or unmeasured
+}
+
+const unmeasured = -1
+
+func (v transferred) isFile() bool { return hypervisor.TypeOf(v.path).Traits().Files }
 
 // UploadVolume implements hypervisor.Storage. A Read of r that is blocked when ctx ends outlives the call and its data
 // is dropped, so the caller must close r rather than reuse it.
 func (h *host) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	action := "upload volume " + path.Join(pool.Path, name)
-	if isCeph(pool) {
-		return h.uploadToCeph(ctx, action, pool, name, r, size, progress)
-	}
-	defer h.holdSubfolder(pool)()
-	ref, err := h.findFile(ctx, pool, name)
-	if err != nil {
-		return h.failRead(action, err)
-	}
-	return h.uploadRef(ctx, action, pool, ref, newStreamReader(r, size, progress))
+	return h.uploadVolume(ctx, pool, name, newUpload(ctx, r, size, progress))
 }
 
-func (h *host) uploadRef(
-	ctx context.Context, action string, pool hypervisor.Pool, ref golibvirt.StorageVol, source *streamReader,
-) (err error) {
-	upload := func(s *session) error {
-		err := s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.StorageVolUpload(ref, source, 0, uint64(max(0, source.size)), 0) // 0 sets no limit.
-		})
-		if err = cmp.Or(err, source.failure()); err != nil {
+// UploadCompared implements hypervisor.Storage. A large file keeps its holes.
+func (h *host) UploadCompared(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
+	u := newUpload(ctx, r, size, progress)
+	u.isCompared = true
+	return h.uploadVolume(ctx, pool, name, u)
+}
+
+func (h *host) uploadVolume(ctx context.Context, pool hypervisor.Pool, name string, u *upload) (err error) {
+	u.to = transferred{path: path.Join(pool.Path, name), length: unmeasured}
+	action := "upload volume " + u.to.path
+	if isCeph(pool) {
+		err = h.changeCeph(ctx, action, pool, func(v cephView) error {
+			volume, err := v.grow(ctx, name, u.size)
+			u.to.length = max(volume.Bytes, wholeSectors(u.size))
 			return err
-		}
-		return checkTail(s, source, ref)
-	}
-	if source.size != hypervisor.UntilEOF && source.size <= smallUpload {
-		err = h.withSpareSession(ctx, upload)
+		})
 	} else {
-		err = h.transfer(ctx, h.awaitingFlush(source), upload)
+		defer h.holdSubfolder(pool)()
+		u.to.ref, err = h.findFile(ctx, pool, name)
+		err = h.failRead(action, err)
 	}
-	if localErr := source.failure(); localErr != nil {
+	if err != nil {
+		return err
+	}
+	err = abandonWith(ctx, func() error { return h.upload(ctx, u) })
+	if localErr := u.source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failUpload(ctx, action, pool, err)
 }
 
-// awaitingFlush returns the progress of an upload for transfer. Once all is sent, the time counts as progress for
-// flushPatience, because the host may answer only when it has written the file. So does the wait for a source of
-// unknown length, which may be compressing zeros, and has its own limits.
-func (h *host) awaitingFlush(source *streamReader) func() int64 {
-	var waited, starved time.Duration
-	return func() int64 {
-		if source.size == hypervisor.UntilEOF && source.reading.Load() {
-			starved += h.opts.TransferIdle
+func (h *host) upload(ctx context.Context, u *upload) (err error) {
+	if u.size == hypervisor.UntilEOF {
+		head, err := io.ReadAll(io.LimitReader(u.source, smallFile+1))
+		if err != nil {
+			return err
 		}
-		if (source.transferred() == source.size || source.ended.Load()) && waited < h.opts.stretch(flushPatience) {
-			waited += h.opts.TransferIdle // transfer asks once in each such period.
+		if u.content = io.MultiReader(bytes.NewReader(head), u.source); len(head) <= smallFile {
+			u.size = int64(len(head))
 		}
-		return source.transferred() + int64(waited+starved)
 	}
+	isSmall := u.size != hypervisor.UntilEOF && u.size <= smallFile
+	if u.to.length == unmeasured && (u.isCompared || !isSmall) {
+		if u.to.length, err = h.measureLength(ctx, u.to.ref); err != nil {
+			return err
+		}
+	}
+	if err := h.onWay(ctx, u.to, writing, isSmall, u.run); err != nil || !u.isCompared {
+		return err
+	}
+	return u.checkNothingIsLeft()
 }
 
 // failUpload is failChange for an upload. It looks whether data that didn't arrive has met a full pool.
@@ -93,75 +114,74 @@ func mayBeFull(info hypervisor.PoolInfo) bool { return info.Available < info.Cap
 // DownloadVolume implements hypervisor.Storage.
 func (h *host) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
-) error {
-	action := "download volume " + path.Join(pool.Path, name)
+) (err error) {
+	from := transferred{path: path.Join(pool.Path, name)}
 	if isCeph(pool) {
-		return h.downloadFromCeph(ctx, action, pool, name, w, math.MaxInt64, progress)
-	}
-	defer h.holdSubfolder(pool)()
-	ref, err := h.findFile(ctx, pool, name)
-	if err != nil {
-		return h.failRead(action, err)
-	}
-	return h.downloadRef(ctx, action, ref, newStreamWriter(w, progress), 0)
-}
-
-// downloadRef copies the first bytes of a volume, or all for a length of 0.
-func (h *host) downloadRef(
-	ctx context.Context, action string, ref golibvirt.StorageVol, target *streamWriter, length int64,
-) error {
-	err := h.transfer(ctx, target.transferred, func(s *session) error {
-		target.onError = func(err error) { s.close(err) }
-		return s.stream(func(rpc *golibvirt.Libvirt) error {
-			return rpc.StorageVolDownload(ref, target, 0, uint64(length), 0)
+		var volume hypervisor.Volume
+		volume, err = readCeph(ctx, h, pool, func(v cephView, ctx context.Context) (hypervisor.Volume, error) {
+			return v.find(ctx, name)
 		})
-	})
+		from.length = volume.Bytes
+	} else {
+		defer h.holdSubfolder(pool)()
+		if from.ref, err = h.findFile(ctx, pool, name); err == nil {
+			from.length, err = h.measureLength(ctx, from.ref)
+		}
+	}
+	action, target := "download volume "+from.path, newStreamWriter(w, progress)
+	// Only libvirt's own folder has variables, and no copier should change their owner.
+	isSmall := from.length <= smallFile || isVariablesFolder(pool.Path)
+	if err == nil {
+		err = abandonWith(ctx, func() error {
+			return h.onWay(ctx, from, reading, isSmall, func(by way) error { return download(ctx, by, from.length, target) })
+		})
+	}
 	if localErr := target.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
 	return h.failRead(action, err)
 }
 
-// transfer runs a stream on a dedicated connection, which is closed if ctx ends or no byte moves for
-// Options.TransferIdle.
-func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *session) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() {
-		ticker := time.NewTicker(h.opts.TransferIdle)
-		defer ticker.Stop()
-		for last := int64(-1); ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-			}
-			now := moved()
-			if now == last {
-				cancel(fmt.Errorf("nothing moved for %s: %s", h.opts.TransferIdle, hypervisor.Reading.Advice()))
-			}
-			last = now
-		}
-	}()
-	err := h.withOwnSession(ctx, closeOnCancel, fn)
-	if cause := context.Cause(ctx); cause != nil && err != nil {
-		return &lostError{cause}
-	}
-	return err
+// measureLength returns the length of a volume's file or device, whatever its format.
+func (h *host) measureLength(ctx context.Context, ref golibvirt.StorageVol) (int64, error) {
+	return query(h.forPool(ctx, ref.Pool), h, func(rpc *golibvirt.Libvirt) (int64, error) {
+		_, _, length, err := rpc.StorageVolGetInfoFlags(ref, uint32(golibvirt.StorageVolGetPhysical))
+		return int64(length), err
+	})
 }
 
-// checkTail reads the end of an upload back. libvirt stops at the first write that fails, but reports that only in
-// answer to more data: if all had been received by then, the upload seems to succeed.
-func checkTail(s *session, u *streamReader, ref golibvirt.StorageVol) error {
-	if len(u.tail) == 0 {
-		return nil
+// direction says whether a transfer changes its volume.
+type direction bool
+
+const (
+	reading direction = false
+	writing direction = true
+)
+
+// onWay runs a transfer on the way that suits it.
+func (h *host) onWay(ctx context.Context, v transferred, d direction, isSmall bool, transfer func(way) error) error {
+	hasStreams := v.ref.Name != ""
+	if !hasStreams || !isSmall {
+		err := h.onServedBytes(ctx, v, d, transfer)
+		if !hasStreams || !errors.Is(err, errNotServed) {
+			return err
+		}
+		h.opts.Logger.Info("libvirt itself carries a large file", "file", v.path, "error", err)
 	}
-	var stored bytes.Buffer
-	err := s.stream(func(rpc *golibvirt.Libvirt) error {
-		return rpc.StorageVolDownload(ref, &stored, uint64(u.tailAt), uint64(len(u.tail)), 0)
+	return transfer(way{
+		chunkBytes: mostStreamed, parallel: 1, hidesErrors: true,
+		open: func(fn func(volumeBytes) error) error { return fn(streamedBytes{ctx, h, v.ref}) },
 	})
-	if err == nil && !bytes.Equal(stored.Bytes(), u.tail) {
-		err = fmt.Errorf("%w: its end is missing", errReadBackDiffers)
+}
+
+// abandonWith runs fn, which may block in the caller's reader or writer, and returns at once if ctx ends.
+func abandonWith(ctx context.Context, fn func() error) error {
+	began, done := time.Now(), make(chan error, 1)
+	go func() { done <- fn() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return &lostError{endOfWait(ctx, began)}
 	}
-	return err
 }

@@ -5,11 +5,18 @@ package libvirt_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"math/rand/v2"
+	"os"
 	"os/exec"
+	"path"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -74,4 +81,112 @@ func BenchmarkTransfer(b *testing.B) {
 			}
 		})
 	}
+}
+
+// hangingReader stops the processes that serve a host's share once some bytes have been read from it.
+type hangingReader struct {
+	io.Reader
+	left int
+	hang func()
+}
+
+func (r *hangingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if r.left > 0 && n >= r.left {
+		r.hang()
+	}
+	r.left -= n
+	return n, err
+}
+
+// TestHangingShareSilencesNobody stops a share in the middle of an upload of unknown length, and of a download. Then the
+// caller gives up. The host must list its domains throughout, and lose the copier once the share is back.
+func TestHangingShareSilencesNobody(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "shared=squash", "proxy"))
+	host, pool := openHost(t, "kvm1", lab.Hosts[0].URI), hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}
+	must(t, errorOf(host.EnsurePool(t.Context(), pool)))
+	signalShare := func(signal string) {
+		_ = exec.Command("sh", "-c", `for p in $(ip netns pids "$0"); do
+			[ "$(cat /proc/$p/comm)" != bindfs ] || kill -$1 $p; done`, lab.Hosts[0].Netns, signal).Run() // Some have ended.
+	}
+	t.Cleanup(func() { signalShare("CONT") })
+	data := make([]byte, 70<<20+123)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	put := func(ctx context.Context, name string, r io.Reader) error {
+		must(t, errorOf(host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1})))
+		return host.UploadVolume(ctx, pool, name, r, hypervisor.UntilEOF, nil)
+	}
+	must(t, put(t.Context(), "whole", bytes.NewReader(data)))
+	if stored, err := os.ReadFile(lab.Shared.Outside + "/whole"); !bytes.Equal(stored, data) {
+		t.Fatalf("the file has %d other bytes: %v", len(stored), err)
+	}
+	domains := func() string {
+		out, err := exec.Command("timeout", "20", "virsh", "-qc", lab.Hosts[0].URI, "list", "--all").CombinedOutput()
+		if err != nil {
+			t.Fatalf("the host doesn't answer: %v: %s", err, out)
+		}
+		return string(out)
+	}
+	for _, transfer := range []func(ctx context.Context, hang func()) error{
+		func(ctx context.Context, hang func()) error {
+			return put(ctx, "part", &hangingReader{bytes.NewReader(data), 20 << 20, hang})
+		},
+		func(ctx context.Context, hang func()) error {
+			once := sync.OnceFunc(hang)
+			return host.DownloadVolume(ctx, pool, "whole", io.Discard, func(int64) { once() })
+		},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		hangs, ended := make(chan struct{}), make(chan error, 1)
+		go func() { ended <- transfer(ctx, func() { signalShare("STOP"); close(hangs) }) }()
+		<-hangs
+		for second := range 20 {
+			if time.Sleep(time.Second); second == 5 {
+				cancel()
+				wantError(t, "the abandoned transfer", <-ended, context.Canceled)
+			}
+			if !strings.Contains(domains(), "np-copy-") {
+				t.Fatal("no copier waits for the share")
+			}
+		}
+		cancel()
+		signalShare("CONT")
+		for deadline := time.Now().Add(3 * time.Minute); strings.Contains(domains(), "np-"); time.Sleep(time.Second) {
+			if time.Now().After(deadline) {
+				t.Fatal("the copier stays")
+			}
+		}
+	}
+}
+
+// TestTransfersWithoutACopier: files in a folder that QEMU can't enter go through libvirt's streams.
+func TestTransfersWithoutACopier(t *testing.T) {
+	tier.Of(t, tier.All)
+	lab := labtest.Up(t, 1, labtest.Traits("kvm1", "user=libvirt-qemu"))
+	host, ctx := openHost(t, "kvm1", lab.Hosts[0].URI), t.Context()
+	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/closed/open"}
+	lab.Exec("kvm1", "sh", "-c", `mkdir -p "$0" && chmod 700 "$0/.."`, pool.Path)
+	must(t, errorOf(host.EnsurePool(ctx, pool)))
+	data := bytes.Repeat([]byte("novaplan!"), 2<<20)
+	for name, size := range map[string]int64{"known": int64(len(data)), "unknown": hypervisor.UntilEOF} {
+		must(t, errorOf(host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1})))
+		must(t, host.UploadVolume(ctx, pool, name, bytes.NewReader(data), size, nil))
+		var got bytes.Buffer
+		if err := host.DownloadVolume(ctx, pool, name, &got, nil); err != nil || !bytes.Equal(got.Bytes(), data) {
+			t.Errorf("%s length: %d other bytes: %v", name, got.Len(), err)
+		}
+	}
+}
+
+// TestDownloadKeepsNoGuestFromStarting: its copier may outlive the controller.
+func TestDownloadKeepsNoGuestFromStarting(t *testing.T) {
+	tier.Of(t, tier.All)
+	g := newReplicatedGuest(t, shared.Get(t))
+	g.write("write -P 2 0 20M")
+	must(t, g.here.DestroyDomain(t.Context(), g.def.UUID))
+	started := errors.New("nothing was downloaded")
+	start := sync.OnceFunc(func() { started = g.here.StartDomain(t.Context(), g.def.UUID) })
+	must(t, g.here.DownloadVolume(t.Context(), g.here.pool(), path.Base(g.disk), io.Discard, func(int64) { start() }))
+	must(t, started)
 }

@@ -25,31 +25,56 @@ import (
 // channel, so a paused connector domain names the socket as its channel. libvirtd itself connects to it, and the stream
 // outlives the connector, which is destroyed at once.
 func (h *host) tunnel(ctx context.Context, id, socket string, received *streamWriter, send func(*session) error) error {
-	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
+	began := time.Now()
+	return h.onSpare(ctx, forTunnels, func(s *session) error {
+		stop := context.AfterFunc(ctx, func() { s.close(ctx.Err()) })
 		connector, err := h.startConnector(ctx, s, id, socket)
-		if err != nil {
-			return err
+		if err == nil {
+			err = h.streamChannel(ctx, s, connector, received, send)
 		}
-		received.onError = func(err error) { s.close(err) }
-		ended := make(chan error, 2)
-		go func() {
-			ended <- s.stream(func(rpc *golibvirt.Libvirt) error {
-				return rpc.DomainOpenChannel(connector, golibvirt.OptString{domainxml.ConnectorChannel}, received, 0)
-			})
-		}()
-		select {
-		case err := <-ended:
-			return err
-		case <-s.conn.StreamOpened():
+		if !stop() {
+			return &lostError{endOfWait(ctx, began)}
 		}
-		go func() { ended <- send(s) }() // QEMU allows a handshake only ten seconds.
-		// A client that doesn't read would hold up the answer on the stream's own connection.
-		if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainDestroy(connector) }); err != nil {
-			return err
-		}
-		<-ended // libvirt reports a server that hangs up as an error.
-		return nil
+		return s.classify(err)
 	})
+}
+
+// streamChannel leaves the session open only if that can carry the next stream.
+func (h *host) streamChannel(
+	ctx context.Context, s *session, connector golibvirt.Domain, received *streamWriter, send func(*session) error,
+) error {
+	received.onError = func(err error) { s.close(err) }
+	ended, sent := make(chan error, 1), make(chan error, 1)
+	go func() {
+		ended <- s.stream(func(rpc *golibvirt.Libvirt) error {
+			return rpc.DomainOpenChannel(connector, golibvirt.OptString{domainxml.ConnectorChannel}, received, 0)
+		})
+	}()
+	select {
+	case err := <-ended:
+		if err == nil {
+			s.close(errClosed)
+		}
+		return err
+	case <-s.conn.StreamOpened():
+	}
+	go func() { sent <- send(s) }() // QEMU allows a handshake only ten seconds.
+	// A client that doesn't read would hold up the answer on the stream's own connection.
+	if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainDestroy(connector) }); err != nil {
+		return err
+	}
+	select {
+	case <-ended: // libvirt reports a server that hangs up as an error.
+		s.close(errClosed)
+	case <-sent:
+		s.finishStream()
+		select {
+		case <-ended:
+		case <-s.done():
+		}
+	case <-s.done():
+	}
+	return nil
 }
 
 // startConnector waits for its turn, because libvirt locks a socket for one connector at a time. All connectors of a
@@ -93,10 +118,6 @@ func (m monitor) privateSocket(name string) (string, error) {
 func (h *host) withExport(
 	ctx context.Context, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
 ) error {
-	shared, err := h.supervisor.session(ctx)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	near, far := net.Pipe()
@@ -107,10 +128,9 @@ func (h *host) withExport(
 		defer far.Close()
 		err := h.tunnel(ctx, id, socket, received, func(s *session) error {
 			used.Store(s)
-			go s.endWith(shared)
 			return s.conn.SendToStream(far)
 		})
-		if s := used.Load(); err == nil && s != nil && !errors.Is(s.conn.Err(), errClosed) {
+		if s := used.Load(); err == nil && s != nil && s.conn.Err() != nil && !errors.Is(s.conn.Err(), errClosed) {
 			err = &lostError{s.conn.Err()}
 		}
 		if err != nil {

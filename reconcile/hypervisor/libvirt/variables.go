@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"path"
@@ -23,20 +22,20 @@ func (h *host) ReadVariables(ctx context.Context, file string) ([]byte, error) {
 	if foundxml.IsDevice(file) {
 		return nil, nil
 	}
-	var content bytes.Buffer
+	var content []byte
 	err := h.inFolder(ctx, path.Dir(file), func(pool golibvirt.StoragePool) error {
 		ref, err := h.lookupInPool(ctx, pool, path.Base(file))
-		if err != nil {
-			return err
+		if err == nil {
+			content, err = h.readRange(ctx, ref, 0, maxVariables)
 		}
-		return h.downloadRef(ctx, "download "+file, ref, newStreamWriter(&content, nil), maxVariables)
+		return err
 	})
 	if isFileMissing(err) {
 		return nil, nil
-	} else if content.Len() == maxVariables {
+	} else if len(content) == maxVariables {
 		err = fmt.Errorf("%w: it is too large for UEFI variables", hypervisor.ErrUnsupported)
 	}
-	return content.Bytes(), h.failRead("read "+file, err)
+	return content, h.failRead("read "+file, err)
 }
 
 // isVariablesFolder reports whether libvirt keeps UEFI variables in a folder, under the names of their domains.

@@ -97,7 +97,7 @@ func (h *host) readVolumesXML(ctx context.Context, refs []golibvirt.StorageVol) 
 		return texts, readAll(callSlots, func(v golibvirt.StorageVol) (string, error) { return h.readVolumeXML(ctx, v) })
 	}
 	var answers atomic.Int64
-	return texts, h.transfer(ctx, answers.Load, func(s *session) error {
+	return texts, h.whileAdvancing(ctx, answers.Load, func(s *session) error {
 		return readAll(pipelineDepth, func(v golibvirt.StorageVol) (string, error) {
 			defer answers.Add(1)
 			return s.rpc.StorageVolGetXMLDesc(v, 0)

@@ -46,7 +46,14 @@ func (e Endpoint) sockets() []string {
 	if e.Socket != "" {
 		return []string{e.Socket}
 	}
-	return systemSockets
+	const storageSocket = "/run/libvirt/virtstoraged-sock"
+	switch {
+	case !strings.HasPrefix(e.Remote, storageScheme):
+		return systemSockets
+	case e.Netcat: // It takes the last one that exists.
+		return []string{systemSockets[0], storageSocket}
+	}
+	return []string{storageSocket, systemSockets[0]}
 }
 
 // dialUnix connects to the first socket that accepts. A host that has switched to modular daemons may still have

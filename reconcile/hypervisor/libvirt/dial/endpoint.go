@@ -110,6 +110,14 @@ func (e Endpoint) validate(query url.Values) error {
 	return nil
 }
 
+// Storage returns the endpoint of the host's storage driver, which is a daemon of its own on a modular host.
+func (e Endpoint) Storage() Endpoint {
+	e.Remote = storageScheme + strings.TrimPrefix(e.Remote, "qemu")
+	return e
+}
+
+const storageScheme = "storage"
+
 // address returns host:port for TCP and TLS.
 func (e Endpoint) address() string {
 	port := e.Port

@@ -238,7 +238,7 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 	var advice string
 	switch exitCode(err) {
 	case exitNotFound:
-		if !e.Netcat && e.Remote == "qemu:///system" {
+		if !e.Netcat && strings.HasSuffix(e.Remote, "/system") {
 			return fmt.Errorf("ssh %s: %w", login, ErrNoHelper)
 		}
 		return fmt.Errorf("ssh %s: virt-ssh-helper is missing; on the host: apt install libvirt-daemon-system, "+

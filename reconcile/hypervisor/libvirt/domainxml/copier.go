@@ -17,7 +17,7 @@ type CopierSource struct {
 	Base *CopierSource
 	// Sparse makes zeros holes in the target of a mirror, where that reads holes as zeros.
 	Sparse bool
-	// Served lets QEMU's NBD server write to the first disk. libvirt's <shareable/> would do that only for a raw one.
+	// Served lets QEMU's NBD server, or anyone, write to the first disk. libvirt's <shareable/> needs a raw one.
 	Served bool
 }
 

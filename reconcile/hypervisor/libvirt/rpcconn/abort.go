@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// StreamAbortGrace is how long AbortStream waits for libvirtd's confirmation.
+// StreamAbortGrace is how long AbortStream and FinishStream wait for libvirtd's confirmation.
 const StreamAbortGrace = 5 * time.Second
 
 // openStream is a stream that libvirtd has opened and not yet ended.
@@ -26,7 +26,10 @@ func (o *replyFirstReader) trackStream(header []byte) {
 	case field(offsetType) == packetReply && field(offsetStatus) == statusOK:
 		if o.lastEnded != field(offsetSerial) { // a stream's end can overtake the reply too
 			o.stream.Store(&openStream{header: slices.Clone(header), ended: make(chan struct{})})
-			o.first.Do(func() { close(o.opened) })
+			select {
+			case o.opened <- struct{}{}:
+			default:
+			}
 		}
 	case stream != nil && field(offsetSerial) == binary.BigEndian.Uint32(stream.header[offsetSerial:]):
 		o.stream.Store(nil)
@@ -50,22 +53,48 @@ func (c *Conn) AbortStream() {
 		go c.sendAbort(stream)
 		go c.discardInput()
 	}
+	c.awaitEnd(stream)
+}
+
+// FinishStream ends the open stream in good order, if there is one, and reports whether libvirtd has confirmed that.
+// The library does so only for the streams to which it sends.
+func (c *Conn) FinishStream() bool {
+	stream := c.packets.stream.Load()
+	if stream == nil {
+		return true
+	}
+	go func() {
+		if c.acquire(c.writing) {
+			_, _ = c.Conn.Write(stream.lastPacket(statusOK)) // The reader notices a broken connection.
+			<-c.writing
+		}
+	}()
+	return c.awaitEnd(stream)
+}
+
+func (c *Conn) awaitEnd(stream *openStream) bool {
 	timer := time.NewTimer(StreamAbortGrace)
 	defer timer.Stop()
 	select {
 	case <-stream.ended:
+		return true
 	case <-c.done:
 	case <-timer.C:
 	}
+	return false
+}
+
+func (s *openStream) lastPacket(status uint32) []byte {
+	packet := slices.Clone(s.header)
+	binary.BigEndian.PutUint32(packet, headerSize)
+	binary.BigEndian.PutUint32(packet[offsetType:], packetStream)
+	binary.BigEndian.PutUint32(packet[offsetStatus:], status)
+	return packet
 }
 
 func (c *Conn) sendAbort(stream *openStream) {
-	packet := slices.Clone(stream.header)
-	binary.BigEndian.PutUint32(packet, headerSize)
-	binary.BigEndian.PutUint32(packet[offsetType:], packetStream)
-	binary.BigEndian.PutUint32(packet[offsetStatus:], statusError)
 	if c.acquire(c.writing) {
-		_, _ = c.Conn.Write(packet) // discardInput notices a broken connection
+		_, _ = c.Conn.Write(stream.lastPacket(statusError)) // discardInput notices a broken connection
 	}
 }
 

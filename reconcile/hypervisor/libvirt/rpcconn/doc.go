@@ -7,6 +7,7 @@
 //   - The library deadlocks on a packet that follows the end of its stream, so that is dropped (order.go).
 //   - The library drops an error's domain and errno, so error packets pass through reply.Annotate.
 //   - The library can't send to a domain's channel. See Conn.SendToStream.
+//   - The library never ends a stream from which it only receives, so libvirtd would keep it. See Conn.FinishStream.
 //   - libvirtd can crash if a connection ends while it is opening a stream. See Conn.AwaitStreamOpen.
 //   - libvirtd can hang if a connection ends while a stream is open. See Conn.AbortStream.
 package rpcconn

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
+	"maps"
 	"sync/atomic"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
@@ -35,6 +35,9 @@ var streamProcedures = map[uint32]bool{201: true, 208: true, 209: true, 296: tru
 // follows after a few of them at most.
 const maxHeldBytes = 16 << 20
 
+// rememberedSerials is for how many calls a stream is remembered, so that a connection can carry any number of them.
+const rememberedSerials = 64
+
 var errStreamUnopened = errors.New("libvirtd streams without having answered the call")
 
 // replyFirstReader reorders packets so that the reply to a call precedes the call's stream, as the RPC library
@@ -55,15 +58,14 @@ type replyFirstReader struct {
 	onReply func()            // called for each reply to a call that opens a stream
 
 	stream    atomic.Pointer[openStream] // nil if none is open
-	opened    chan struct{}              // closed when the first one has opened
-	first     sync.Once
-	lastEnded uint32 // serial of the last stream that ended without being open
+	opened    chan struct{}              // gets a value when one opens
+	lastEnded uint32                     // serial of the last stream that ended without being open
 }
 
 func newReplyFirstReader(r io.Reader, opened func()) *replyFirstReader {
 	return &replyFirstReader{
 		r: r, replied: map[uint32]bool{}, ended: map[uint32]bool{}, held: map[uint32][]byte{},
-		onReply: opened, opened: make(chan struct{}),
+		onReply: opened, opened: make(chan struct{}, 1),
 	}
 }
 
@@ -157,5 +159,8 @@ func (o *replyFirstReader) handleReply(serial, status uint32) {
 	}
 	delete(o.held, serial)
 	o.replied[serial] = true
+	isPast := func(other uint32, _ bool) bool { return int32(serial-other) > rememberedSerials }
+	maps.DeleteFunc(o.replied, isPast)
+	maps.DeleteFunc(o.ended, isPast)
 	o.onReply()
 }

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// StreamOpened returns a channel that is closed once libvirtd has opened the connection's first stream.
+// StreamOpened returns a channel that gets a value when libvirtd opens a stream. It holds one at most.
 func (c *Conn) StreamOpened() <-chan struct{} { return c.packets.opened }
 
 // SendToStream copies r into the open stream until either ends. The library only receives from a domain's channel.

@@ -1,0 +1,198 @@
+package libvirt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// volumeBytes is access to a volume's file or device, whatever its format. Package nbd has the contracts.
+type volumeBytes interface {
+	io.ReaderAt
+	io.WriterAt
+	Zero(offset, length int64) error
+	Flush() error
+}
+
+// way is how a transfer reaches its volume.
+type way struct {
+	chunkBytes  int64
+	parallel    int  // chunks that are under way at once
+	hidesErrors bool // a write may seem to succeed although it has failed
+	open        func(fn func(volumeBytes) error) error
+	// resize sets the length of a file that isn't open. It is nil where writes extend a file, or nothing can.
+	resize func(length int64) error
+}
+
+// These failures of an upload are definite. They wrap none of the port's sentinels, because the host did answer and a
+// retry wouldn't help.
+var (
+	errReadBackDiffers = errors.New("the data read back differs from the data written")
+	errSourceTooLong   = errors.New("the source is longer than announced")
+)
+
+// upload is one run of UploadVolume or UploadCompared.
+type upload struct {
+	to         transferred
+	size       int64 // or hypervisor.UntilEOF
+	isCompared bool
+
+	source    *streamReader
+	content   io.Reader // source, and what has been read ahead of it
+	unlimited io.Reader // the reader beneath source, without its size limit
+}
+
+func newUpload(ctx context.Context, r io.Reader, size int64, progress func(int64)) *upload {
+	source := newStreamReader(ctx, r, size, progress)
+	return &upload{size: size, source: source, content: source, unlimited: r}
+}
+
+// An upload of unknown length makes its file twice as long at a time, within these limits in bytes.
+const (
+	leastGrowth = 64 << 20
+	mostGrowth  = 16 << 30
+)
+
+func (u *upload) run(by way) error {
+	length := u.to.length
+	for at := int64(0); ; {
+		end := u.size
+		if end == hypervisor.UntilEOF {
+			end = at + min(max(at, leastGrowth), mostGrowth)
+		}
+		if by.resize != nil && end > length {
+			if err := by.resize(end); err != nil {
+				return err
+			}
+			length = end
+		}
+		err := by.open(func(to volumeBytes) (err error) {
+			if at, err = u.writeChunks(by, to, at, end); err != nil {
+				return err
+			}
+			return to.Flush()
+		})
+		if err == nil && u.size == hypervisor.UntilEOF && at == end {
+			continue
+		}
+		// After a refusal, another way must find the file as it was.
+		if needed := max(at, u.to.length); by.resize != nil && length > needed && (err == nil || isRefusal(err)) {
+			if shrinkErr := by.resize(needed); shrinkErr != nil {
+				return &lostError{errors.New(cmp.Or(err, shrinkErr).Error())}
+			}
+		}
+		return err
+	}
+}
+
+// writeChunks writes the content from one offset up to another, or to its end. It returns how far it has come.
+func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, error) {
+	group, failed := errgroup.WithContext(context.Background())
+	buffers := make(chan []byte, by.parallel)
+	for range by.parallel {
+		buffers <- nil
+	}
+	for isEnded := false; !isEnded && at < end; {
+		buffer, offset, length := <-buffers, at, min(by.chunkBytes, end-at)
+		if failed.Err() != nil {
+			break
+		}
+		if buffer == nil {
+			buffer = make([]byte, 2*wholeSectors(length)) // The second half is for reading back.
+		}
+		n, err := io.ReadFull(u.content, buffer[:length])
+		if u.source.failure() != nil || errors.Is(err, context.Canceled) {
+			return at, cmp.Or(group.Wait(), err, u.source.failure())
+		}
+		if isEnded, at = err != nil, at+int64(n); n == 0 {
+			break
+		}
+		if !u.to.isFile() && u.to.ref.Name == "" { // Ceph's volumes are read in whole sectors.
+			clear(buffer[n:wholeSectors(int64(n))])
+			n = int(wholeSectors(int64(n)))
+		}
+		group.Go(func() error {
+			defer func() { buffers <- buffer }()
+			return u.writeChunk(by, to, buffer[:n], buffer[len(buffer)-n:], offset)
+		})
+	}
+	return at, group.Wait()
+}
+
+// newTables is more than the tables of an empty qcow2 disk take, which are all that a new file has.
+const newTables = 64 << 20
+
+// writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length.
+func (u *upload) writeChunk(by way, to volumeBytes, chunk, stored []byte, at int64) (err error) {
+	length := int64(len(chunk))
+	switch {
+	case u.size == hypervisor.UntilEOF, at+length >= u.size, bytes.Count(chunk, []byte{0}) < len(chunk):
+		_, err = to.WriteAt(chunk, at)
+	case u.to.isFile() && u.to.length != unmeasured && at >= u.to.length:
+		return nil
+	case !u.to.isFile() || !u.isCompared || at < newTables:
+		err = to.Zero(at, length)
+	}
+	if err != nil || !u.isCompared && !by.hidesErrors {
+		return err
+	}
+	n, err := to.ReadAt(stored, at)
+	if errors.Is(err, errShortFile) || err == nil && !bytes.Equal(chunk, stored[:n]) {
+		return fmt.Errorf("%w: somewhere in the %d bytes at %d", errReadBackDiffers, length, at)
+	}
+	return err
+}
+
+// checkNothingIsLeft fails if the source or the file goes on beyond the bytes that were sent.
+func (u *upload) checkNothingIsLeft() error {
+	switch n, err := io.CopyN(io.Discard, u.unlimited, 1); {
+	case n > 0:
+		u.source.fail(fmt.Errorf("%w: %d bytes", errSourceTooLong, u.size))
+	case !errors.Is(err, io.EOF):
+		u.source.fail(err)
+	case u.to.isFile() && u.to.length > u.source.transferred():
+		return fmt.Errorf("%w: it has %d bytes, and %d were sent", errReadBackDiffers, u.to.length, u.source.transferred())
+	}
+	return u.source.failure()
+}
+
+// download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target.
+func download(ctx context.Context, by way, length int64, target *streamWriter) error {
+	type chunk struct {
+		data []byte
+		read chan error
+	}
+	return by.open(func(from volumeBytes) error {
+		var queue []chunk
+		var unused []byte
+		for at := int64(0); at < length || len(queue) > 0; queue = queue[1:] {
+			for ; at < length && len(queue) < by.parallel; at += by.chunkBytes {
+				n := min(by.chunkBytes, length-at)
+				if unused == nil {
+					unused = make([]byte, n)
+				}
+				c, offset := chunk{unused[:n], make(chan error, 1)}, at
+				go func() {
+					_, err := from.ReadAt(c.data, offset)
+					c.read <- err
+				}()
+				queue, unused = append(queue, c), nil
+			}
+			if err := cmp.Or(<-queue[0].read, ctx.Err()); err != nil {
+				return err
+			}
+			if _, _ = target.Write(queue[0].data); target.failure() != nil {
+				return target.failure()
+			}
+			unused = queue[0].data
+		}
+		return nil
+	})
+}
