@@ -39,7 +39,9 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/staging.go: removeFile", // It deletes the temporary files of copies.
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
+		"reconcile/hypervisor/libvirt/variables.go: deleteVariables",
 	},
+	"deleteVariables": {"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume"},
 	"DeleteSnapshot": {
 		"reconcile/disk/gate.go: Delete", "reconcile/hypervisor/timed/snapshots.go: DeleteSnapshot",
 	},
