@@ -53,7 +53,8 @@ func (r *Runner) findRoomToMerge(
 		return scratchRoom{}, err
 	}
 	room, err := r.measureScratchRoom(ctx, h, base.Pool, forMerging)
-	if room.host = r.hostName(base.Host); err != nil {
+	room.host = r.hostName(base.Host)
+	if err != nil {
 		return room, err
 	}
 	return room, room.checkSpare(v.Allocated - copied)

@@ -53,7 +53,8 @@ func (pk *Picker) lacksRoomToRewrite(in *state.Instance, host spec.Address) bool
 	}
 	for _, d := range in.ReplicatedDisks() {
 		room := seen.SpaceOf(h, in.PoolOf(d.Disk).Path)
-		if room.FreeMiB -= estimate.Held(st, seen, in, d.Disk) >> 20; room.SizeMiB > 0 && room.IsFilling() {
+		room.FreeMiB -= estimate.Held(st, seen, in, d.Disk) >> 20
+		if room.SizeMiB > 0 && room.IsFilling() {
 			return true
 		}
 	}

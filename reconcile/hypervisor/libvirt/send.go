@@ -49,7 +49,8 @@ func (h *host) SendVolume(
 	s := &sending{SendRequest: req, h: h, destHost: h, guest: id, progress: progress}
 	if !req.IsLocal() {
 		var release func()
-		if s.destHost, release, err = h.driver.borrow(req.Dest); err != nil {
+		s.destHost, release, err = h.driver.borrow(req.Dest)
+		if err != nil {
 			return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 		}
 		defer release()

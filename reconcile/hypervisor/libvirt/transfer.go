@@ -80,13 +80,15 @@ func (h *host) upload(ctx context.Context, u *upload) (err error) {
 		if err != nil {
 			return err
 		}
-		if u.content = io.MultiReader(bytes.NewReader(head), u.source); len(head) <= smallFile {
+		u.content = io.MultiReader(bytes.NewReader(head), u.source)
+		if len(head) <= smallFile {
 			u.size = int64(len(head))
 		}
 	}
 	isSmall := u.size != hypervisor.UntilEOF && u.size <= smallFile
 	if u.to.length == unmeasured && (u.isCompared || !isSmall) {
-		if u.to.length, err = h.measureLength(ctx, u.to.ref); err != nil {
+		u.to.length, err = h.measureLength(ctx, u.to.ref)
+		if err != nil {
 			return err
 		}
 	}
@@ -124,7 +126,8 @@ func (h *host) DownloadVolume(
 		from.length = volume.Bytes
 	} else {
 		defer h.holdSubfolder(pool)()
-		if from.ref, err = h.findFile(ctx, pool, name); err == nil {
+		from.ref, err = h.findFile(ctx, pool, name)
+		if err == nil {
 			from.length, err = h.measureLength(ctx, from.ref)
 		}
 	}
