@@ -16,11 +16,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// onLeftLayers runs a test on a guest that has moved to kvm2, where the merge of its layers has broken off.
+// onLeftLayers runs a test on a guest that has moved to kvm2, where the merge of its layers has broken off. The
+// second time that was under AppArmor, so the layers no longer stand on their disks.
 func onLeftLayers(t *testing.T, test func(*movingGuest)) {
+	leaveLayers(t, func(*movingGuest) {}, test)
+	leaveLayers(t, (*movingGuest).confine, test)
+}
+
+func leaveLayers(t *testing.T, prepare, test func(*movingGuest)) {
 	whileMoving(t, "merge", func(g *movingGuest) {
 		g.world.Inject(sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 2})
 	}, func(g *movingGuest) {
+		prepare(g)
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
 		g.apply()
 		if in := g.only(); in.Host != "host.kvm2" || len(in.Layers) != 2 {
@@ -232,6 +239,35 @@ func TestLiveMoveUnderAppArmor(t *testing.T) {
 			if layers := g.only().Layers; len(layers) > 0 {
 				g.t.Errorf("%+v: it has the layers %v", c, layers)
 			}
+		})
+	}
+}
+
+// TestPulledLayerThatTheRecordLacks: the emptied disk below it is neither started nor complete, with or without a domain.
+func TestPulledLayerThatTheRecordLacks(t *testing.T) {
+	for _, hasDomain := range []bool{true, false} {
+		leaveLayers(t, (*movingGuest).confine, func(g *movingGuest) {
+			for _, l := range g.only().Layers {
+				g.mustCommit(state.Command{NoteLayer: &state.NoteLayer{
+					Epoch: g.rec.Term(), Instance: g.only().Address, UUID: g.only().UUID, Layer: l, Gone: true,
+				}})
+			}
+			if g.byHand(hypervisor.Host.DestroyDomain); !hasDomain {
+				g.byHand(hypervisor.Host.UndefineDomain)
+			}
+			g.approve()
+			time.Sleep(time.Hour)
+			if g.runningTotal() > 0 {
+				g.checkHasAll("kvm2")
+			}
+			copies := g.copiesOf(g.only().Address).Copies
+			at := slices.IndexFunc(copies, func(c wire.Copy) bool { return g.contentOf(c) == g.want[0] })
+			if g.completeCopy(); at < 0 {
+				g.t.Fatalf("no copy has the last writes: %+v", copies)
+			}
+			g.resolve(g.only().Address, copies[at].Name)
+			g.apply()
+			g.checkHasAll("kvm2")
 		})
 	}
 }

@@ -1,8 +1,10 @@
 package disk
 
 import (
+	"fmt"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -14,6 +16,13 @@ var ownName = lazy.Regexp(`^np-(?:image-[0-9a-f_]+(?:-\d+)?|` +
 
 // RoleTop is the role in the name of a layer that a move onto a replica lays over a disk.
 const RoleTop hypervisor.DiskRole = "top"
+
+// IsTopOf reports whether a file is named as a layer over the i-th disk of an instance, and lies beside that. Under
+// AppArmor a merge takes the disk out of the layer's backing chain.
+func IsTopOf(file string, in *state.Instance, i int) bool {
+	prefix := fmt.Sprintf("np-%s-%s%d-", in.UUID, RoleTop, i)
+	return i >= 0 && strings.HasPrefix(NameOf(file), prefix) && PoolPathOf(file) == PoolPathOf(in.Disks[i].Path)
+}
 
 // RoleOf returns the role in the name of a disk that novaplan has made, or "" for any other name.
 func RoleOf(name string) hypervisor.DiskRole {

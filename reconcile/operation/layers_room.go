@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,19 +23,28 @@ func forbidsCommits(ctx context.Context, h hypervisor.Host) (bool, error) {
 	return err == nil && !info.CanCommit(), err
 }
 
-// checkRoomToMerge fails if the destination couldn't merge the layers of a live move. The plan has asked the same, but
-// the host may have changed since.
+// checkRoomToMerge fails if the destination couldn't merge the layers of a live move, or the source those of one that
+// fails. The plan has asked the same, but a host may have changed since.
 func (r *Runner) checkRoomToMerge(ctx context.Context) error {
-	h, err := r.host(ctx, r.op.To)
-	if err != nil {
-		return err
+	var bases []disk.Ref
+	for _, d := range r.inst.ReplicatedDisks() {
+		bases = append(bases, r.refOf(r.op.From, d.Disk))
 	}
-	c := r.copyAtDest()
-	if forbids, err := forbidsCommits(ctx, h); !forbids || c == nil {
-		return err
+	if c := r.copyAtDest(); c != nil {
+		for _, d := range c.Disks {
+			bases = append(bases, disk.At(r.op.To, d.Pool, d.Base))
+		}
 	}
-	for _, d := range c.Disks {
-		if _, err := r.findRoomToMerge(ctx, h, disk.At(r.op.To, d.Pool, d.Base), 0); errors.As(err, new(roomError)) {
+	for _, base := range bases {
+		h, err := r.host(ctx, base.Host)
+		if err != nil {
+			return err
+		}
+		forbids, err := forbidsCommits(ctx, h)
+		if forbids {
+			_, err = r.findRoomToMerge(ctx, h, base, 0)
+		}
+		if errors.As(err, new(roomError)) {
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		} else if err != nil {
 			return err
@@ -81,5 +91,9 @@ func (r *Runner) commitWhileRoomLasts(
 	if err != nil {
 		return err
 	}
-	return whilePoolsLast(ctx, h, []scratchRoom{room}, commit)
+	err = whilePoolsLast(ctx, h, []scratchRoom{room}, commit)
+	if errors.Is(err, hypervisor.ErrNoSpace) { // The merge may have been given up in the middle of its pivot.
+		return cmp.Or(h.EndCopy(ctx, d.UUID), err)
+	}
+	return err
 }

@@ -20,8 +20,8 @@ import (
 func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Instance) error {
 	listed := map[hypervisor.Pool][]hypervisor.Volume{}
 	for _, d := range inst.Disks {
-		if d.Borrowed || d.Role == string(hypervisor.DiskConfig) ||
-			!slices.ContainsFunc(recorded.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+		at := slices.IndexFunc(recorded.Disks, func(had state.Disk) bool { return had.Path == d.Path })
+		if d.Borrowed || d.Role == string(hypervisor.DiskConfig) || at < 0 {
 			continue
 		}
 		pool := disk.HostPool(inst.PoolOf(d))
@@ -40,11 +40,29 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 			}
 		}
 		err := r.checkLayersAbove(ctx, inst.Host, listed[pool], d.Path)
+		if err == nil {
+			err = r.checkNoPulledLayer(inst.Host, listed[pool], recorded, at)
+		}
 		if err == nil && recorded.Found != nil { // The record follows the overlays of no other guest.
 			err = r.checkLayersBelow(ctx, inst.Host, listed[pool], d.Path)
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkNoPulledLayer fails if the record has lost a layer that has pulled in the i-th disk of an instance. That disk may
+// be half written, and no mtime tells.
+func (r *Runner) checkNoPulledLayer(host spec.Address, all []hypervisor.Volume, in *state.Instance, i int) error {
+	st, d := r.env.Record.State(), in.Disks[i]
+	for _, v := range all {
+		isKnown := slices.ContainsFunc(in.Layers, func(l state.Layer) bool { return l.Top == v.Path })
+		if disk.IsTopOf(v.Path, in, i) && v.BackingPath != d.Path && !disk.IsBlank(v) && !isKnown &&
+			!st.HasInTrash(host, in.PoolOf(d), v.Path) && !st.ReplicaOf(in).Has(host, v.Path) {
+			return overlayError{fmt.Errorf("%w: %s was being merged into its disk %s, which may be half written: %s",
+				errOtherDisks, v.Path, d.Path, advise.Resolve(r.address())), v.Path, true}
 		}
 	}
 	return nil
@@ -123,13 +141,14 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 		advice = advise.Resolve(r.address()) + ". Or by hand: " + advice
 	}
 	return overlayError{fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. %s",
-		errOtherDisks, top, file, advice), top}
+		errOtherDisks, top, file, advice), top, false}
 }
 
 // overlayError names the overlay that a guest may have used last.
 type overlayError struct {
 	error
-	top string
+	top      string
+	isPulled bool // see checkNoPulledLayer
 }
 
 func (e overlayError) Unwrap() error { return e.error }

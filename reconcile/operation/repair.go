@@ -106,11 +106,13 @@ func (x Repair) ReadVolume(ctx context.Context, f state.HostedDisk) (hypervisor.
 	return x.r.describeDisk(ctx, disk.At(f.Host, f.Pool, f.Disk.Path), f.Disk)
 }
 
-// FindOverlay returns the overlay on a disk that a guest without a domain may have used last, or "".
-func (x Repair) FindOverlay(ctx context.Context, in state.Instance, d state.Disk) string {
-	in.Disks = []state.Disk{d}
-	found, _ := errors.AsType[overlayError](x.r.checkNoOverlay(ctx, &in, &in))
-	return found.top
+// FindOverlay returns the overlay on a disk that a guest without a domain may have used last, or "". isPulled is set
+// for a layer that no longer stands on the disk.
+func (x Repair) FindOverlay(ctx context.Context, in state.Instance, d state.Disk) (top string, isPulled bool) {
+	alone := in
+	alone.Disks = []state.Disk{d}
+	found, _ := errors.AsType[overlayError](x.r.checkNoOverlay(ctx, &in, &alone))
+	return found.top, found.isPulled
 }
 
 // ShutOut fails unless a fenced host can never again write to the instance's disks.

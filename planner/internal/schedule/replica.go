@@ -36,14 +36,16 @@ func (pk *Picker) ReplicaFor(inst *fleet.Instance) (_ *placement.Replica, why st
 	if why := inst.Have.WhyNotOntoReplica(&op); why != "" {
 		return nil, why
 	}
-	if op.Kind == state.Live && pk.lacksRoomToRewrite(inst.Have, r.Host) {
-		return nil, "under AppArmor, " + pk.given.HostName(r.Host) + " needs room for a second copy of a disk, " +
-			"so only a cold move can use its replica"
+	for _, host := range []spec.Address{r.Host, inst.Have.Host} { // The source needs it if the migration fails.
+		if op.Kind == state.Live && pk.lacksRoomToRewrite(inst.Have, host) {
+			return nil, "under AppArmor, " + pk.given.HostName(host) + " needs room for a second copy of a disk, " +
+				"so only a cold move can use its replica"
+		}
 	}
 	return fleet.NewReplica(inst.Have, inst.Host.Ordinal, to, pk.Carried(inst)), ""
 }
 
-// lacksRoomToRewrite reports whether a host would run short of room while it rewrites a guest's replica. A tenth of each
+// lacksRoomToRewrite reports whether a host would run short of room while it rewrites a guest's disks. A tenth of each
 // pool is to stay free.
 func (pk *Picker) lacksRoomToRewrite(in *state.Instance, host spec.Address) bool {
 	st, seen := pk.given.State, pk.given.Observed

@@ -21,9 +21,11 @@ func (b *Bucket) RefusesWrongChecksums(ctx context.Context) (bool, error) {
 	}
 	const data = "The checksum is that of another text."
 	key, wrong := b.segmentKey(checksumProbe, 0), contentMD5([]byte("another text"))
+	isAnswered := false
 	refuses := isRefusedAsDamaged(ctx, func() error {
 		_, err := b.client.PutObject(ctx, b.name, key, strings.NewReader(data), int64(len(data)), wrong, "",
 			minio.PutObjectOptions{DisableContentSha256: true})
+		isAnswered = err == nil || minio.ToErrorResponse(err).StatusCode != 0
 		return err
 	})
 	if !refuses {
@@ -42,7 +44,9 @@ func (b *Bucket) RefusesWrongChecksums(ctx context.Context) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	b.refuses.Store(&refuses)
+	if isAnswered {
+		b.refuses.Store(&refuses)
+	}
 	return refuses, nil
 }
 

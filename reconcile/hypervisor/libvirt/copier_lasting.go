@@ -18,7 +18,7 @@ import (
 
 // When a domain ends, libvirt opens its files with the domain locked. If their storage hangs, nobody can list the
 // host's domains until it is back. The copier of a backup or a transfer may work on a NAS for hours, so it is a lasting
-// one: it doesn't end with its connection, and is ended only while its folders answer. It writes to no guest's disk.
+// one: it doesn't end with its connection, and is ended only while its folders answer. It writes to no file in use.
 
 const (
 	copierPrefix = "np-copy-"

@@ -133,8 +133,8 @@ func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev strin
 // mirrorEndTimeout is how long an aborted mirror may take for its last writes. It is less than a caller allows a call.
 const mirrorEndTimeout = 15 * time.Second
 
-// endMirrors ends the copies of mirrorDisk, which never end by themselves. A synchronous abort would hold the domain's
-// lock for as long as the target takes no writes.
+// endMirrors ends the copies of mirrorDisk, which never end by themselves, and the pulls of layers. A synchronous abort
+// would hold the domain's lock for as long as the target takes no writes.
 func (h *host) endMirrors(ctx context.Context, dom golibvirt.Domain) error {
 	deadline := time.Now().Add(h.opts.stretch(mirrorEndTimeout))
 	var left []string
@@ -142,6 +142,11 @@ func (h *host) endMirrors(ctx context.Context, dom golibvirt.Domain) error {
 		text, err := rpc.DomainGetXMLDesc(dom, 0)
 		if err == nil {
 			left, err = storagexml.MirroredDisks(text)
+		}
+		if err == nil {
+			var pulling []string
+			pulling, err = pullingLayers(rpc, dom, text)
+			left = append(left, pulling...)
 		}
 		for _, dev := range left {
 			refusal := rpc.DomainBlockJobAbort(dom, dev, golibvirt.DomainBlockJobAbortAsync)

@@ -368,7 +368,15 @@ func breakOffRewrite(t *testing.T, options string, stops bool) {
 		wantError(t, "add a layer", g.here.AddLayers(t.Context(), g.def.UUID, layers), hypervisor.ErrUnsupported)
 		return
 	}
-	l := g.addLayer()
+	top, err := g.here.CreateVolume(t.Context(), g.here.pool(), hypervisor.VolumeSpec{
+		Name: "np-" + g.def.UUID + "-top0-g2-a.qcow2", Format: "qcow2", Bytes: replicatedBytes,
+		BackingPath: g.disk, BackingFormat: "qcow2",
+	})
+	must(t, err)
+	l := hypervisor.Layer{Base: g.disk, Top: top.Path}
+	must(t, g.here.AddLayers(t.Context(), g.def.UUID, []hypervisor.Layer{l}))
+	g.lab.Virsh("kvm1", "blockpull", g.def.Name, "vda", "--bytes", "--bandwidth", "1")
+	must(t, g.here.EndCopy(t.Context(), g.def.UUID)) // Otherwise no other job could begin.
 	g.write("write -P 3 2M 4k", "write -z 4M 2M", "write -z 44M 64k", "write -P 3 46M 64k")
 	crawl := func(job ...string) {
 		g.lab.Virsh("kvm1", append(job, "--bytes", "--bandwidth", "1")...)

@@ -8,6 +8,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -63,7 +64,7 @@ func standsOn(disk domainxml.LiveDisk, file string) bool {
 }
 
 // pullBase copies the clusters of Base into Top, or goes on with that, until Top no longer stands on it. Those of the
-// files below Base stay there. The pull ends with ctx, but goes on if this process dies.
+// files below Base stay there. The pull ends with ctx, or with EndCopy.
 func (h *host) pullBase(
 	ctx context.Context, dom golibvirt.Domain, dev string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
@@ -110,6 +111,27 @@ func (h *host) pullBase(
 		})
 	}
 	return err
+}
+
+// layerName matches the names that the controller gives to layers.
+var layerName = lazy.Regexp(`/np-[0-9a-f-]{36}-top\d+-[^/]+$`)
+
+// pullingLayers returns the devices whose layer is pulling in its base. The domain's XML doesn't show that job.
+func pullingLayers(rpc *golibvirt.Libvirt, dom golibvirt.Domain, live string) (devs []string, err error) {
+	disks, err := domainxml.LiveDisks(live)
+	for dev, disk := range disks {
+		if !layerName().MatchString(disk.Path) {
+			continue
+		}
+		found, kind, _, _, _, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
+		if err != nil {
+			return nil, err
+		}
+		if found != 0 && kind == int32(golibvirt.DomainBlockJobTypePull) {
+			devs = append(devs, dev)
+		}
+	}
+	return devs, err
 }
 
 // passMarksUp completes the marks of a disk's topmost file with the parts that its backing file has, which a pull would

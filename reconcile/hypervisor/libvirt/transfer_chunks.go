@@ -83,7 +83,8 @@ func (u *upload) run(by way) error {
 			continue
 		}
 		// After a refusal, another way must find the file as it was.
-		if needed := max(at, u.to.length); by.resize != nil && length > needed && (err == nil || isRefusal(err)) {
+		needed := max(at, u.to.length)
+		if by.resize != nil && length > needed && (err == nil || at == 0 && isRefusal(err)) {
 			if shrinkErr := by.resize(needed); shrinkErr != nil {
 				return &lostError{errors.New(cmp.Or(err, shrinkErr).Error())}
 			}
@@ -91,6 +92,9 @@ func (u *upload) run(by way) error {
 		return err
 	}
 }
+
+// flushedBytes is how often an upload is flushed. That keeps the host's cache small, and shows others that the file grows.
+const flushedBytes = 64 << 20
 
 // writeChunks writes the content from one offset up to another, or to its end. It returns how far it has come.
 func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, error) {
@@ -120,7 +124,11 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		}
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
-			return u.writeChunk(by, to, buffer[:n], buffer[len(buffer)-n:], offset)
+			err := u.writeChunk(by, to, buffer[:n], buffer[len(buffer)-n:], offset)
+			if err == nil && offset > 0 && offset%flushedBytes == 0 {
+				return to.Flush()
+			}
+			return err
 		})
 	}
 	return at, group.Wait()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
@@ -29,8 +30,19 @@ var errNotServed = fmt.Errorf("%w: no copier serves the volume", hypervisor.ErrU
 func (h *host) onServedBytes(ctx context.Context, v transferred, d direction, transfer func(way) error) error {
 	var hasBegun atomic.Bool
 	disks := []domainxml.CopierSource{{Path: v.path, ReadOnly: d == reading, Sparse: d == writing, Served: true}}
+	// The copier's own connection has no time limits, and its start and its resizes wait for the storage too.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := errSilentQEMU(h.opts.MeasureTimeout)
+	deadline := time.AfterFunc(h.opts.MeasureTimeout, func() { cancel(late) })
+	defer deadline.Stop()
 	serve := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		by, err := h.serveBytes(ctx, monitor{rpc, dom}, v, d, &hasBegun)
+		defer deadline.Stop()
+		by, err := h.serveBytes(ctx, monitor{rpc, dom}, v, d, func() (done func()) {
+			hasBegun.Store(true)
+			deadline.Stop()
+			return func() { deadline.Reset(h.opts.MeasureTimeout) }
+		})
 		if err != nil {
 			return err
 		}
@@ -51,6 +63,9 @@ func (h *host) onServedBytes(ctx context.Context, v transferred, d direction, tr
 		if err = h.endCopier(ctx, copierID(v.path)); err == nil { // An abandoned upload must not go on.
 			err = h.onCopier(ctx, copierID(v.path), disks, serve)
 		}
+	}
+	if err != nil && context.Cause(ctx) == late {
+		return late
 	}
 	if v.ref.Name != "" && !hasBegun.Load() && (isRefusal(err) || errors.Is(err, hypervisor.ErrUnsupported)) &&
 		!errors.Is(sentinelFor(err, changeCall), hypervisor.ErrLocked) {
@@ -85,8 +100,9 @@ func (h *host) reserveTransferCopier(ctx context.Context) (uuid.UUID, error) {
 
 // serveBytes returns the way through a copier. A file gets a node of its own. That takes no locks, so that a leftover
 // copier which only reads keeps no guest from starting. Its name is new, so that a late resize finds no other file.
+// begin and its result bracket each use of the export.
 func (h *host) serveBytes(
-	ctx context.Context, m monitor, v transferred, d direction, hasBegun *atomic.Bool,
+	ctx context.Context, m monitor, v transferred, d direction, begin func() (done func()),
 ) (by way, err error) {
 	qemu, node := copierMonitor(m.rpc, m.dom), "np-"+rand.Text()[:16]
 	socket, err := m.privateSocket(rand.Text()[:16] + ".sock") // No other QEMU may guess it.
@@ -109,13 +125,15 @@ func (h *host) serveBytes(
 		if err := qemu.AddExport(node, d == writing); err != nil {
 			return err
 		}
-		err := h.withExport(ctx, uuidText(m.dom.UUID), socket, storagexml.Export, nil, func(c *nbd.Client) error {
-			if hasBegun.Store(true); d == reading && c.Size() != (v.length+511)/512*512 {
+		isOpened, id := false, uuidText(m.dom.UUID)
+		err := h.withExportWithin(ctx, h.opts.TransferIdle, id, socket, storagexml.Export, nil, func(c *nbd.Client) error {
+			defer begin()()
+			if isOpened = true; d == reading && c.Size() != (v.length+511)/512*512 {
 				return fmt.Errorf("%w: its length has just changed", hypervisor.ErrAborted)
 			}
 			return fn(c)
 		})
-		if err != nil && hasBegun.Load() || d == reading || !v.isFile() {
+		if err != nil && isOpened || d == reading || !v.isFile() {
 			return err
 		}
 		return errors.Join(err, pollJob(ctx, qemu.RemoveExport)) // An export forbids a resize.

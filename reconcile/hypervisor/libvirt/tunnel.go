@@ -118,6 +118,13 @@ func (m monitor) privateSocket(name string) (string, error) {
 func (h *host) withExport(
 	ctx context.Context, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
 ) error {
+	return h.withExportWithin(ctx, h.opts.stretch(flushPatience), id, socket, export, contexts, fn)
+}
+
+// withExportWithin is withExport with a limit for QEMU's silence, except during a flush.
+func (h *host) withExportWithin(
+	ctx context.Context, limit time.Duration, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	near, far := net.Pipe()
@@ -139,7 +146,7 @@ func (h *host) withExport(
 	}()
 	defer func() { _, _ = near.Close(), <-closed }()
 	var opened atomic.Pointer[nbd.Client]
-	go h.watchExport(ctx, cancel, &opened, received)
+	go h.watchExport(ctx, cancel, limit, &opened, received)
 	client, err := nbd.Open(near, export, contexts...)
 	if err == nil {
 		opened.Store(client)
@@ -156,18 +163,23 @@ func (h *host) withExport(
 	return err
 }
 
-// watchExport cancels ctx if QEMU owes an answer, and sends nothing for as long as a flush may take.
+func errSilentQEMU(silence time.Duration) error {
+	return fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage", hypervisor.ErrAborted, silence)
+}
+
+// watchExport cancels ctx if QEMU owes an answer, and sends nothing for too long.
 func (h *host) watchExport(
-	ctx context.Context, cancel context.CancelCauseFunc, opened *atomic.Pointer[nbd.Client], received *streamWriter,
+	ctx context.Context, cancel context.CancelCauseFunc, limit time.Duration,
+	opened *atomic.Pointer[nbd.Client], received *streamWriter,
 ) {
 	var silence time.Duration
 	for last := int64(0); pause(ctx, h.opts.TransferIdle); silence += h.opts.TransferIdle {
-		if c, now := opened.Load(), received.transferred(); now != last || c != nil && !c.IsWaiting() {
+		c, now := opened.Load(), received.transferred()
+		if now != last || c != nil && !c.IsWaiting() {
 			last, silence = now, 0
 		}
-		if silence >= h.opts.stretch(flushPatience) {
-			cancel(fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage",
-				hypervisor.ErrAborted, silence))
+		if silence >= h.opts.stretch(flushPatience) || silence >= limit && c != nil && !c.IsFlushing() {
+			cancel(errSilentQEMU(silence))
 		}
 	}
 }

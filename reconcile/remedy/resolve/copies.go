@@ -103,6 +103,7 @@ func (s *survey) collectCopies(ctx context.Context) {
 	if len(s.domains) == 0 && s.unread[s.in.Host] == nil {
 		s.addOverlays(ctx)
 	}
+	s.doubtEmptied()
 	if result != nil && result != recorded && !s.prospect.Filled && result.domain == nil && !s.in.NeedsCopy() {
 		s.copies = slices.DeleteFunc(s.copies, func(c *guestCopy) bool { return c == result }) // Nothing is there.
 	}
@@ -171,7 +172,13 @@ func (s *survey) addResults() *guestCopy {
 func (s *survey) addOverlays(ctx context.Context) {
 	c := &guestCopy{in: s.in, origin: "with the overlays of an external snapshot"}
 	for i, d := range s.in.Disks {
-		d.Path, d.Format = s.repair.FindOverlay(ctx, *s.in, d), disk.CopyFormat
+		top, isPulled := s.repair.FindOverlay(ctx, *s.in, d)
+		if isPulled {
+			s.emptied = append(s.emptied, s.in.Hosted(d))
+			c.origin = "with the layers of a move onto its replica, which are out of date if their merge had ended"
+			c.doubted = true
+		}
+		d.Path, d.Format = top, disk.CopyFormat
 		if d.Path != "" {
 			c.merge(i, d)
 			c.layers = append(c.layers, d.Path)
@@ -282,7 +289,8 @@ func (s *survey) hasResult(d *domain, files []string) bool {
 	}
 	has := func(own state.Disk) bool {
 		return slices.ContainsFunc(files, func(file string) bool {
-			return file == own.Path || slices.Contains(d.definedDisk(file).Backing, own.Path)
+			return file == own.Path || slices.Contains(d.definedDisk(file).Backing, own.Path) ||
+				disk.IsTopOf(file, result, slices.IndexFunc(result.Disks, func(d state.Disk) bool { return d.Path == own.Path }))
 		})
 	}
 	if s.op.Action == state.Unrescue {
@@ -303,7 +311,8 @@ func (s *survey) copyWith(d *domain, files []string) *guestCopy {
 		if slices.Contains(files, own.Path) || !holdsData(own) && !isConfigDrive(own) {
 			continue
 		}
-		if at := slices.IndexFunc(c.extras, func(file string) bool { return s.standsFor(d, file, own) }); at >= 0 {
+		standsFor := func(file string) bool { return s.standsFor(d, file, own) || disk.IsTopOf(file, c.in, i) }
+		if at := slices.IndexFunc(c.extras, standsFor); at >= 0 {
 			s.replaceDisk(c, d, i, c.extras[at])
 			c.extras = slices.Delete(c.extras, at, at+1)
 		} else if holdsData(own) {
@@ -346,11 +355,15 @@ func (s *survey) replaceDisk(c *guestCopy, d *domain, i int, file string) {
 		c.layers = slices.Concat(c.layers, []string{file}, found.Backing[:depth])
 		c.origin = "with the overlays of an external snapshot"
 	}
+	isTop := disk.IsTopOf(file, c.in, i)
+	if isTop && depth < 0 {
+		c.layers, c.origin = append(c.layers, file), "with the layers of a move onto its replica"
+		s.emptied = append(s.emptied, c.in.Hosted(own))
+	}
 	// The record follows the definition of an adopted guest, except for its volumes and our own layers.
-	isLayer := slices.ContainsFunc(s.in.Layers, func(l state.Layer) bool { return l.Top == file })
-	isFollowed := c.in.Found != nil && !own.IsVolume() && !isLayer &&
+	isFollowed := c.in.Found != nil && !own.IsVolume() && !isTop &&
 		(found.Path != "" || s.st.FormerDisk(s.in, []state.Disk{used}) != "")
-	switch isOwn := c.in.IsOwnFile(file) && depth < 0; {
+	switch isOwn := c.in.IsOwnFile(file) && depth < 0 && !isTop; {
 	case isOwn || isFollowed:
 		used.Found = !isOwn
 		c.in.Disks[i] = used

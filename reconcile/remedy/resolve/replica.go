@@ -48,6 +48,17 @@ func (s *survey) addLayered(ctx context.Context) {
 	}
 }
 
+// doubtEmptied doubts the copies that have a disk without the layer that has pulled it in, and may be overwriting it.
+func (s *survey) doubtEmptied() {
+	for _, c := range s.copies {
+		for i, d := range c.in.Disks {
+			if _, isMerged := c.merges[i]; !isMerged && !c.doubted && hasFile(s.emptied, c.in.Hosted(d)) {
+				c.doubted, c.origin = true, c.origin+", but without a layer: it may be half merged"
+			}
+		}
+	}
+}
+
 // isOnReplica reports whether a copy has a file of the guest's replica, or of one that was given up, although the open
 // operation hasn't made that its disk. A definition that arrives late brings that about, and so does a move that has to
 // make another round.

@@ -33,6 +33,7 @@ type survey struct {
 	files     map[string]fileState // by state.HostedDisk.Key
 	lacking   map[hostPath]bool    // whether a host that was asked for a file doesn't find it
 	verdict   string
+	emptied   []state.HostedDisk // see doubtEmptied
 }
 
 type hostPath struct {

@@ -8,6 +8,7 @@ import (
 
 // LiveDisk is a disk as a running QEMU has opened it.
 type LiveDisk struct {
+	Path   string // "" if it is no file
 	Format string
 	Node   string // QEMU's name for the format layer of the topmost file
 	// StandsAlone is set if libvirt states that the disk has no backing file.
@@ -34,6 +35,7 @@ func LiveDisks(text string) (map[string]LiveDisk, error) {
 	disks := map[string]LiveDisk{}
 	for _, e := range root.Child("devices").All("disk") {
 		disk := LiveDisk{
+			Path:   e.Child("source").Attr("file"),
 			Format: e.Child("driver").Attr("type"), Node: LiveFile{Index: e.Child("source").Attr("index")}.Node(),
 			StandsAlone: e.Has("backingStore") && len(e.Child("backingStore").Children()) == 0,
 		}

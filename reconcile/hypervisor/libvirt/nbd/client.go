@@ -103,6 +103,18 @@ func (c *Client) IsWaiting() bool {
 	return len(c.pending) > 0
 }
 
+// IsFlushing reports whether a flush is unanswered.
+func (c *Client) IsFlushing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.pending {
+		if r.command == commandFlush {
+			return true
+		}
+	}
+	return false
+}
+
 // ReadAt reads up to 32 MiB, which must lie within the export.
 func (c *Client) ReadAt(p []byte, offset int64) (int, error) {
 	return c.transfer(commandRead, p, offset)
