@@ -142,6 +142,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	withheld := orderJobs(given, hosts, picker, volumes, out)
 	relocate.WarnPaused(out, found)
 	port.WarnMTUs(given, out)
+	port.WarnMacvtaps(given, out)
 	windows.Warn(given, out)
 	images.ShowUploads(given, hosts, out)
 	reviewStack(given, out)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -209,6 +210,24 @@ func TestANetworkWithAnotherMTUThanItsBridge(t *testing.T) {
 		if got := messageText(w.plan(s, Options{}).Warnings, CodeMTU); !strings.Contains(got, c.says) ||
 			c.says == "" && got != "" {
 			t.Errorf("%d on a bridge with %d: the plan says %q", c.network, c.bridge, got)
+		}
+	}
+}
+
+func TestAMacvtapThatAppArmorMayTake(t *testing.T) {
+	for _, c := range []struct {
+		host, block       string
+		isBackedUp, warns bool
+	}{{"true", "", true, true}, {"true", "", false, false}, {"true", "false", true, false}, {"", "", true, false}} {
+		s := onNetwork(fleetSpec(1, inst("a", "small")), func(n *spec.Network) { n.Bridge, n.Macvtap = "", "eno1" })
+		s.Hosts[0].Capabilities = map[string]string{"drops_macvtap": c.block}
+		if c.isBackedUp {
+			s.Instances[0].Backup = &spec.Backup{Interval: time.Hour, Folder: "/backups"}
+		}
+		w := newTestFleet(t, s)
+		w.obs.Hosts["host.h1"].Inventory.Capabilities = map[string]string{"drops_macvtap": c.host}
+		if got := messageText(w.plan(s, Options{}).Warnings, CodeMacvtap); strings.Contains(got, "instance.a") != c.warns {
+			t.Errorf("%+v: the plan says %q", c, got)
 		}
 	}
 }

@@ -296,6 +296,7 @@ const (
 	CodeWhichNIC          = plan.CodeWhichNIC
 	CodeFilter            = plan.CodeFilter
 	CodeMTU               = plan.CodeMTU
+	CodeMacvtap           = plan.CodeMacvtap
 	CodeWindows           = plan.CodeWindows
 	CodeNextStart         = plan.CodeNextStart
 	CodeNoAutostart       = plan.CodeNoAutostart

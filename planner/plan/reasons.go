@@ -167,6 +167,7 @@ const (
 	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
 	CodeMTU             = "mtu"               // a guest's MTU isn't that of its bridge
+	CodeMacvtap         = "macvtap"           // AppArmor may take a guest's macvtap from it
 	CodeWindows         = "windows"           // a Windows guest gets no known password, or another's computer name
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodeNoAutostart     = "no-autostart"      // a network or pool of guests won't return after its host's reboot

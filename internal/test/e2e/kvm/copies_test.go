@@ -17,8 +17,8 @@ import (
 func TestKVMCopies(t *testing.T) {
 	tier.Of(t, tier.Manual)
 	runChecks(t, "-copies", []check{
-		{"copies-backup", backUpTwoDisks}, {"copies-macvtap", copiesKeepAMacvtap}, {"copies-replica", replicaOfTwoDisks},
-		{"copies-live", liveOntoReplica}, {"copies-ubuntu", liveOntoReplicaOnUbuntu},
+		{"copies-backup", backUpTwoDisks}, {"copies-replica", replicaOfTwoDisks}, {"copies-live", liveOntoReplica},
+		{"copies-macvtap", copiesKeepAMacvtap}, {"copies-ubuntu", liveOntoReplicaOnUbuntu},
 	})
 }
 
@@ -91,46 +91,23 @@ func backUpTwoDisks(f fleet) {
 	}
 }
 
-// macvtapGuests are a guest whose card is served by the kernel, and one whose card is served by its QEMU.
-const macvtapGuests = `
-pool "macvtap" { path = "/var/lib/libvirt/images/macvtap" }
-network "direct" { macvtap = "br0" }
-instance "tap" {
-  for_each = { kernel = host.kvm1, qemu = host.kvm2 }
-  flavor   = flavor.small
-  image    = image.debian
-  pool     = pool.macvtap
-  host     = each.value
-  backup {
-    interval = "24h"
-    pool     = pool.macvtap
-  }
-  dynamic "nic" {
-    for_each = each.key == "kernel" || %t ? [1] : []
-    content { network = network.direct }
-  }
-}
-`
-
-// copiesKeepAMacvtap backs up guests whose macvtap libvirt drops from their profile at the end of each job. A card that
-// is added to a running guest without one has no vhost.
+// copiesKeepAMacvtap backs up and replicates a guest whose macvtap libvirt drops from its profile at the end of each
+// job. The card is added to a running guest, so it has no vhost, and QEMU itself reads and writes the device.
 func copiesKeepAMacvtap(f fleet) {
-	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
-	addresses := map[string]string{`instance.tap["kernel"]`: "10.99.0.101", `instance.tap["qemu"]`: "10.99.0.102"}
-	f.write("tap.np.hcl", fmt.Sprintf(macvtapGuests, false))
+	const ping = "ping -c1 -W40 10.99.0.1"
+	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0")+`network "direct" { macvtap = "br0" }`)
+	f.setMail(replicated + "\nnic { network = network.direct }\n" +
+		fmt.Sprintf("backup {\n  interval = \"24h\"\n  folder = %q\n}", f.TempDir()))
 	f.apply()
-	for guest := range addresses {
-		f.awaitBoot(f.instances()[guest])
-	}
-	f.write("tap.np.hcl", fmt.Sprintf(macvtapGuests, true))
-	f.apply()
-	for guest, address := range addresses {
-		f.inGuest(guest, raiseNIC(f.instances()[guest].NICs[0].MAC, address)+"; ping -c1 -W60 10.99.0.1")
-		f.run("backup", guest)
-		f.Log(guest, f.inGuest(guest, "ping -c1 -W30 10.99.0.1 || echo LOST"))
-		f.Log(f.on(f.instances()[guest].HostName, "dmesg | grep DENIED | tail -n 3; cat /etc/apparmor.d/libvirt/*"+f.instances()[guest].UUID+".files"))
-	}
+	f.inGuest(mail, raiseNIC(f.instances()[mail].NICs[0].MAC, "10.99.0.101")+"; "+ping)
+	f.run("backup", mail)
+	f.inGuest(mail, ping)
+	f.writeMail(0, 8)
+	f.awaitRound()
+	f.inGuest(mail, ping)
 }
+
+const replicated = "replica { interval = \"10s\" }\n  on_host_loss = \"restore\""
 
 // awaitRound applies until the replica has all that was written so far.
 func (f fleet) awaitRound() {
@@ -147,7 +124,7 @@ func (f fleet) awaitRound() {
 // replicaOfTwoDisks has confined QEMUs merge the rounds, a cold move and a failover.
 func replicaOfTwoDisks(f fleet) {
 	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
-	f.setMail("replica { interval = \"10s\" }\n  on_host_loss = \"restore\"")
+	f.setMail(replicated)
 	f.awaitRound()
 	f.writeMail(0, 1)
 	f.awaitRound()
@@ -182,7 +159,7 @@ const imitateUbuntu = `sed -i 's/  deny "%s/  #eny "%s/' /usr/lib/libvirt/virt-a
 // liveOntoReplica has confined QEMUs rewrite two disks, one after the other.
 func liveOntoReplica(f fleet) {
 	f.write("fleet.np.hcl", f.readme("count  = 3", "count = 0"))
-	f.setMail("replica { interval = \"10s\" }\n  on_host_loss = \"restore\"")
+	f.setMail(replicated)
 	f.apply()
 	in := f.instances()[mail]
 	f.on(in.HostName, fmt.Sprintf(`virsh qemu-monitor-command %s --hmp `+

@@ -49,10 +49,20 @@ func Describe(host Host, dom Domain, info *hypervisor.HostInfo) Platform {
 	if len(dom.Graphics) > 0 {
 		info.Capabilities["spice"] = strconv.FormatBool(slices.Contains(dom.Graphics, "spice"))
 	}
+	if mayDropMacvtap(info) {
+		info.Capabilities["drops_macvtap"] = "true"
+	}
 	if !info.CanCommit() {
 		info.Capabilities[hypervisor.CapabilityLiveCommit] = "false"
 	}
 	return p
+}
+
+// mayDropMacvtap reports whether a guest may lose its macvtap when libvirt rewrites its AppArmor profile, which then
+// lacks the device. On Debian 13 the guest is known to go on using the descriptor that it has.
+func mayDropMacvtap(info *hypervisor.HostInfo) bool {
+	isDebian13 := info.System.Family == hypervisor.FamilyDebian && info.LibvirtVersion >= 11_003_000
+	return info.System.Security == hypervisor.SecurityAppArmor && info.LibvirtVersion < 12_003_000 && !isDebian13
 }
 
 // unsupportedProperties returns the image properties, as name=value, whose hardware the host is known to lack.
