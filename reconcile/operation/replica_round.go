@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -178,7 +179,9 @@ func (rd *round) copyAtPartner() *state.ReplicaCopy {
 // survey finds out what has to be copied of each disk.
 func (rd *round) survey(ctx context.Context) error {
 	if rd.scheduler != nil { // An operation sees to its layers itself.
-		if err := rd.mergeLayers(ctx); err != nil {
+		if err := rd.mergeLayers(ctx); errors.Is(err, ErrFrozen) { // No round freezes its instance.
+			return fmt.Errorf("%w; %s", err, advise.Resolve(rd.address()))
+		} else if err != nil {
 			return err
 		}
 	}
