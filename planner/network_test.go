@@ -216,13 +216,21 @@ func TestANetworkWithAnotherMTUThanItsBridge(t *testing.T) {
 
 func TestAMacvtapThatAppArmorMayTake(t *testing.T) {
 	for _, c := range []struct {
-		host, block       string
-		isBackedUp, warns bool
-	}{{"true", "", true, true}, {"true", "", false, false}, {"true", "false", true, false}, {"", "", true, false}} {
+		host, block, backedUp string
+		warns                 bool
+	}{
+		{"true", "", "guest", true}, {"true", "", "volume", true}, {"true", "", "", false},
+		{"true", "false", "guest", false}, {"", "", "guest", false},
+	} {
 		s := onNetwork(fleetSpec(1, inst("a", "small")), func(n *spec.Network) { n.Bridge, n.Macvtap = "", "eno1" })
 		s.Hosts[0].Capabilities = map[string]string{"drops_macvtap": c.block}
-		if c.isBackedUp {
-			s.Instances[0].Backup = &spec.Backup{Interval: time.Hour, Folder: "/backups"}
+		s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 50}}
+		s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
+		backup := &spec.Backup{Interval: time.Hour, Folder: "/backups"}
+		if c.backedUp == "guest" {
+			s.Instances[0].Backup = backup
+		} else if c.backedUp == "volume" {
+			s.Volumes[0].Backup = backup
 		}
 		w := newTestFleet(t, s)
 		w.obs.Hosts["host.h1"].Inventory.Capabilities = map[string]string{"drops_macvtap": c.host}

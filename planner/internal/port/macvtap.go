@@ -28,7 +28,14 @@ func WarnMacvtaps(given *input.Given, out *draft.Draft) {
 			goesTo[op.Instance] = op.To
 		} else if op.Action == state.TakeSnapshot || op.Action == state.MoveDisks {
 			isCopied[op.Instance] = true
+			if op.Volume != nil {
+				isCopied[op.Volume.Address] = true
+			}
 		}
+	}
+	isVolumeCopied := func(a spec.Attach) bool {
+		v := given.Index.Volumes[a.Volume]
+		return isCopied[a.Volume] || v != nil && v.Backup != nil
 	}
 	isMacvtap := func(nic spec.NIC) bool {
 		n := given.Index.Networks[nic.Network]
@@ -37,8 +44,9 @@ func WarnMacvtaps(given *input.Given, out *draft.Draft) {
 	var lines []string
 	for i := range given.Spec.Instances {
 		want := &given.Spec.Instances[i]
-		if want.Backup == nil && want.Replica == nil && !isCopied[want.Address] || !given.Owns(want.Address) ||
-			!slices.ContainsFunc(want.NICs, isMacvtap) {
+		hasCopies := want.Backup != nil || want.Replica != nil || isCopied[want.Address] ||
+			slices.ContainsFunc(want.Attach, isVolumeCopied)
+		if !hasCopies || !given.Owns(want.Address) || !slices.ContainsFunc(want.NICs, isMacvtap) {
 			continue
 		}
 		host := goesTo[want.Address]
