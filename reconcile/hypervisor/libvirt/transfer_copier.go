@@ -126,7 +126,8 @@ func (h *host) serveBytes(
 			return err
 		}
 		isOpened, id := false, uuidText(m.dom.UUID)
-		err := h.withExportWithin(ctx, h.opts.TransferIdle, id, socket, storagexml.Export, nil, func(c *nbd.Client) error {
+		limits := exportLimits{request: h.opts.TransferIdle, flush: h.opts.MeasureTimeout} // See flushedBytes.
+		err := h.withExportWithin(ctx, limits, id, socket, storagexml.Export, nil, func(c *nbd.Client) error {
 			defer begin()()
 			if isOpened = true; d == reading && c.Size() != (v.length+511)/512*512 {
 				return fmt.Errorf("%w: its length has just changed", hypervisor.ErrAborted)

@@ -118,12 +118,13 @@ func (m monitor) privateSocket(name string) (string, error) {
 func (h *host) withExport(
 	ctx context.Context, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
 ) error {
-	return h.withExportWithin(ctx, h.opts.stretch(flushPatience), id, socket, export, contexts, fn)
+	patience := h.opts.stretch(flushPatience)
+	return h.withExportWithin(ctx, exportLimits{patience, patience}, id, socket, export, contexts, fn)
 }
 
-// withExportWithin is withExport with a limit for QEMU's silence, except during a flush.
+// withExportWithin is withExport with other limits for QEMU's silence.
 func (h *host) withExportWithin(
-	ctx context.Context, limit time.Duration, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
+	ctx context.Context, limits exportLimits, id, socket, export string, contexts []string, fn func(*nbd.Client) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -146,7 +147,12 @@ func (h *host) withExportWithin(
 	}()
 	defer func() { _, _ = near.Close(), <-closed }()
 	var opened atomic.Pointer[nbd.Client]
-	go h.watchExport(ctx, cancel, limit, &opened, received)
+	go func() {
+		limit := func() time.Duration { return limits.at(opened.Load()) }
+		if silence := awaitSilence(ctx, h.opts.TransferIdle, received.transferred, limit); silence > 0 {
+			cancel(errSilentQEMU(silence))
+		}
+	}()
 	client, err := nbd.Open(near, export, contexts...)
 	if err == nil {
 		opened.Store(client)
@@ -167,19 +173,33 @@ func errSilentQEMU(silence time.Duration) error {
 	return fmt.Errorf("%w: QEMU has not answered for %s: check the disk's storage", hypervisor.ErrAborted, silence)
 }
 
-// watchExport cancels ctx if QEMU owes an answer, and sends nothing for too long.
-func (h *host) watchExport(
-	ctx context.Context, cancel context.CancelCauseFunc, limit time.Duration,
-	opened *atomic.Pointer[nbd.Client], received *streamWriter,
-) {
-	var silence time.Duration
-	for last := int64(0); pause(ctx, h.opts.TransferIdle); silence += h.opts.TransferIdle {
-		c, now := opened.Load(), received.transferred()
-		if now != last || c != nil && !c.IsWaiting() {
-			last, silence = now, 0
+// exportLimits are how long QEMU may be silent while it owes an answer.
+type exportLimits struct{ request, flush time.Duration }
+
+// at returns the limit for what a client is waiting for, or 0 if it waits for nothing. A nil client is still opening.
+func (l exportLimits) at(c *nbd.Client) time.Duration {
+	switch {
+	case c == nil || c.IsFlushing():
+		return l.flush
+	case c.IsWaiting():
+		return l.request
+	}
+	return 0
+}
+
+// awaitSilence looks at each interval, and returns how long no byte has been received once that reaches the limit. It
+// returns 0 if ctx ends first.
+func awaitSilence(
+	ctx context.Context, interval time.Duration, received func() int64, limit func() time.Duration,
+) (silence time.Duration) {
+	for last, wasOwed := int64(0), true; pause(ctx, interval); {
+		now, most := received(), limit()
+		if silence += interval; now != last || !wasOwed { // Its request may have been sent a moment ago.
+			silence = 0
 		}
-		if silence >= h.opts.stretch(flushPatience) || silence >= limit && c != nil && !c.IsFlushing() {
-			cancel(errSilentQEMU(silence))
+		if last, wasOwed = now, most > 0; wasOwed && silence >= most {
+			return silence
 		}
 	}
+	return 0
 }
