@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,6 +200,23 @@ func TestRevertRefusesALayerWithoutWhichTheGuestHasRun(t *testing.T) {
 	})
 }
 
+func TestRevertRefusesADiskWhoseLayerTheRecordLacks(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		g.forgetLayers()
+		g.failOverAndReturn(2)
+		g.do(revertLatest)
+		g.checkFailedWith(state.Revert, "`qemu-img convert`")
+	})
+}
+
+func (g *movingGuest) forgetLayers() {
+	for _, l := range g.only().Layers {
+		g.mustCommit(state.Command{NoteLayer: &state.NoteLayer{
+			Epoch: g.rec.Term(), Instance: g.only().Address, UUID: g.only().UUID, Layer: l, Gone: true,
+		}})
+	}
+}
+
 // confine gives all hosts an AppArmor that forbids commits.
 func (g *movingGuest) confine() {
 	for i := range g.spec.Hosts {
@@ -247,11 +265,7 @@ func TestLiveMoveUnderAppArmor(t *testing.T) {
 func TestPulledLayerThatTheRecordLacks(t *testing.T) {
 	for _, hasDomain := range []bool{true, false} {
 		leaveLayers(t, (*movingGuest).confine, func(g *movingGuest) {
-			for _, l := range g.only().Layers {
-				g.mustCommit(state.Command{NoteLayer: &state.NoteLayer{
-					Epoch: g.rec.Term(), Instance: g.only().Address, UUID: g.only().UUID, Layer: l, Gone: true,
-				}})
-			}
+			g.forgetLayers()
 			if g.byHand(hypervisor.Host.DestroyDomain); !hasDomain {
 				g.byHand(hypervisor.Host.UndefineDomain)
 			}
@@ -270,6 +284,26 @@ func TestPulledLayerThatTheRecordLacks(t *testing.T) {
 			g.checkHasAll("kvm2")
 		})
 	}
+}
+
+// TestRoundsNameTheWayOutOfALayerThatIsLongMerged: an old archive can bring such a layer back into the record.
+func TestRoundsNameTheWayOutOfALayerThatIsLongMerged(t *testing.T) {
+	onLeftLayers(t, func(g *movingGuest) {
+		for _, l := range g.only().Layers {
+			g.must(g.world.OpenDirect("kvm2").CommitLayer(g.t.Context(), g.only().UUID,
+				hypervisor.Layer{Base: l.Base, Top: l.Top}, nil))
+		}
+		g.write()
+		time.Sleep(time.Hour)
+		err := g.c.RunDueRounds(g.t.Context(), func(spec.Address, planner.RoundStatus) {})
+		if err == nil || !strings.Contains(err.Error(), "novaplan resolve") {
+			g.t.Errorf("the round ends with %v", err)
+		}
+		copies := g.copiesOf(g.only().Address).Copies
+		g.resolve(g.only().Address, copies[slices.IndexFunc(copies, func(c wire.Copy) bool { return c.Domain == "running" })].Name)
+		g.checkHasAll("kvm2")
+		g.checkReplicasFollow()
+	})
 }
 
 func TestLayersAreMergedWhenTheirReplicaIsGivenUp(t *testing.T) {

@@ -56,16 +56,21 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 // checkNoPulledLayer fails if the record has lost a layer that has pulled in the i-th disk of an instance. That disk may
 // be half written, and no mtime tells.
 func (r *Runner) checkNoPulledLayer(host spec.Address, all []hypervisor.Volume, in *state.Instance, i int) error {
-	st, d := r.env.Record.State(), in.Disks[i]
+	d := in.Disks[i]
 	for _, v := range all {
-		isKnown := slices.ContainsFunc(in.Layers, func(l state.Layer) bool { return l.Top == v.Path })
-		if disk.IsTopOf(v.Path, in, i) && v.BackingPath != d.Path && !disk.IsBlank(v) && !isKnown &&
-			!st.HasInTrash(host, in.PoolOf(d), v.Path) && !st.ReplicaOf(in).Has(host, v.Path) {
+		if disk.IsTopOf(v.Path, in, i) && v.BackingPath != d.Path && r.isLostLayer(host, in.PoolOf(d), in, v) {
 			return overlayError{fmt.Errorf("%w: %s was being merged into its disk %s, which may be half written: %s",
 				errOtherDisks, v.Path, d.Path, advise.Resolve(r.address())), v.Path, true}
 		}
 	}
 	return nil
+}
+
+// isLostLayer reports whether a file with the name of a layer has data, and the record doesn't know it.
+func (r *Runner) isLostLayer(host spec.Address, pool state.Pool, in *state.Instance, v hypervisor.Volume) bool {
+	st := r.env.Record.State()
+	return !disk.IsBlank(v) && !slices.ContainsFunc(in.Layers, func(l state.Layer) bool { return l.Top == v.Path }) &&
+		!st.HasInTrash(host, pool, v.Path) && !st.ReplicaOf(in).Has(host, v.Path)
 }
 
 // checkNoOverlayInTrash is checkNoOverlay for the disk of a trash entry that a dead host has left. All others were
@@ -91,15 +96,23 @@ func (r *Runner) checkNoOverlayInTrash(
 	if err == nil && owner.Found != nil {
 		err = r.checkLayersBelow(ctx, at.Host, all, at.Path())
 	}
+	// The trash doesn't say which place its disks had, so a layer that stands on none of them may belong to any.
+	pulled := slices.IndexFunc(all, func(v hypervisor.Volume) bool {
+		return disk.RoleOf(v.Name) == disk.RoleTop && strings.Contains(v.Name, trash.UUID) &&
+			disk.RoleOf(disk.NameOf(v.BackingPath)) == "" && r.isLostLayer(at.Host, trash.Pool, owner, v)
+	})
 	// Their advice is to change the disk, after which the trash wouldn't know it again.
 	const advice = "`qemu-img convert` gives the disk from the file that the guest used last; name the result in an " +
 		"image block"
+	const orMove = "If the guest doesn't need the overlay, move that to another folder, and run the command again"
 	var above overlayError
 	switch {
 	case errors.As(err, &above):
-		return fmt.Errorf("%w: %s on %s is an overlay on its disk %s, as after an external snapshot. %s. If the guest "+
-			"doesn't need the overlay, move that to another folder, and run the command again",
-			errOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice)
+		return fmt.Errorf("%w: %s on %s is an overlay on its disk %s, as after an external snapshot. %s. %s",
+			errOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice, orMove)
+	case err == nil && pulled >= 0:
+		return fmt.Errorf("%w: the overlay %s on %s was being merged into a disk, which may be half written. %s. %s",
+			errOtherDisks, all[pulled].Path, r.hostName(at.Host), advice, orMove)
 	case errors.Is(err, errOtherDisks):
 		return fmt.Errorf("%w: a backing file of %s on %s was written after it, as when a snapshot is merged. %s",
 			errOtherDisks, at.Path(), r.hostName(at.Host), advice)
