@@ -7,9 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -129,4 +131,26 @@ func (l *poolLab) wantAdvice(want string) {
 	if !strings.Contains(strings.Join(advice, " "), want) {
 		l.t.Fatalf("the plan advises %q, want %q", advice, want)
 	}
+}
+
+// TestRefusedVolumeHasItsPoolEnsuredAgain: somebody may have given libvirt's pool another path.
+func TestRefusedVolumeHasItsPoolEnsuredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.opts.Trace = func(op state.Operation, at string, when operation.TracePoint) {
+			if op.Instance == "instance.vm[1]" && at == "disks" && when == operation.Before {
+				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CreateVolume", Err: hypervisor.ErrRefused, Times: 1})
+				l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "EnsurePool", After: 20 * time.Second, Times: 1})
+			}
+		}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		l.wantInstances(2)
+		began := time.Now()
+		if l.apply(); time.Since(began) < 20*time.Second {
+			t.Error("the failed creation hasn't asked for its pool again")
+		}
+	})
 }

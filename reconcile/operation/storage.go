@@ -84,6 +84,9 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 	want.Unique = r.op.Action == state.Create && r.op.Kind == "" && !r.resumed && len(r.op.Tried) == 0 // The UUID is new.
 	made, err := disk.EnsureVolume(ctx, h, at.Pool, want)
 	r.warnIfExposed(made)
+	if isAnyOf(err, hypervisor.ErrRefused, hypervisor.ErrNotFound) { // libvirt's pool may have another path now.
+		r.env.pools.Delete(poolKey{at.Host, at.Pool.Path})
+	}
 	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
 		return err
 	}
