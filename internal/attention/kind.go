@@ -24,6 +24,7 @@ const (
 	StorageMissing   Kind = "storage_missing"
 	DiskLost         Kind = "disk_lost"
 	GuestDown        Kind = "guest_down"
+	StopBroken       Kind = "stop_broken"
 	NotReady         Kind = "not_ready"
 	RolloutHalted    Kind = "rollout_halted"
 	Frozen           Kind = "frozen"
@@ -88,6 +89,7 @@ var kinds = []traits{
 	{DiskLost, critical, CriticalDelay, "no disk is missing any more"},
 	{GuestDown, critical, briefDelay, "it runs again, or no longer should"},
 	{Frozen, critical, CriticalDelay, "no longer frozen"},
+	{StopBroken, critical, 0, "it is off again, or its stop has ended"},
 	{NotReady, critical, 0, "it is ready, or no longer has to be"},
 	{RolloutHalted, warning, 0, "the rollout is no longer halted"},
 	{Unreached, warning, shortDelay, "it is as the spec says, or the spec has changed"},
