@@ -105,6 +105,15 @@ func (f *fleet) stopForRoll(stage state.RollStage) {
 	}
 }
 
+// breakStop records a stop for db, which has been carried out, and lets it run all the same.
+func (f *fleet) breakStop(during ...state.Operation) {
+	f.db.Stopped, f.db.RecordedStop = true, &state.RecordedStop{At: f.Now.Add(-time.Hour)}
+	for _, op := range during {
+		f.record(op)
+	}
+	f.State = f.State.Reindex()
+}
+
 func (f *fleet) pauseByIOError() {
 	f.host.Domains[0].Power, f.host.Domains[0].PauseReason = planner.PowerPaused, planner.PausedByIOError
 }
@@ -129,6 +138,17 @@ func TestFind(t *testing.T) {
 			"warning guest_down instance.db"},
 		"meant to be off": {func(f *fleet) {
 			f.host.Domains[0].Power, f.db.Stopped, f.spec.Instances[0].State = planner.PowerOff, true, spec.Stopped
+		}, ""},
+		"runs against its stop": {func(f *fleet) { f.breakStop() }, "critical stop_broken instance.db"},
+		"runs against its stop during other work": {func(f *fleet) {
+			f.breakStop(state.Operation{Action: state.Redefine, Phase: state.Running})
+		}, "critical stop_broken instance.db"},
+		"about to be stopped": {func(f *fleet) {
+			f.breakStop(state.Operation{Action: state.Stop, Phase: state.Pending})
+		}, ""},
+		"stopped since it was seen": {func(f *fleet) {
+			f.host.LastSeen = f.Now.Add(-time.Second)
+			f.breakStop(state.Operation{Action: state.Stop, Phase: state.Done, Ended: f.Now})
 		}, ""},
 		"started since it was seen": {func(f *fleet) {
 			f.host.Domains[0].Power, f.host.LastSeen = planner.PowerOff, f.Now.Add(-time.Second)

@@ -62,6 +62,7 @@ func (f *finder) addGuests() {
 			f.add(keyOf(GuestDown, want.Address, ""), "it should run, but is on no host", advisePlan).Severity = warning
 		}
 	}
+	f.addBrokenStops()
 	f.addDifferences(unsettled)
 }
 
@@ -83,25 +84,16 @@ func (f *finder) adviseStart(in *state.Instance) string {
 // findLastWork returns when the last operation on each instance ended. That is after Now if one is running, or if one
 // waits that will bring the guest up.
 func (f *finder) findLastWork() map[spec.Address]time.Time {
-	last := map[spec.Address]time.Time{}
-	for _, op := range f.State.Operations.All() {
+	return f.findLastEnds(func(op *state.Operation) bool {
 		if op.ReadsForBackup() { // It changes nothing about its guest, which may die meanwhile.
-			continue
+			return false
 		}
-		end := op.Ended
-		if !op.Phase.Final() {
-			in, ok := f.State.Instances.Get(string(op.Instance))
-			if op.Phase != state.Pending || !ok || in.Stopped || op.Reason.Code == planner.ReasonSiteStart {
-				end = f.Now.Add(time.Hour)
-			}
-		} else if end.After(f.Now) { // The record's clock is ahead of this one.
-			continue
+		if op.Phase != state.Pending {
+			return true
 		}
-		if end.After(last[op.Instance]) {
-			last[op.Instance] = end
-		}
-	}
-	return last
+		in, ok := f.State.Instances.Get(string(op.Instance))
+		return !ok || in.Stopped || op.Reason.Code == planner.ReasonSiteStart
+	})
 }
 
 // addDifferences compares the hosts with the record, as the drift controller does.
@@ -132,6 +124,7 @@ func (f *finder) addDifferences(unsettled map[spec.Address]bool) {
 		for _, d := range baseline.At(host, o) {
 			switch {
 			case unsettled[d.Address]:
+			case d.Kind == drift.Running && f.byKey[keyOf(StopBroken, d.Address, "")] != nil:
 			case isAboutPower(d.Kind):
 				f.addGuestDown(d)
 			case drift.PolicyFor(st, d.Kind, d.Address) == state.DriftIgnore:

@@ -33,7 +33,7 @@ func newLedger() *ledger {
 func (l *ledger) forget(host spec.Address) { l.replace(host, nil, time.Time{}) }
 
 // lastingKinds are the kinds of difference that an operation on their guest usually leaves as they are.
-var lastingKinds = []drift.Kind{drift.Redefined, drift.Size, drift.Image}
+var lastingKinds = []drift.Kind{drift.Running, drift.Redefined, drift.Size, drift.Image}
 
 // keepUnseen keeps the reported differences of the guests that an observation of a host has skipped, because they were
 // worked on or have left. The next look at their hosts decides. It returns a function that must follow replace.
