@@ -110,6 +110,25 @@ func TestRefusedStartKeepsTheStop(t *testing.T) {
 	}
 }
 
+func TestLockHindersNeitherTheFleetsStopNorItsEnd(t *testing.T) {
+	w, s, _, _ := singleInstance(t)
+	s = edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
+	w.converge(s)
+	for _, ask := range []Ask{
+		{Action: AskStop, Instance: "instance.a", Record: true, DespiteLock: true, ByFleet: true},
+		{Action: AskStart, Instance: "instance.a", ByFleet: true},
+	} {
+		w.approve(s, Options{Asks: []Ask{ask}})
+		if p := w.replan(); len(p.Cancel)+len(p.Operations)+len(p.Errors) > 0 {
+			t.Errorf("%s pending: withdrawn %v, planned %v, errors %v", ask.Action, p.Cancel, p.Changes, p.Errors)
+		}
+		w.run()
+		if in, _ := w.st.Instances.Get("instance.a"); (w.domain(in).Power == PowerOff) != (ask.Action == AskStop) {
+			t.Errorf("after the %s it is %s", ask.Action, w.domain(in).Power)
+		}
+	}
+}
+
 // No apply ends a rescue during a recorded stop, so a refusal that the rescue causes has to name the start.
 func TestRecordedStopOfRescuedGuestHasAWayOut(t *testing.T) {
 	w, s, _, _ := singleInstance(t)

@@ -13,13 +13,29 @@ import (
 )
 
 // RecordedStop is an operator's decision that a guest stays off, although its block wants it on. It lasts until
-// somebody starts the guest, its block says "stopped" too, or the instance ends. It needs LevelDrift.
+// somebody starts the guest or its block says "stopped" too. It needs LevelDrift, and from LevelFailover on it comes
+// back from the trash with its guest.
 type RecordedStop struct {
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 	Hard   bool      `json:"hard,omitempty"` // the guest isn't asked to shut down
+	// Fleet is set if a credential of the whole fleet has stopped a tenant's guest, or a locked one. No lock hinders
+	// such a stop; see also StopBindsTenant. It needs LevelFailover.
+	Fleet bool `json:"fleet,omitempty"`
 }
+
+// IsFleets reports whether there is a stop, and it has Fleet.
+func (s *RecordedStop) IsFleets() bool { return s != nil && s.Fleet }
+
+// StopBindsTenant reports whether only a credential of the whole fleet can end or change the instance's recorded stop.
+// Its block can't either, because that is the tenant's. in may be nil.
+func (in *Instance) StopBindsTenant() bool {
+	return in != nil && in.RecordedStop.IsFleets() && in.Address.Tenant() != ""
+}
+
+// OnlyFleetEnds is the way out of a stop that binds a tenant.
+const OnlyFleetEnds = "only an operator of the whole fleet can end that stop"
 
 // String says who stopped the guest, when and why. Users' backticks are replaced, so that nothing passes for advice.
 func (s *RecordedStop) String() string {
@@ -44,6 +60,7 @@ type SetStop struct {
 	Lift     bool         `json:"lift,omitempty"`
 	Reason   string       `json:"reason,omitempty"`
 	Hard     bool         `json:"hard,omitempty"`
+	Fleet    bool         `json:"fleet,omitempty"` // see RecordedStop
 }
 
 // LiftStop returns the SetStop that ends the instance's recorded stop.
@@ -102,7 +119,11 @@ func (st State) RecordedStops() (all []*Instance) {
 // setStops records and lifts stops. origin has the fields of their events that say who asked.
 func (t *transition) setStops(all []SetStop, origin Event) *Refusal {
 	for _, c := range all {
-		if refused := t.requireLevel(LevelDrift); refused != nil {
+		level := LevelDrift
+		if c.Fleet {
+			level = LevelFailover
+		}
+		if refused := t.requireLevel(level); refused != nil {
 			return refused
 		}
 		if err := CheckStopReason(c.Reason); err != nil {
@@ -115,7 +136,7 @@ func (t *transition) setStops(all []SetStop, origin Event) *Refusal {
 		case c.Lift:
 			t.liftStop(in.Address, origin, "it is to run again")
 		default:
-			stop := &RecordedStop{By: origin.By, Reason: c.Reason, At: t.Time, Hard: c.Hard}
+			stop := &RecordedStop{By: origin.By, Reason: c.Reason, At: t.Time, Hard: c.Hard, Fleet: c.Fleet}
 			t.putStop(in, stop, origin, "its stop is recorded"+strings.ReplaceAll(stop.why(), "`", "'"))
 		}
 	}
@@ -150,18 +171,29 @@ func (t *transition) endAgreedStops() {
 		return
 	}
 	for _, in := range t.RecordedStops() {
-		if t.isStoppedBySpec(in.Address) {
+		if t.isStoppedBySpec(in.Address) && !in.StopBindsTenant() {
 			t.liftStop(in.Address, Event{}, `its block says state = "stopped" too`)
 		}
 	}
 }
 
-// stopAfterCreate returns the stop of the instance that op brings into the record. Only shelving preserves one.
+// stopAfterCreate returns the stop of the instance that op brings into the record. Shelving and the trash
+// preserve one, and one that binds a tenant also passes to a successor.
 func (t *transition) stopAfterCreate(op *Operation) *RecordedStop {
-	if op.Kind != Unshelve || t.isStoppedBySpec(op.Instance) {
-		return nil
+	returns := op.Kind == Unshelve || op.Kind == Undelete && t.Level >= LevelFailover
+	if op.Build.StopBindsTenant() || returns && !t.isStoppedBySpec(op.Instance) {
+		return op.Build.RecordedStop
 	}
-	return op.Build.RecordedStop
+	return nil
+}
+
+// liftStopForClient ends the recorded stop of a server that a client of the API starts.
+func (t *transition) liftStopForClient(c *PutObjects, a spec.Address) *Refusal {
+	if in, _ := t.Instances.Get(string(a)); in.StopBindsTenant() && !c.ByFleet {
+		return refuse(WrongPhase, "%s was %s; %s", a, in.RecordedStop, OnlyFleetEnds)
+	}
+	t.liftStop(a, Event{By: c.By, Request: c.Request, From: c.From}, "it is to run again")
+	return nil
 }
 
 // withCurrentHost returns a pending stop with the host that its guest is on now, if the guest is to be off wherever it

@@ -28,6 +28,8 @@ type PutObjects struct {
 	By      string `json:"by,omitempty"`
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
+	// ByFleet is set if the caller has a credential of the whole fleet; see StopBindsTenant. It needs LevelFailover.
+	ByFleet bool `json:"by_fleet,omitempty"`
 }
 
 // Put is the new content of one object.
@@ -192,8 +194,10 @@ func (t *transition) putObject(c *PutObjects, p Put) *Refusal {
 		o.Deleted, o.Dormant = true, o.Dormant || o.Address.Kind() == "instance" || o.Address.Kind() == "volume"
 	}
 	t.Objects = t.Objects.With(string(o.Address), &o)
-	if p.Task == TaskStart { // The stop is from the time when a folder owned the stack.
-		t.liftStop(o.Address, Event{By: c.By, Request: c.Request, From: c.From}, "it is to run again")
+	if p.Task == TaskStart {
+		if refused := t.liftStopForClient(c, o.Address); refused != nil {
+			return refused
+		}
 	}
 	if p.Action != "" {
 		t.addEvent(Event{

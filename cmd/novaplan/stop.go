@@ -9,16 +9,17 @@ import (
 )
 
 func newStop(c *cli.Context) *cobra.Command {
-	var record, hard bool
+	var record, hard, despiteLock bool
 	var reason string
 	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and keep them off", func(ask *wire.Ask) {
-		ask.Record, ask.Hard, ask.Reason = record || hard, hard, reason
+		ask.Record, ask.Hard, ask.Reason, ask.DespiteLock = record || hard || despiteLock, hard, reason, despiteLock
 	})
 	cmd.Long = `Stop shuts guests down. A guest that is still running after its shutdown_timeout has its power cut.
 
 The stop is recorded if you have no folder of the guest's stack, if its files can't be evaluated, or if
 the stack follows a branch. It then shows in every plan and in status, with who and why. It outlasts
-merges, repairs and evacuations, until somebody starts the guest or its block says "stopped" too.
+merges, repairs, evacuations and the trash, until somebody starts the guest or its block says "stopped"
+too. A tenant can't end a stop that was recorded with a credential for the whole fleet.
 Recorded stops begin all at once, whatever the update block says.` + powerLong
 	cmd.Example = `  novaplan stop instance.mail
   novaplan stop db -hard -reason "compromised, ticket 4711"
@@ -28,6 +29,8 @@ Recorded stops begin all at once, whatever the update block says.` + powerLong
 	cmd.Flags().BoolVar(&record, "record", false, "record the stop, instead of editing the files here")
 	cmd.Flags().BoolVar(&hard, "hard", false,
 		"cut the power at once, instead of asking the guest to shut down; implies -record")
+	cmd.Flags().BoolVar(&despiteLock, "despite-lock", false,
+		"stop a locked guest too; needs a credential for the whole fleet, and implies -record")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := state.CheckStopReason(reason); err != nil {

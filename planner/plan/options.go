@@ -134,6 +134,10 @@ type Ask struct {
 	Record bool `json:",omitempty"`
 	// Reason says why a recorded stop is made.
 	Reason string `json:",omitempty"`
+	// DespiteLock records a stop although the instance is locked. It needs ByFleet.
+	DespiteLock bool `json:",omitempty"`
+	// ByFleet is set if the caller of a stop or start has a credential of the whole fleet; see state.RecordedStop.
+	ByFleet bool `json:",omitempty"`
 	// Replica makes a restore start an instance of a fenced host on its replica, instead of taking a backup.
 	Replica bool `json:",omitempty"`
 }

@@ -66,6 +66,8 @@ type Ask struct {
 	Record   bool   `json:"record,omitempty" doc:"of a stop: keep the guest off, whatever its block says, until it is started"`
 	Reason   string `json:"reason,omitempty" doc:"of a recorded stop: why; one line of up to 200 characters"`
 	Replica  bool   `json:"replica,omitempty" doc:"of a restore: start a guest whose host is fenced on its replica, instead of taking a backup"`
+
+	DespiteLock bool `json:"despite_lock,omitempty" doc:"of a recorded stop: pass a lock; only for the whole fleet"`
 }
 
 // From selects a spec that is stored in the record, for a request that carries none.

@@ -7,4 +7,5 @@ type RecordedStop struct {
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
+	Fleet  bool      `json:"fleet,omitempty" doc:"only a credential for the whole fleet can end it"`
 }

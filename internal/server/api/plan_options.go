@@ -63,7 +63,7 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
 			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason,
-			Replica: ask.Replica})
+			Replica: ask.Replica, DespiteLock: ask.DespiteLock})
 	}
 	return opts, nil
 }
@@ -78,6 +78,7 @@ func checkAskFields(ask wire.Ask) error {
 		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot, planner.AskStop}},
 		{"record", ask.Record, []planner.AskAction{planner.AskStop}},
 		{"reason", ask.Reason != "", []planner.AskAction{planner.AskStop}},
+		{"despite_lock", ask.DespiteLock, []planner.AskAction{planner.AskStop}},
 		{"all_disks", ask.AllDisks, []planner.AskAction{planner.AskSnapshot}},
 		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
 		{"host", ask.Host != "" && ask.From == "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
@@ -96,10 +97,9 @@ func checkAskFields(ask wire.Ask) error {
 			}
 		}
 	}
-	if ask.Action == string(planner.AskStop) && !ask.Record && (ask.Hard || ask.Reason != "") {
-		return &wire.Error{
-			Code: wire.CodeInvalid, Message: fmt.Sprintf("stop of %s: `hard` and `reason` need `record`", ask.Instance),
-		}
+	if ask.Action == string(planner.AskStop) && !ask.Record && (ask.Hard || ask.Reason != "" || ask.DespiteLock) {
+		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
+			"stop of %s: `despite_lock`, `hard` and `reason` need `record`", ask.Instance)}
 	}
 	isOfInstance := spec.Address(ask.Instance).Kind() == "instance"
 	if ask.Replica && (ask.Name+ask.Disk+ask.From+ask.Snapshot != "" || !isOfInstance) {

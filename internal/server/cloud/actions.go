@@ -93,6 +93,10 @@ func (v *View) Begin(s *Server, t Transition) (state.Put, error) {
 	if err = cmp.Or(err, t.Check(s)); err != nil {
 		return p, err
 	}
+	if t.Task == TaskRescue && s.Have.StopBindsTenant() { // The record refuses a start. This would only stay undone.
+		return p, Errorf(Conflict, "Instance %s was %s; %s.", s.ID, s.Have.RecordedStop, state.OnlyFleetEnds).
+			Because(WrongState)
+	}
 	if t.Action == Shelve.Action && v.State.HasUnsavedTPM(s.Have) {
 		return p, Errorf(Conflict, "Instance %s can't be shelved: there is no copy of the state of its TPM.", s.ID)
 	}

@@ -34,6 +34,7 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 		}
 		want := &state.PutObjects{
 			Stack: puts[0].Address.Tenant(), Puts: puts, By: v.Caller.String(), Request: v.Request, From: v.Caller.From,
+			ByFleet: v.Caller.Tenant == "" && v.State.Level >= state.LevelFailover,
 		}
 		if want.Stack == "" && puts[0].Override == nil {
 			return v.ownedByFolder(puts[0].Address, spec.Source{})

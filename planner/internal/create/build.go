@@ -94,6 +94,9 @@ func (c *Creator) planCreate(
 		Address: in.Address, Name: in.Address.Short(), Action: plan.ActCreate, To: h.Address(), Reason: reason,
 		Details: c.describe(in, b), Placement: explained,
 	}
+	if b.RecordedStop != nil && b.Stopped {
+		change.Details = append(change.Details, "it stays off: it was "+b.RecordedStop.String())
+	}
 	if f := c.given.Failures(in.Address, state.Create); f.Error != "" {
 		change.Details = append(change.Details,
 			fmt.Sprintf("tried before on %s: %s", c.given.HostName(f.LastHost), f.Error))

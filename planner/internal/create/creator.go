@@ -156,10 +156,15 @@ func (c *Creator) placeNew(in *spec.Instance) {
 		return
 	}
 	h := c.hosts.All[at]
+	var stop *state.RecordedStop // Otherwise a tenant could end the fleet's stop by replacing the guest.
+	if last := c.given.Undeletable(in.Address); last != nil && last.Was.StopBindsTenant() {
+		in, stop = asStopped(in), last.Was.RecordedStop
+	}
 	build, after, ok := c.buildInstance(in, q, h)
 	if !ok {
 		return
 	}
+	build.RecordedStop = stop
 	explained := c.picker.ExplainChoice(q, at)
 	c.future.Put(at, q.Occupant())
 	j := c.planCreate(in, build, h, after, explained)

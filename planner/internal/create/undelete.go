@@ -96,6 +96,9 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		return false
 	}
 	b := *trash.Was
+	if b.RecordedStop != nil && c.given.HasLevel(state.LevelFailover) {
+		in = asStopped(in)
+	}
 	b.Host, b.Disks, b.Stopped = c.hosts.All[at].Address(), trash.Disks, in.State == spec.Stopped
 	b.Stopped = b.Stopped || unasked && in.State == spec.Shelved
 	b.TrashRetention, b.ShutdownTimeout, b.MovesDespite = in.TrashRetention, in.ShutdownTimeout, in.MovesDespite()
@@ -122,6 +125,13 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		j.Change.Details = append(j.Change.Details, "the NICs of its block are for the next apply")
 	}
 	return true
+}
+
+// asStopped returns a block as a recorded stop overrules it.
+func asStopped(in *spec.Instance) *spec.Instance {
+	overruled := *in
+	overruled.State = spec.Stopped
+	return &overruled
 }
 
 // askForFormerHost brings an instance back to the host whose devices its patch gives it, unless its block names one.

@@ -3,6 +3,7 @@ package finish
 import (
 	"fmt"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -22,9 +23,12 @@ func showRecordedStops(given *input.Given, out *draft.Draft) {
 		if changed[in.Address] || !given.Owns(in.Address) || want == nil || want.State == spec.Shelved {
 			continue
 		}
+		start := advise.Command("start %s", in.Address)
+		detail := fmt.Sprintf(`No apply starts it. %s ends that, and so does state = "stopped" in its block.`, start)
+		if in.StopBindsTenant() {
+			detail = fmt.Sprintf("No apply starts it, and %s, with %s.", state.OnlyFleetEnds, start)
+		}
 		out.Warn(plan.Message{Code: plan.CodeRecordedStop, Address: in.Address,
-			Summary: fmt.Sprintf("%s was %s", in.Address, in.RecordedStop),
-			Detail: []string{fmt.Sprintf(`No apply starts it. %s ends that, and so does state = "stopped" in its block.`,
-				advise.Command("start %s", in.Address))}})
+			Summary: fmt.Sprintf("%s was %s", in.Address, in.RecordedStop), Detail: []string{detail}})
 	}
 }

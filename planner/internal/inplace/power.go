@@ -50,7 +50,7 @@ func (u *Updater) honourRecordedStop(inst *fleet.Instance) {
 	case !inst.Domain.Power.Active(): // A rescue or saved memory stays for its next start.
 	case inst.Have.Stopped:
 		u.ensureStopped(inst)
-	case !guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "stop"):
+	case !guard.RefuseLockedStop(u.draft, inst):
 		reason := state.Reason{Code: plan.ReasonRecordedStop, Message: "its stop is recorded, but it is still on"}
 		u.draft.Act(inst, state.Stop, plan.ActStop, reason).Op.Block = ""
 	}
@@ -232,7 +232,7 @@ func (u *Updater) ensureStopped(inst *fleet.Instance) {
 	case observed.PowerOff, observed.PowerCrashed:
 		return
 	case observed.PowerRunning:
-		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "stop") {
+		if guard.RefuseLockedStop(u.draft, inst) {
 			return
 		}
 		reason := draft.StateReason(spec.Stopped)

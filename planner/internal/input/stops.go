@@ -27,8 +27,8 @@ func (g *Given) applyRecordedStops() {
 	g.Desired, g.Index = &desired, &index
 }
 
-// AsksToStart reports whether a one-off command starts the instance.
+// AsksToStart reports whether a one-off command starts the instance, and may end its recorded stop.
 func (g *Given) AsksToStart(in *state.Instance) bool {
 	ask := g.AskFor(in.Address)
-	return ask != nil && ask.Action == plan.AskStart
+	return ask != nil && ask.Action == plan.AskStart && (ask.ByFleet || !in.StopBindsTenant())
 }

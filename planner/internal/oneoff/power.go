@@ -24,12 +24,23 @@ func planPower(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 	}
 	lifts := goal == spec.Running && inst.Have.RecordedStop != nil && inst.Want.State != spec.Shelved
 	switch {
+	case goal == spec.Running && guard.RefuseTenant(out, inst, ask):
+	case lifts && inst.Want.State == spec.Stopped && inst.Have.StopBindsTenant():
+		out.Stops = append(out.Stops, inst.Have.LiftStop())
+		out.AddChange(&plan.Change{
+			Address: inst.Address(), Name: inst.Address().Short(), Action: plan.ActUpdate, From: inst.Have.Host,
+			Reason: draft.AskReason(ask), Details: []string{
+				describeLift(inst.Have), `it stays off for as long as its block says state = "stopped"`,
+			},
+		})
 	case cmp.Or(inst.Want.State, spec.Running) != goal && !lifts:
 		refuseOtherState(given, out, inst, ask, goal)
 	case power == fleet.PowerFor(goal) && !lifts, goal == spec.Stopped && power == observed.PowerCrashed:
 		out.Warn(plan.Message{Code: plan.CodeTransition, Address: inst.Address(),
 			Summary: fmt.Sprintf("%s is %s already", inst.Address(), goal)})
-	case guard.RefuseLocked(out, inst, inst.Want.Locked, string(ask.Action)):
+	case goal == spec.Stopped && guard.RefuseLockedStop(out, inst):
+	case goal == spec.Running && !inst.Have.RecordedStop.IsFleets() && // No lock keeps the fleet from undoing its stop.
+		guard.RefuseLocked(out, inst, inst.Want.Locked, "start"):
 	case goal == spec.Stopped && power == observed.PowerRunning:
 		out.Act(inst, state.Stop, plan.ActStop, draft.AskReason(ask))
 	case goal == spec.Stopped:

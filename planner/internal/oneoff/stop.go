@@ -58,6 +58,11 @@ func refuseUnrecordable(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 		m.Summary = fmt.Sprintf("%s can't %s in the same plan as a recorded stop", ask.Instance, ask.Action)
 	case !given.Owns(ask.Instance):
 		m.Summary = fmt.Sprintf("%s can't stop: it is of another stack than this plan", ask.Instance)
+	case ask.DespiteLock && !ask.ByFleet:
+		m.Summary = fmt.Sprintf("only an operator of the whole fleet can stop %s despite a lock", ask.Instance)
+	case ask.DespiteLock && !given.HasLevel(state.LevelFailover):
+		m.Summary = fmt.Sprintf("%s can't stop despite a lock before every server is upgraded", ask.Instance)
+		m.Detail = []string{"Until then, remove `locked` from its block, and apply that."}
 	case !given.HasLevel(state.LevelDrift):
 		m.Summary = fmt.Sprintf("the stop of %s can't be recorded before every server is upgraded", ask.Instance)
 		m.Detail = []string{`Until then, write state = "stopped" in its block, and apply that.`}
@@ -79,7 +84,10 @@ type stopper struct {
 // plan decides about the guest, whose unfinished operations are open.
 func (s stopper) plan(open []*state.Operation) {
 	inst, a := s.inst, s.inst.Address()
-	if s.given.ObjectOf(a) != nil && inst.Want.State != spec.Stopped {
+	if guard.RefuseTenant(s.out, inst, s.ask) {
+		return
+	}
+	if s.given.ObjectOf(a) != nil && inst.Want.State != spec.Stopped && !s.bindsTenant() {
 		refuseOtherState(s.given, s.out, inst, s.ask, spec.Stopped)
 		return
 	}
@@ -89,7 +97,7 @@ func (s stopper) plan(open []*state.Operation) {
 		s.out.Warn(plan.Message{Code: plan.CodeTransition, Address: a, Summary: string(a) + " is stopped already"})
 		return
 	}
-	if guard.RefuseLocked(s.out, inst, inst.Want.Locked, "stop") {
+	if !s.ask.DespiteLock && guard.RefuseLockedStop(s.out, inst) {
 		return
 	}
 	ch := &plan.Change{
@@ -110,8 +118,17 @@ func (s stopper) plan(open []*state.Operation) {
 	s.withdraw(open, ch)
 	if set != nil {
 		s.out.Stops = append(s.out.Stops, *set)
-		ch.Details = append(ch.Details, "recorded: it stays off until somebody starts it, whatever its block says")
+		who := "somebody"
+		if s.bindsTenant() {
+			who = "an operator of the whole fleet"
+		}
+		ch.Details = append(ch.Details, "recorded: it stays off until "+who+" starts it, whatever its block says")
 	}
+}
+
+// bindsTenant reports whether the stop is to be one that the guest's tenant can't end.
+func (s stopper) bindsTenant() bool {
+	return s.ask.ByFleet && s.inst.Address().Tenant() != "" && s.given.HasLevel(state.LevelFailover)
 }
 
 // followMigration makes the destination the guest's host, if a migration has already taken its domain there.
@@ -149,12 +166,15 @@ func (s stopper) findDomain() (doubt string) {
 // decision returns the stop to record, or nil if the block or an earlier stop says it all.
 func (s stopper) decision() *state.SetStop {
 	have, was := s.inst.Have, s.inst.Have.RecordedStop
-	if s.inst.Want.State == spec.Stopped || was != nil && s.ask.Reason == "" && (was.Hard || !s.ask.Hard) {
+	isFleets := was.IsFleets() || s.bindsTenant() || s.ask.DespiteLock
+	if s.inst.Want.State == spec.Stopped && !s.bindsTenant() ||
+		was != nil && s.ask.Reason == "" && (was.Hard || !s.ask.Hard) && was.Fleet == isFleets {
 		return nil
 	}
 	was = cmp.Or(was, &state.RecordedStop{})
 	return &state.SetStop{
 		Instance: have.Address, UUID: have.UUID, Reason: cmp.Or(s.ask.Reason, was.Reason), Hard: s.ask.Hard || was.Hard,
+		Fleet: isFleets,
 	}
 }
 
@@ -206,8 +226,12 @@ func liftStops(given *input.Given, out *draft.Draft) {
 		for _, j := range out.JobsOf(in.Address) {
 			if given.AsksToStart(in) && !j.Approved && (j.Op.Action == state.StartUp || j.Op.Action == state.Resume) {
 				out.Stops = append(out.Stops, in.LiftStop())
-				j.Change.Details = append(j.Change.Details, "ends its recorded stop: it was "+in.RecordedStop.String())
+				j.Change.Details = append(j.Change.Details, describeLift(in))
 			}
 		}
 	}
+}
+
+func describeLift(in *state.Instance) string {
+	return "ends its recorded stop: it was " + in.RecordedStop.String()
 }

@@ -39,7 +39,7 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return true
 	}
 	want := given.Index.Instances[op.Instance]
-	if want != nil && want.Locked != "" && disturbsGuest(op) && !overridesLock(op) {
+	if want != nil && want.Locked != "" && disturbsGuest(op) && !overridesLock(op) && !isFleetsStop(given, op) {
 		return true // The instance was locked after the approval.
 	}
 	if op.Reason.Code == plan.ReasonRoll && (op.Action == state.Stop || !given.IsRolling(op.From)) {
@@ -140,6 +140,12 @@ func overridesLock(op *state.Operation) bool {
 	return op.Reason.Code == plan.ReasonHostDrain || op.Reason.Code == plan.ReasonHop ||
 		op.Reason.Code == plan.ReasonWindow || op.Reason.Code == plan.ReasonRoll && op.Action == state.Migrate ||
 		plan.IsDrift(op.Reason.Code)
+}
+
+// isFleetsStop reports whether an operation carries out a recorded stop that no lock hinders.
+func isFleetsStop(given *input.Given, op *state.Operation) bool {
+	have, ok := given.State.Instances.Get(string(op.Instance))
+	return ok && op.Action == state.Stop && have.RecordedStop.IsFleets()
 }
 
 // isMigrationObsolete reports whether a pending migration lost its reason or its destination.

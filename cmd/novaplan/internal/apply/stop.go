@@ -52,8 +52,9 @@ func actWithoutEdit(
 ) error {
 	if setting.isOld && slices.ContainsFunc(opts.Asks, isRecorded) {
 		return &wire.Error{
-			Code: api.CodeRefused, Message: "-record and -hard need every server upgraded to this release",
-			Detail: []string{"Until then, run the command without them, in the folder that has the guest's block."},
+			Code:    api.CodeRefused,
+			Message: "-record, -hard and -despite-lock need every server upgraded to this release",
+			Detail:  []string{"Until then, run the command without them, in the folder that has the guest's block."},
 		}
 	}
 	for i := 0; command == "stop" && !setting.isOld && i < len(opts.Asks); i++ {

@@ -39,6 +39,7 @@ var sinceRelease = map[string]string{
 	"Options.awaited":                       "it is sent only from level 14 on",
 	"Ask.record":                            "it is sent only from level 13 on",
 	"Options.no_compare":                    "only a new flag sends it",
+	"Ask.despite_lock":                      "only a new flag sends it",
 	"Ask.replica":                           "only a new flag sends it",
 	"Ask.reason":                            "it is sent only from level 13 on",
 	"POST /v1/certificates/revoked?derived": "only a new flag sends it",

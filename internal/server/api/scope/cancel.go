@@ -60,6 +60,9 @@ func (s Scope) mayCancel(st state.State, op *state.Operation) bool {
 	if !s.Confined {
 		return true
 	}
+	if in, _ := st.Instances.Get(string(op.Instance)); op.Action == state.Stop && in.StopBindsTenant() {
+		return false // Its request is the stack's, whoever made it.
+	}
 	own, known := st.RequestOf(s.Tenant, op.Request)
 	fleets, shared := st.RequestOf("", op.Request)
 	return known && own.Caused(op) && op.Owner() == s.Tenant && !(shared && fleets.Caused(op))

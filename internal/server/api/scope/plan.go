@@ -37,11 +37,20 @@ func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (plan
 		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a recorded stop is for the spec in force"}
 	}
 	if o = o.Within(s.Tenant); !s.Confined {
+		o.Asks = slices.Clone(o.Asks)
+		for i, ask := range o.Asks {
+			o.Asks[i].ByFleet = ask.Action == planner.AskStop || ask.Action == planner.AskStart
+		}
 		return o, nil
 	}
 	named := slices.Concat(o.Target, o.Exclude)
 	for _, ask := range o.Asks {
 		named = append(named, ask.Instance)
+		if ask.DespiteLock {
+			return o, &wire.Error{
+				Code: wire.CodeForbidden, Message: "a stop despite a lock needs a credential for the whole fleet",
+			}
+		}
 		if ask.Host != "" && !isSharedHost(st, ask.Host) {
 			return o, &wire.Error{
 				Code: wire.CodeNotFound, Message: fmt.Sprintf("the fleet shares no host %.100s", ask.Host),

@@ -128,7 +128,7 @@ func showRecordedStop(out *wire.Instance, stop *state.RecordedStop) {
 	if stop == nil {
 		return
 	}
-	out.RecordedStop = &wire.RecordedStop{By: stop.By, Reason: stop.Reason, At: stop.At}
+	out.RecordedStop = &wire.RecordedStop{By: stop.By, Reason: stop.Reason, At: stop.At, Fleet: stop.Fleet}
 	note := stop.String()
 	if !slices.Contains([]string{string(spec.Stopped), string(spec.Suspended), "crashed"}, out.State) {
 		note += "; not known to be off"
