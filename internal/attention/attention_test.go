@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -143,6 +144,10 @@ func TestFind(t *testing.T) {
 		"runs against its stop during other work": {func(f *fleet) {
 			f.breakStop(state.Operation{Action: state.Redefine, Phase: state.Running})
 		}, "critical stop_broken instance.db"},
+		"unplugged during a backup": {func(f *fleet) {
+			f.host.Domains[0].Unplugged = []observed.Tap{{MAC: "02:00:00:00:00:01", Device: "vnet0", Bridge: "br0"}}
+			f.backUp("sent")
+		}, "critical unplugged instance.db"},
 		"about to be stopped": {func(f *fleet) {
 			f.breakStop(state.Operation{Action: state.Stop, Phase: state.Pending})
 		}, ""},

@@ -42,13 +42,15 @@ func (f *finder) addGuests() {
 		case o == nil, !o.Reachable, in.Phase != state.Active, worked[a].After(o.LastSeen),
 			f.byKey[keyOf(Frozen, a, "")] != nil:
 			unsettled[a] = true
-			f.leaveUndecided(a, GuestDown, DiskLost, Drift)
+			f.leaveUndecided(a, GuestDown, DiskLost, Drift, Unplugged)
 		case losses[a].Problem != "":
 			f.add(keyOf(DiskLost, a, ""), losses[a].Problem, losses[a].Remedy)
 		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d planner.Domain) bool {
 			return d.UUID == in.UUID && d.Power == planner.PowerRunning
 		}):
 			f.addUnstarted(in)
+		default:
+			f.addImpairments(in)
 		}
 	}
 	for i := range st.Desired.Spec.Instances {

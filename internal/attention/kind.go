@@ -25,6 +25,7 @@ const (
 	DiskLost         Kind = "disk_lost"
 	GuestDown        Kind = "guest_down"
 	StopBroken       Kind = "stop_broken"
+	Unplugged        Kind = "unplugged"
 	NotReady         Kind = "not_ready"
 	RolloutHalted    Kind = "rollout_halted"
 	Frozen           Kind = "frozen"
@@ -90,6 +91,7 @@ var kinds = []traits{
 	{GuestDown, critical, briefDelay, "it runs again, or no longer should"},
 	{Frozen, critical, CriticalDelay, "no longer frozen"},
 	{StopBroken, critical, 0, "it is off again, or its stop has ended"},
+	{Unplugged, critical, CriticalDelay, "it is plugged in again, or no longer runs"},
 	{NotReady, critical, 0, "it is ready, or no longer has to be"},
 	{RolloutHalted, warning, 0, "the rollout is no longer halted"},
 	{Unreached, warning, shortDelay, "it is as the spec says, or the spec has changed"},

@@ -33,6 +33,7 @@ type Domain struct {
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs
 	LiveMACs    []string // the NICs of the running guest, if they or their connections differ
+	Unplugged   []Tap    // the NICs of the running guest that lead nowhere
 
 	PCI         map[string]string // see state.Instance.PCI
 	MostVolumes *int              // the volumes that an active domain has room for, with those that it has; nil if unknown
@@ -93,6 +94,9 @@ type Plug struct {
 	Source string
 	Mode   string // of a macvtap
 }
+
+// Tap is the host's end of a NIC; see hypervisor.Tap.
+type Tap struct{ MAC, Device, Bridge string }
 
 // IsNeutrons reports whether Neutron has wired the NIC. That is left alone until the guest moves or starts again.
 func (p Plug) IsNeutrons() bool { return p.Kind == "neutron" }

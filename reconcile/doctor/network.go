@@ -119,7 +119,7 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 			"the network a bridge of your own", "")
 	}
 	return newCheck(s, name, planner.CheckFailed, "bridge "+bridge+" is missing",
-		"ip link add "+distro.Quote(bridge)+" type bridge")
+		"ip link add "+distro.Quote(bridge)+" up type bridge  # add its uplink; novaplan status names unplugged guests")
 }
 
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each

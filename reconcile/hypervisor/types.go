@@ -152,6 +152,8 @@ type Domain struct {
 	// earlier version defined it.
 	Edits        []HandEdit `json:"edits,omitempty"`
 	EditsGuessed bool       `json:"edits_guessed,omitempty"`
+	// Taps are those of an active domain that a TapChecker can judge.
+	Taps []Tap `json:"taps,omitempty"`
 }
 
 // HotplugLimits holds the totals to which a running domain can grow. A value at or below the current amount allows no

@@ -180,13 +180,14 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 	if user := info.System.QEMUUser; user != nil {
 		o.QEMUUser = strconv.Itoa(user.UID)
 	}
-	err = v.await(ctx, hypervisor.Reading, "reading its guests and networks", func(ctx context.Context) error {
+	var domains []hypervisor.Domain
+	err = v.await(ctx, hypervisor.Reading, "reading its guests and networks", func(ctx context.Context) (err error) {
 		ob.probePools(ctx, conn)
 		if err := ob.readClaim(ctx, conn, o); err != nil {
 			return err
 		}
 		v.spoke = true
-		domains, err := ob.readDomains(ctx, h, conn, o)
+		domains, err = ob.readDomains(ctx, h, conn, o)
 		if err == nil {
 			err = ob.readTopology(hypervisor.WithMaxAge(ctx, infoAge), v, info.Topology, domains, &o.Inventory)
 		}
@@ -206,6 +207,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 	}
 	if v.seen.Reachable {
 		readLoad(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn, o)
+		ob.readTaps(ctx, v, domains)
 	}
 	return v
 }

@@ -184,6 +184,7 @@ func domainOf(decoded domainxml.Decoded) *hypervisor.Domain {
 		Disks:      decoded.Paths(),
 		MACs:       decoded.MACs,
 		Plugs:      decoded.Plugs,
+		Taps:       decoded.Taps,
 		NVRAM:      decoded.NVRAM,
 		TPM:        decoded.TPM,
 		ForeignTPM: decoded.ForeignTPM,

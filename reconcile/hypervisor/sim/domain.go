@@ -37,6 +37,7 @@ type domain struct {
 	Marks     []memoryMark      `json:",omitempty"`
 
 	Edits []hypervisor.HandEdit `json:",omitempty"` // see World.editAll
+	Loose []hypervisor.Tap      `json:",omitempty"` // see World.SetNetworkMissing
 
 	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration
@@ -64,6 +65,7 @@ func (d *domain) describe() hypervisor.Domain {
 		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives), Held: d.Reason == pausedByStart,
 	}
 	out.Binding, out.MostVolumes, out.Edits = bindingOf(def), d.mostVolumes(), d.handEdits()
+	out.Taps = slices.Clone(d.Loose) // The others would only slow large simulations down.
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
 	if d.Persistent && def != &d.Def {

@@ -232,13 +232,15 @@ func (w *World) SetPoolFull(name, path string, full bool) {
 	})
 }
 
-// SetNetworkMissing sets whether a bridge or libvirt network is missing from a host. Guests that use it keep running.
+// SetNetworkMissing sets whether a bridge or libvirt network is missing from a host. Guests that use it keep running,
+// and stay unplugged from it until they start again.
 func (w *World) SetNetworkMissing(name, network string, gone bool) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		h.Unplugged = slices.DeleteFunc(h.Unplugged, func(n string) bool { return n == network })
 		if gone {
 			h.Unplugged = append(h.Unplugged, network)
+			t.loosenTaps(h, network)
 		}
 		t.logHost(h)
 	})

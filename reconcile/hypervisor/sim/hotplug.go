@@ -123,6 +123,9 @@ func (c *conn) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) err
 		if slices.Contains(c.host.Unplugged, nic.Source) {
 			return fmt.Errorf("%w: there is no %s %s", hypervisor.ErrRefused, nic.Kind, nic.Source)
 		}
+		if live.NICs[i].Plug() != nic.Plug() {
+			d.Loose = slices.DeleteFunc(slices.Clone(d.Loose), func(t hypervisor.Tap) bool { return t.MAC == nic.MAC })
+		}
 		live.NICs[i].Kind, live.NICs[i].Source, live.NICs[i].Mode = nic.Kind, nic.Source, nic.Mode
 		d.Live = &live
 		return nil

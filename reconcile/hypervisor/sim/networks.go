@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"context"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -47,4 +50,24 @@ func (h *host) usedNetworks() []hypervisor.Network {
 		}
 	}
 	return used
+}
+
+// loosenTaps disconnects the active guests of a host from a network.
+func (t *txn) loosenTaps(h *host, network string) {
+	for n, id := range slices.Sorted(maps.Keys(h.domains)) {
+		d := h.domains[id]
+		for i, nic := range d.currentDef().NICs {
+			isLoose := slices.ContainsFunc(d.Loose, func(tap hypervisor.Tap) bool { return tap.MAC == nic.MAC })
+			if d.Power.Active() && nic.Source == network && !isLoose {
+				tap := hypervisor.Tap{MAC: nic.MAC, Device: fmt.Sprintf("vnet%d%02d", n+1, i), Bridge: network}
+				d.Loose = append(slices.Clip(d.Loose), tap)
+				t.logDomain(h, id)
+			}
+		}
+	}
+}
+
+// FindLooseTaps implements hypervisor.TapChecker. A simulated domain shows only the taps that are loose.
+func (c *conn) FindLooseTaps(_ context.Context, taps []hypervisor.Tap) ([]hypervisor.Tap, error) {
+	return taps, nil
 }

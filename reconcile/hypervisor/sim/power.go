@@ -271,7 +271,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	if power != hypervisor.PowerSaved { // A managed save has the running definition.
 		d.Live = nil
 	}
-	d.Power, d.Reason, d.LockedUntil = power, "", time.Time{}
+	d.Power, d.Reason, d.LockedUntil, d.Loose = power, "", time.Time{}, nil
 	d.ShutdownAt, d.Pressed, d.Quiesced, d.Unstarted = time.Time{}, false, false, false
 	if !d.Persistent {
 		h.removeDomain(uuid)

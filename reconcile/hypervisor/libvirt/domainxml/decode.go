@@ -22,11 +22,12 @@ type Decoded struct {
 	Disks     []DiskTarget // in document order
 	MACs      []string
 	Plugs     []hypervisor.NICSource // parallel to MACs
-	NVRAM     string                 // path; "" when it has none
-	Stamp     *hypervisor.Stamp      // nil if novaplan doesn't manage the domain
-	SPICE     bool                   // it has a SPICE server
-	OnCeph    bool                   // some disk or medium is in Ceph
-	Probe     bool                   // see ProbeXML
+	Taps      []hypervisor.Tap
+	NVRAM     string            // path; "" when it has none
+	Stamp     *hypervisor.Stamp // nil if novaplan doesn't manage the domain
+	SPICE     bool              // it has a SPICE server
+	OnCeph    bool              // some disk or medium is in Ceph
+	Probe     bool              // see ProbeXML
 	Binding   *hypervisor.Binding
 
 	Live         bool // the XML is that of a running guest, not a definition
@@ -100,6 +101,7 @@ type decodedDomain struct {
 			Source ifaceSource `xml:"source"`
 			Alias  alias       `xml:"alias"`
 			Port   typed       `xml:"virtualport"`
+			Target diskTarget  `xml:"target"`
 		} `xml:"interface"`
 		Graphics []typed      `xml:"graphics"`
 		TPMs     []decodedTPM `xml:"tpm"`
@@ -208,6 +210,12 @@ func decodedOf(doc *decodedDomain) Decoded {
 			plug.Kind = hypervisor.NetworkNeutron
 		}
 		out.Plugs = append(out.Plugs, plug)
+		hasTap := out.Live && iface.Target.Dev != "" && iface.Port.Type == ""
+		if hasTap && (iface.Source.Bridge != "" || iface.Type == "direct") {
+			out.Taps = append(out.Taps, hypervisor.Tap{
+				MAC: strings.ToLower(iface.MAC.Address), Device: iface.Target.Dev, Bridge: iface.Source.Bridge,
+			})
+		}
 	}
 	if doc.Metadata.Stamp != nil {
 		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil && isStampOf(stamp, doc.UUID) {

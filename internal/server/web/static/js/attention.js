@@ -36,7 +36,7 @@ const titles = {
   no_leader: 'No server leads', cut_off: 'Nothing is being repaired', evacuation: 'Guests are left on %',
   pool_full: 'No space: %', pool_filling: 'Little space: %', storage_missing: '% lacks storage',
   disk_lost: '% has lost a disk', guest_down: '% isn’t running', frozen: '% is frozen',
-  stop_broken: '% runs against its stop',
+  stop_broken: '% runs against its stop', unplugged: '% is cut off from its network',
   fence_device: 'A fence device of % fails', backup_failing: 'Backups of % fail', backup_overdue: '% lacks a backup',
   backup_damaged: 'A backup of % is damaged', backup_uncopied: '% lacks an off-site copy',
   backup_unreadable: 'A backup of % could not be read',
