@@ -148,6 +148,10 @@ func TestFind(t *testing.T) {
 			f.host.Domains[0].Unplugged = []observed.Tap{{MAC: "02:00:00:00:00:01", Device: "vnet0", Bridge: "br0"}}
 			f.backUp("sent")
 		}, "critical unplugged instance.db"},
+		"slow to answer": {func(f *fleet) { f.host.Domains[0].Unanswered = time.Second }, ""},
+		"hangs": {func(f *fleet) {
+			f.host.Domains[0].Unanswered = time.Minute
+		}, "critical guest_down instance.db"},
 		"about to be stopped": {func(f *fleet) {
 			f.breakStop(state.Operation{Action: state.Stop, Phase: state.Pending})
 		}, ""},

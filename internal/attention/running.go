@@ -17,6 +17,10 @@ func (f *finder) addImpairments(in *state.Instance) {
 		if d.host.Address != in.Host {
 			continue
 		}
+		if d.Hangs() && f.shouldRun(in.Address) {
+			f.add(keyOf(GuestDown, in.Address, ""), "it should run, but its QEMU doesn't answer",
+				"unless its storage hangs, "+advise.Command("reboot %s -hard", in.Address)+" starts it anew")
+		}
 		if len(d.Unplugged) > 0 && drift.PolicyFor(f.State, drift.Network, in.Address) != state.DriftIgnore {
 			f.addUnplugged(in, d.Domain)
 		}

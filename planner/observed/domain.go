@@ -1,6 +1,8 @@
 package observed
 
 import (
+	"time"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
@@ -15,6 +17,7 @@ type Domain struct {
 	Persistent  bool
 	Migrating   bool
 	Held        bool           // something on the host has its lock; see hypervisor.Domain
+	Unanswered  time.Duration  // how long its QEMU has owed libvirt an answer; see HangsAfter
 	Autostart   bool           // libvirt starts it with its host
 	Unstarted   bool           // an adopted guest has been off since its host booted, or since it was defined
 	SPICE       bool           // it serves SPICE, or will once it is started
@@ -50,6 +53,12 @@ type Domain struct {
 	Generation uint64
 	Assignment *hardware.Assignment // read only if the domain may be ahead of the record
 }
+
+// HangsAfter is how long a QEMU may take for an answer before it counts as hung.
+const HangsAfter = 30 * time.Second
+
+// Hangs reports whether the guest's QEMU has stopped answering. libvirt still has it as running.
+func (d *Domain) Hangs() bool { return d.Power == PowerRunning && d.Unanswered >= HangsAfter }
 
 // HT tells whether libvirt lists the flag ht for an active guest with several vCPUs in a socket; see hypervisor.HT.
 type HT string

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -201,6 +202,11 @@ func (c *driftController) acceptObservation(obs observation) {
 		h.due = now.Add(c.opts.Debounce)
 	}
 	seen := obs.part.Observed.Hosts[obs.address]
+	for i := range seen.Domains { // No event tells that a QEMU hangs, or that it answers again.
+		if again := now.Add(observed.HangsAfter); seen.Domains[i].Unanswered > 0 && h.due.After(again) {
+			h.due = again
+		}
+	}
 	c.opts.Meter.HostObserved(obs.took, seen.Reachable)
 	c.updateReachability(h, seen)
 	h.slow = seen.IsSlow()

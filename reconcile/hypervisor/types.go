@@ -135,6 +135,8 @@ type Domain struct {
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
+	// Unanswered is how long its QEMU has owed libvirt an answer, if the driver has met such a wait.
+	Unanswered time.Duration `json:"unanswered,omitempty"`
 	// Unstarted is set if an adopted guest is off, and has not run since it was defined or since the hypervisor started.
 	Unstarted bool `json:"unstarted,omitempty"`
 	// Digest is the Found.Digest of a domain whose stamp says that it is adopted.

@@ -306,7 +306,7 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 		CPUChoice: d.CPUChoice, HT: planner.HT(d.HT),
 		SPICE: d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted, HasFirmware: d.NVRAM != "" || !d.TPM.IsZero(),
 	}
-	p.PCI, p.MostVolumes = d.PCI, d.MostVolumes
+	p.PCI, p.MostVolumes, p.Unanswered = d.PCI, d.MostVolumes, d.Unanswered
 	if d.Binding != nil {
 		p.CPUSet = d.Binding.CPUs
 	}

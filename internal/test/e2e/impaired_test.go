@@ -45,3 +45,15 @@ network "virtual" { libvirt_network = "island" }
 		onHost("ip link show master " + bridge + " | grep vnet")
 	}
 }
+
+func TestFrozenQEMUNeedsAttention(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 1, fmt.Sprintf(guardedGuest, "db", "pool = pool.local"))
+	f.apply()
+	f.lab.Exec("kvm1", "sh", "-c", `kill -STOP "$(cat "/run/libvirt/qemu/$0.pid")"`, f.instance("instance.db").Domain)
+	var r result
+	f.until(func() bool { r = f.run("status"); return strings.Contains(r.stdout, "its QEMU doesn't answer") })
+	f.follow(r, "^reboot").ok()
+	f.run("status", "-detailed-exitcode").ok()
+}

@@ -211,7 +211,7 @@ func (l cachedListing) describe(
 
 // isSettled reports whether a domain has no job, which might end without an event.
 func isSettled(d *hypervisor.Domain) bool {
-	return !d.Held && !d.Migrating && d.Power != hypervisor.PowerIncoming
+	return !d.Held && d.Unanswered == 0 && !d.Migrating && d.Power != hypervisor.PowerIncoming
 }
 
 // MeasureDisks returns the sizes of the disks of the domains that were listed last, by path, as far as a single

@@ -256,12 +256,12 @@ func (h *host) describeJob(
 		}
 		return nil
 	}
-	if h.jobQueries.mayWait.Load() && !startingUp && h.waitsForQEMU(ctx, dom) {
+	if h.jobQueries.mayWait.Load() && !startingUp && h.waitsForQEMU(ctx, dom, domain) {
 		return nil // The queries for a few such domains would fill the connection.
 	}
 	switch job, err := h.tryReadJob(ctx, dom); {
 	case errors.Is(err, errHeld):
-		domain.Held = startingUp || !h.waitsForQEMU(ctx, dom)
+		domain.Held = startingUp || !h.waitsForQEMU(ctx, dom, domain)
 	case err == nil:
 		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
 	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp:

@@ -76,11 +76,14 @@ func (h *host) tryReadJob(ctx context.Context, dom golibvirt.Domain) (domainJob,
 
 // waitsForQEMU reports whether a domain has no job such as a migration, and is locked only by a call that waits for its
 // QEMU. Any request for statistics does that to a QEMU that hangs. Such a domain doesn't count as held, because cutting
-// its power works, and is the remedy.
-func (h *host) waitsForQEMU(ctx context.Context, dom golibvirt.Domain) bool {
-	state, err := queryWithin(ctx, h, h.opts.JobTimeout, func(rpc *golibvirt.Libvirt) (uint32, error) {
-		state, _, _, err := rpc.DomainGetControlInfo(dom, 0)
-		return state, err
+// its power works, and is the remedy. It sets the domain's Unanswered.
+func (h *host) waitsForQEMU(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) bool {
+	domain.Unanswered, _ = queryWithin(ctx, h, h.opts.JobTimeout, func(rpc *golibvirt.Libvirt) (time.Duration, error) {
+		state, _, ms, err := rpc.DomainGetControlInfo(dom, 0)
+		if err != nil || state != uint32(golibvirt.DomainControlOccupied) {
+			return 0, err
+		}
+		return time.Duration(max(ms, 1)) * time.Millisecond, nil
 	})
-	return err == nil && state == uint32(golibvirt.DomainControlOccupied)
+	return domain.Unanswered > 0
 }

@@ -97,6 +97,9 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	}
 	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
 	v.showActualHost(&out, have)
+	if p, ok := v.domains[have.UUID]; ok && p.domain.Hangs() {
+		out.Note = cmp.Or(out.Note, "its QEMU doesn't answer")
+	}
 	out.Note = cmp.Or(out.Note, v.otherDisksNote(have), v.drainObstacle(have, out.State), v.fencedNote(have, out.State))
 	if want != nil && have.Kept != nil && out.Note == "" {
 		action, at := planner.EndOfWindow(want, have)
