@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -105,6 +106,7 @@ type finder struct {
 	active map[string][]activeDomain  // by UUID
 	worked map[spec.Address]time.Time // see findLastWork
 	paused PausedPools
+	tries  func() drift.AllTries
 }
 
 // Find returns what needs attention under the spec in force.
@@ -116,6 +118,7 @@ func Find(in Input) List {
 		return f.List
 	}
 	f.active, f.worked = f.findActiveDomains(), f.findLastWork()
+	f.tries = sync.OnceValue(func() drift.AllTries { return drift.TriesOf(in.State) })
 	f.addSiteStart()
 	f.addRestored(len(f.Members))
 	f.addServers()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
@@ -180,7 +181,7 @@ func (f *finder) addGuestDown(d drift.Finding) {
 		return
 	}
 	in, _ := f.State.Instances.Get(string(a))
-	item := f.add(keyOf(GuestDown, a, ""), "it should run, but "+d.Message, f.adviseStart(in))
+	item := f.add(keyOf(GuestDown, a, ""), "it should run, but "+d.Message+f.describeTries(d), f.adviseStart(in))
 	policy := drift.PolicyFor(f.State, d.Kind, a)
 	_, isOwnedByAPI := f.State.Objects.Get(string(a))
 	switch {
@@ -204,4 +205,17 @@ func (f *finder) addGuestDown(d drift.Finding) {
 			item.Remedy += ", or wait for the automatic repair"
 		}
 	}
+}
+
+// describeTries returns a clause about the repairs of a guest that keeps going down, or "" if it has had none lately.
+func (f *finder) describeTries(d drift.Finding) string {
+	tries := f.tries().About(d)
+	if tries.N == 0 || f.Now.After(tries.Next.Add(drift.Calm)) {
+		return ""
+	}
+	text := ", after " + phrase.Count(tries.N, "try", "tries in a row") + " to bring it back"
+	if f.Drift != nil && tries.Waits(f.Now) && drift.PolicyFor(f.State, d.Kind, d.Address) == state.DriftMend {
+		text += "; the next try is at " + tries.Next.UTC().Format("15:04:05 MST")
+	}
+	return text
 }
