@@ -253,14 +253,17 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 		}
 		ours = append(ours, address)
 		name := reach.HostName(proposed, address)
-		uri := ""
+		uri, boot := "", ""
+		if st.IsNewBoot(recorded, h.Boot) {
+			boot = h.Boot
+		}
 		if proposed.HostMode(address) != "" && st.Level >= state.LevelRealSize {
 			uri = spec.WithoutLogins(proposed.Desired.Index.Hosts[address].URI)
 		}
 		hasChanged := observe.HostChanged(recorded, name, h) || uri != "" && uri != recorded.AnsweredAt
-		if h.Reachable && hasChanged {
+		if h.Reachable && (hasChanged || boot != "") {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
-				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed, URI: uri,
+				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed, URI: uri, Boot: boot,
 			}})
 		}
 	}

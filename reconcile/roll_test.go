@@ -88,6 +88,7 @@ func TestAHostAdvancesOnlyByWhatIsSeenOfIt(t *testing.T) {
 		l.rollStep(planner.RollNext, state.RollDone, "")
 		l.rollStep(planner.RollEnd, "", "")
 		l.checkConverged()
+		l.wantReboots(0, 0)
 	})
 }
 

@@ -150,6 +150,11 @@ func TestSiteStartsWhatItStoppedWhateverThePolicy(t *testing.T) {
 		s.runsAfter(5*time.Minute, "") // kvm5 may still be going down.
 		s.runsAfter(7*time.Minute, "012")
 		s.checkPlanEmpty()
+		for e := range s.rec.State().EventsAfter(0) {
+			if e.Outcome == state.OutcomeRebooted {
+				t.Errorf("%s: %s", e.Address, e.Message)
+			}
+		}
 	})
 }
 

@@ -157,7 +157,8 @@ type SetInventory struct {
 	Name      string       `json:"name"`
 	Inventory Inventory    `json:"inventory"`
 	Claimed   bool         `json:"claimed"`
-	URI       string       `json:"uri,omitempty"` // see Host.AnsweredAt
+	URI       string       `json:"uri,omitempty"`  // see Host.AnsweredAt
+	Boot      string       `json:"boot,omitempty"` // see Host.Boot; "" leaves that as it is
 }
 
 // Start claims a pending operation for an epoch, or hands a running one to a later epoch. A pending operation starts

@@ -43,6 +43,9 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 		h.AnsweredAt = c.URI
 		t.Hosts = t.Hosts.With(string(c.Host), h)
 	}
+	if t.IsNewBoot(h, c.Boot) {
+		t.noteBoot(h, c.Boot)
+	}
 	inv := c.Inventory
 	inv.Version = h.Inventory.Version
 	if inv.Version > 0 && !h.Gone && h.Claimed == c.Claimed && h.Name == c.Name && reflect.DeepEqual(inv, h.Inventory) {

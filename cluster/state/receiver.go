@@ -67,6 +67,8 @@ const (
 	OutcomeEvacuated    EventOutcome = "evacuated" // also by a rebuild or a restore
 	// OutcomeRestarted means that a guest which was found off or paused runs again. It needs LevelRealSize.
 	OutcomeRestarted EventOutcome = "restarted"
+	// OutcomeRebooted marks no operation, but a host that has rebooted while it was in service. It needs LevelFailover.
+	OutcomeRebooted EventOutcome = "rebooted"
 )
 
 func (o *Operation) eventOutcome() EventOutcome {

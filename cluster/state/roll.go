@@ -104,6 +104,11 @@ func (t *transition) setRoll(c *SetRoll) *Refusal {
 			}
 		}
 	}
+	for i := range t.Whole().Hosts {
+		if h := &t.Whole().Hosts[i]; was.StageOf(h) == RollEmpty && t.Roll.StageOf(h) != RollEmpty {
+			t.forgetBoot(h.Address)
+		}
+	}
 	t.addEvent(Event{Kind: "roll", By: c.By, Message: c.Message})
 	return nil
 }

@@ -108,6 +108,10 @@ func (t *transition) setSite(c *SetSite) *Refusal {
 			}
 		}
 		t.Site = &next
+	} else {
+		for _, h := range t.Hosts.All() {
+			t.forgetBoot(h.Address)
+		}
 	}
 	if c.Message != "" {
 		t.addEvent(Event{Kind: "site", By: next.By, Message: c.Message})

@@ -138,6 +138,8 @@ type Host struct {
 	Gone bool `json:"gone,omitempty"`
 	// AnsweredAt is the URI, without its password, at which the inventory was read. It needs LevelRealSize.
 	AnsweredAt string `json:"answered_at,omitempty"`
+	// Boot is the ID of the boot in which the host was last seen, or "" if that is unknown. It needs LevelFailover.
+	Boot string `json:"boot,omitempty"`
 	// Deleting lists the paths of files whose deletion may still arrive at the host; see Deletion.
 	Deleting []string `json:"deleting,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.

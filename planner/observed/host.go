@@ -69,6 +69,10 @@ type Host struct {
 	Links []Link
 	// MTUs holds the MTUs of the devices that tell theirs, by name. They are never recorded.
 	MTUs map[string]int
+	// Boot identifies the present boot of a claimed host. Only background observations read it. HidesBoot is set if they
+	// can't.
+	Boot      string
+	HidesBoot bool
 	// ClaimEpoch is the raft term that wrote our claim.
 	ClaimEpoch uint64
 	Domains    []Domain // all of them, in order of name

@@ -145,7 +145,7 @@ func (c *driftController) detectInventoryChange(st state.State, fresh []observat
 		if !o.Reachable || recorded == nil || recorded.Claimed != o.Claimed {
 			continue
 		}
-		if observe.HostChanged(recorded, c.env.Hosts.Name(st, obs.address), o) ||
+		if observe.HostChanged(recorded, c.env.Hosts.Name(st, obs.address), o) || st.IsNewBoot(recorded, o.Boot) ||
 			recorded.Unread && !planner.Unread(st, obs.address, o) || len(planner.Refreshes(st, obs.part.Observed)) > 0 {
 			c.last.inventoryDirty = true
 			return true

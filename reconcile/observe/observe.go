@@ -208,6 +208,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 	if v.seen.Reachable {
 		readLoad(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn, o)
 		ob.readTaps(ctx, v, domains)
+		ob.readBoot(ctx, v)
 	}
 	return v
 }

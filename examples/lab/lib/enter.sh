@@ -19,6 +19,7 @@ main() {
   [ "$1" != libvirtd ] || ! has_trait user || mount_boot_time # first, because Debian 13 lacks utmpdump
   ! has_trait release || mount_release
   mount_libvirt_folders
+  [ "$1" != libvirtd ] || mount_boot_id
   ! has_trait pool || mount --bind -o ro /var/lib/libvirt/images /var/lib/libvirt/images
   ! has_trait names || mount --bind "$dir/hosts" /etc/hosts
   ! has_trait without || hide_drivers
@@ -53,6 +54,12 @@ mount_libvirt_folders() {
   mount --bind "$dir/run" /run/libvirt
   mount --bind "$lab/hosts" /etc/hosts
   mount --bind "$dir/hostname" /etc/hostname
+}
+
+# A host has a boot ID of its own, which is lost with its /run.
+mount_boot_id() {
+  [ -s "$dir/run/boot_id" ] || cat /proc/sys/kernel/random/uuid >"$dir/run/boot_id"
+  mount --bind "$dir/run/boot_id" /proc/sys/kernel/random/boot_id
 }
 
 # libvirt counts a disk's users in the file's attributes, and discards a count that was

@@ -50,7 +50,7 @@ func (c *courier) compose(st state.State, term uint64) *draft {
 
 var kindsOfOutcomes = map[state.EventOutcome]Kind{
 	state.OutcomeFailed: operationFailed, state.OutcomeBackupFailed: backupFailed, state.OutcomeEvacuated: evacuation,
-	state.OutcomeRestarted: guestRestarted,
+	state.OutcomeRestarted: guestRestarted, state.OutcomeRebooted: hostRebooted,
 }
 
 func (c *courier) addEvents(d *draft, st state.State, after uint64) {

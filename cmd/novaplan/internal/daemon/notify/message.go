@@ -26,6 +26,7 @@ const (
 	backupFailed    Kind = "backup_failed"
 	operationFailed Kind = "operation_failed"
 	guestRestarted  Kind = "guest_restarted"
+	hostRebooted    Kind = "host_rebooted"
 
 	// These pass every filter.
 	gap  Kind = "gap"
@@ -35,7 +36,8 @@ const (
 // Kinds returns the kinds that a receiver can choose from, the gravest first.
 func Kinds() []Kind {
 	all := attention.Kinds()
-	return slices.Insert(all, slices.Index(all, attention.PoolFilling), backupFailed, operationFailed, guestRestarted)
+	return slices.Insert(all, slices.Index(all, attention.PoolFilling),
+		hostRebooted, backupFailed, operationFailed, guestRestarted)
 }
 
 // The values of Notice.Status.
