@@ -156,14 +156,14 @@ func (c *driftController) hasObservedAll() bool {
 }
 
 // updateCutOff decides whether this controller is cut off, which it assumes when most of its claimed hosts don't
-// answer. Hosts that are fenced, gone or being serviced don't count.
+// answer. Hosts that are fenced, gone or being serviced don't count, nor do drained ones that are off.
 func (c *driftController) updateCutOff() {
 	st := c.env.Record.State()
 	total, silent := 0, 0
 	for address, h := range c.hosts {
 		recorded, ok := st.Hosts.Get(string(address))
 		if !ok || !recorded.Claimed || recorded.Gone || st.ModeOf(h.spec) == spec.ModeFenced ||
-			st.Roll.StageOf(h.spec).IsOutOfService() {
+			st.Roll.StageOf(h.spec).IsOutOfService() || !h.reachable && st.IsDrained(h.spec) {
 			continue
 		}
 		total++

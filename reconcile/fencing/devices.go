@@ -93,14 +93,8 @@ func leaseOf(st state.State, h *spec.Host) (state.FenceDevice, bool) {
 // probeLease reads a host's lease through the first other host that can.
 func (f *Fencer) probeLease(ctx context.Context, h *spec.Host, d state.FenceDevice) (hypervisor.LeaseProbe, error) {
 	st := f.state()
-	failure, tries := errors.New("no other host with a lease is up"), 0
-	for i := 0; i < len(st.Whole().Hosts) && tries < 3; i++ {
-		witness := &st.Whole().Hosts[i]
-		if own, _ := leaseOf(st, witness); own.Lease == "" || witness.URI == h.URI || !isExpected(st, witness) ||
-			st.FencingOf(witness).Stage != state.HostUp {
-			continue
-		}
-		tries++
+	failure, witnesses := errors.New("no other host with a lease is up"), listWitnesses(st, h)
+	for _, witness := range witnesses[:min(len(witnesses), 3)] {
 		leases, err := f.leasesOf(ctx, witness)
 		var probe hypervisor.LeaseProbe
 		if err == nil {
@@ -114,6 +108,22 @@ func (f *Fencer) probeLease(ctx context.Context, h *spec.Host, d state.FenceDevi
 		failure = err
 	}
 	return hypervisor.LeaseProbe{}, failure
+}
+
+// listWitnesses returns the hosts that could read the lease of h. Drained ones come last, because they may be off.
+func listWitnesses(st state.State, h *spec.Host) []*spec.Host {
+	var working, drained []*spec.Host
+	for i := range st.Whole().Hosts {
+		other := &st.Whole().Hosts[i]
+		switch own, _ := leaseOf(st, other); {
+		case own.Lease == "", other.URI == h.URI, !isWatched(st, other), st.FencingOf(other).Stage != state.HostUp:
+		case st.IsDrained(other):
+			drained = append(drained, other)
+		default:
+			working = append(working, other)
+		}
+	}
+	return append(working, drained...)
 }
 
 func (f *Fencer) switchOf(h *spec.Host, d state.FenceDevice) (hypervisor.Switch, error) {

@@ -62,7 +62,7 @@ func (l *loop) startTasks(ctx context.Context, st state.State) (pause time.Durat
 	var hosts []*spec.Host
 	for i := range st.Whole().Hosts {
 		h := &st.Whole().Hosts[i]
-		if policy.Enabled && isExpected(st, h) || st.FencingOf(h).Stage != state.HostUp {
+		if policy.Enabled && isWatched(st, h) || st.FencingOf(h).Stage != state.HostUp {
 			watches[h.URI] = l.watches[h.URI]
 			if watches[h.URI] == nil {
 				watches[h.URI] = newWatch()
@@ -76,6 +76,9 @@ func (l *loop) startTasks(ctx context.Context, st state.State) (pause time.Durat
 	for _, h := range hosts {
 		w, stage := watches[h.URI], st.FencingOf(h).Stage
 		l.start(&w.pinging, interval, func() { l.listen(ctx, w, h) })
+		if st.IsDrained(h) {
+			w.update(func(s *signs) { s.excused = time.Now() })
+		}
 		missing := w.get().isMissing(policy)
 		if missing {
 			l.start(&w.asking, interval, func() { l.gatherViews(ctx, w, h) })
@@ -121,7 +124,11 @@ func isClaimed(st state.State, h *spec.Host) bool {
 }
 
 // isExpected reports whether a host is ours and has no reason to be silent.
-func isExpected(st state.State, h *spec.Host) bool {
+func isExpected(st state.State, h *spec.Host) bool { return isWatched(st, h) && !st.IsDrained(h) }
+
+// isWatched is isExpected, but includes a drained host. While that answers, its devices are checked, and it shows that
+// this controller isn't cut off.
+func isWatched(st state.State, h *spec.Host) bool {
 	serviced := st.Roll.StageOf(h) == state.RollEmpty || st.Roll.StageOf(h) == state.RollBack
 	return isClaimed(st, h) && st.ModeOf(h) != spec.ModeFenced && !serviced && !st.Site.Holds()
 }

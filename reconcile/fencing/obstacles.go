@@ -19,10 +19,11 @@ type brake struct {
 func (l *loop) updateBrake(st state.State, hosts []*spec.Host, policy spec.Fencing) (isStorm bool) {
 	total, silent := 0, 0
 	for _, h := range hosts {
-		if !isExpected(st, h) {
+		isMissing := l.watches[h.URI].get().isMissing(policy)
+		if !isWatched(st, h) || isMissing && st.IsDrained(h) {
 			continue
 		}
-		if total++; l.watches[h.URI].get().isMissing(policy) {
+		if total++; isMissing {
 			silent++
 		}
 	}
@@ -55,7 +56,7 @@ func (l *loop) findObstacle(h *spec.Host, s signs) string {
 	case st.Site.Holds():
 		return state.SiteHeld
 	case !isExpected(st, h):
-		return "a roll is servicing it, or it isn't claimed"
+		return "it is drained, a roll is servicing it, or it isn't claimed"
 	case recorded.Unread:
 		return "it has not been read since the record was restored"
 	case st.IsHeld(""):

@@ -34,7 +34,8 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 		s, policy := w.get(), l.policy()
 		hasLived := s.alive.After(t.entered)
 		answers := hasLived && !s.isMissing(policy)
-		isOverdue := policy.Enabled && isExpected(l.state(), h) && time.Since(s.answered) >= policy.Patience
+		isOverdue := policy.Enabled && isExpected(l.state(), h) &&
+			min(time.Since(s.answered), time.Since(s.excused)) >= policy.Patience
 		mayBeBooting := !s.answered.After(w.since) && time.Since(w.since) < max(bootTime, policy.Patience)
 		switch stage := t.now.Stage; {
 		case mutant.IgnoreReturn && stage == state.HostFenced && hasLived:
@@ -48,6 +49,8 @@ func (l *loop) step(ctx context.Context, w *watch, h *spec.Host) {
 					time.Since(s.answered).Round(time.Second)))
 		case stage == state.HostSuspect && answers && !t.now.Switched:
 			return t.enter(ctx, state.HostUp, "its libvirt answers")
+		case stage == state.HostSuspect && l.state().IsDrained(h):
+			return t.enter(ctx, state.HostUp, "it is drained and empty, so it may be off")
 		case stage == state.HostSuspect && answers, (stage == state.HostFencing || stage == state.HostFenced) && hasLived:
 			return t.enter(ctx, state.HostReturning, s.sign)
 		case stage == state.HostSuspect, stage == state.HostFencing:

@@ -30,6 +30,7 @@ type watch struct {
 type signs struct {
 	answered time.Time // when its libvirt last answered the leader, or when the watch began
 	heard    time.Time // likewise for any sign of life
+	excused  time.Time // when it was last drained; the patience begins anew when that ends
 	// alive is when the question for that sign was asked, or zero. An answer may arrive after the host has died.
 	alive time.Time
 	sign  string
