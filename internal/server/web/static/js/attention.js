@@ -40,9 +40,10 @@ const titles = {
   fence_device: 'A fence device of % fails', backup_failing: 'Backups of % fail', backup_overdue: '% lacks a backup',
   backup_damaged: 'A backup of % is damaged', backup_uncopied: '% lacks an off-site copy',
   backup_unreadable: 'A backup of % could not be read',
-  failover: 'No failover: %', n_plus_one: 'No room to lose a host', member_unhealthy: 'Unhealthy: %',
+  failover: 'No failover: %', n_plus_one: 'No host can be spared', member_unhealthy: 'Unhealthy: %',
   certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
   unreached: '% isn’t as the spec says', not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
+  roll_interrupted: 'A roll has stopped', plan_waiting: '% waits for approval',
   site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % is held',
   member_unfit: 'Not fit to lead: %', too_few_servers: 'No server can be spared',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
@@ -79,7 +80,8 @@ function listedItem([first, ...others]) {
 /** The server's list but for the plans, which have their own lines, and then recent failures. @returns {Item[]} */
 function failures() {
   const { attention: listed = [], attention_omitted: omitted, folder, unapplied, waiting, revision } = store.summary;
-  const items = byCause(listed.filter(({ kind }) => kind !== 'plan_waiting').map((item) => (
+  const shown = listed.filter(({ kind, subject }) => kind !== 'plan_waiting' || store.hosts.has(subject));
+  const items = byCause(shown.map((item) => (
     { ...item, code: item.kind + item.severity, address: item.subject, summary: item.problem, detail: undefined }
   ))).map(listedItem);
   if (omitted) {
@@ -87,7 +89,7 @@ function failures() {
   }
   if (unapplied && !folder?.problem && !waiting.length) {
     items.push({
-      tone: 'warn', title: 'The folder differs from the spec in force', href: '#/spec',
+      tone: '', title: 'The folder differs from the spec in force', href: '#/spec',
       text: ['Run ', h('code', 'novaplan apply'), ` in ${folder?.path}`,
         revision > 0 && `, or put the files back as in revision ${revision}`, '.'],
     });
@@ -100,6 +102,13 @@ function failures() {
     });
   }
   return items;
+}
+
+/** Whether the list has nothing that would contradict "all as wanted". */
+export function isAllWell() {
+  const { attention: listed = [], attention_omitted: omitted, unapplied, waiting } = store.summary;
+  return !omitted && !unapplied && !waiting.length && !recentFailures().length &&
+    listed.every(({ severity }) => severity === 'info');
 }
 
 /** @param {import('./work.js').Request} request @returns {Item} */

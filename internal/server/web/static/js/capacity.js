@@ -65,8 +65,13 @@ export function obstacle({ mode, state, instances, roll, fencing }) {
   return mode === 'cordon' ? 'cordoned' : '';
 }
 
+/** Whether a host is silent, as an empty and drained one may be. @param {wire.Host} host */
+export const isOffForRepair = ({ mode, state, instances, fencing }) =>
+  state === 'unreachable' && mode === 'drain' && !instances && !fencing;
+
 /** @param {wire.Host} host */
-export const isFailing = ({ mode, state }) => mode !== 'fenced' && (state === 'unreachable' || state === 'foreign');
+export const isFailing = (host) =>
+  host.mode !== 'fenced' && !isOffForRepair(host) && (host.state === 'unreachable' || host.state === 'foreign');
 
 /** @param {wire.Host} host */
 export const toneOf = (host) => (isFailing(host) ? 'bad' : obstacle(host) && 'warn');

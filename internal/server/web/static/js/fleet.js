@@ -1,6 +1,6 @@
 // The first view: whether all is well, the hosts by zone, and all instances.
 
-import { attention } from './attention.js';
+import { attention, isAllWell } from './attention.js';
 import {
   bar, describeFree, disk, free, freeMemory, fullness, legend, memory, obstacle, toneOf, vcpus,
 } from './capacity.js';
@@ -63,7 +63,8 @@ function verdict(instances, allWell) {
     differing > 0 && unseen > 0 && ', ',
     unseen > 0 && h('a', { href: '#/?q=state:unknown' }, `${number(unseen)} can’t be seen`),
     !differing && !unseen && allWell,
-    outdated > 0 && [' · ', h('a', { href: '#/?q=is:outdated' }, `${number(outdated)} outdated`)]);
+    outdated > 0 && [(differing > 0 || unseen > 0 || allWell) && ' · ',
+      h('a', { href: '#/?q=is:outdated' }, `${number(outdated)} outdated`)]);
 }
 
 const firstHost = () => emptyPage('No hosts yet',
@@ -81,13 +82,13 @@ export function fleetView() {
   const folds = new Folds(4);
   const [cachedZones, cachedVerdict] = [memo(zones), memo(verdict)];
   const render = () => {
-    const { hosts, instances, summary } = store;
+    const { hosts, instances } = store;
     if (!hosts.size && !instances.size) return [attention(folds), firstSteps()];
-    const mayDiffer = inFolder || summary.unapplied || summary.folder?.problem;
+    const allWell = inFolder ? 'Everything matches the last apply' : 'All as wanted';
     return [
       h('div.title', h('h1', count(instances.size, 'instance'),
         isTenant() ? ` in ${store.session?.stack}` : ` on ${count(hosts.size, 'host')}`),
-        cachedVerdict(table.rows(), mayDiffer ? 'Everything matches the last apply' : 'All as wanted')),
+        cachedVerdict(table.rows(), isAllWell() ? allWell : '')),
       attention(folds),
       !isTenant() && cachedZones(hosts),
       table.render(),

@@ -2,7 +2,8 @@
 
 import { attentionLine, hostItem, workItem } from './attention.js';
 import {
-  bar, describeFree, describeRatio, describeUse, disk, hardwareOf, isFailing, legend, memory, obstacle, toneOf, vcpus,
+  bar, describeFree, describeRatio, describeUse, disk, hardwareOf, isFailing, isOffForRepair, legend, memory, obstacle,
+  toneOf, vcpus,
 } from './capacity.js';
 import { h } from './dom.js';
 import { deviceTable, fenceAdvice, fencingNotice } from './fencing.js';
@@ -58,6 +59,7 @@ function warnings(host) {
   const needsAdvice = host.state === 'unreachable' && (host.failed_driver || host.roll !== 'empty');
   return [
     host.roll && notice('', `In a roll: ${host.roll}`, [rollStages[host.roll]]),
+    isOffForRepair(host) && notice('', title, ['It’s drained and empty, so it may be switched off.', host.error]),
     host.fencing ? fencingNotice(host, host.fencing, needsAdvice && advice) :
       isFailing(host) && notice('bad', title, [text, host.error, needsAdvice && advice]),
     ...(host.pool_problems ?? []).map(({ path, problem }) => notice('bad', `Pool ${path} isn’t usable`,

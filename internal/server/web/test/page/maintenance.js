@@ -112,6 +112,7 @@ const steps = {
     await server.run('-chdir=spec', 'apply', '-auto-approve');
     await ann.visit('#/');
     await ann.sees('A fence device of kvm3 fails');
+    assert.doesNotMatch(await ann.page.content(), /Everything matches|All as wanted/);
     await exported('fencing_enabled 1', 'host_fenceable{host="kvm2"} 1', 'host_fenceable{host="kvm3"} 0',
       'host_fence_devices_failing{host="kvm3"} 1');
     assert.match(await server.run('status'), /^fence_ipmilan +kvm3 +1 +fails /m);

@@ -263,7 +263,7 @@ step('the spec and its differences have colours, and a rollback is planned and d
   await ann.sees('run novaplan apply');
   await ann.follow('Fleet');
   await ann.sees('The folder differs');
-  await ann.sees('Everything matches the last apply');
+  await page.getByText(/Everything matches|All as wanted/).waitFor({ state: 'detached' });
   await ann.audit('unapplied');
   server.spec = server.spec.replace('count = 5', 'count = 3');
   await ann.sees('All as wanted');
