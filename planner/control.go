@@ -73,6 +73,8 @@ type RoundStatus struct {
 	Activity    string // such as "sending root"
 	Done, Total int64  // the bytes of the activity
 	Full        bool   // a disk is copied whole
+	// AwaitsHost is set if Waits is about the host of the replica.
+	AwaitsHost bool
 }
 
 // Check is one line of the report of `novaplan doctor`.

@@ -24,7 +24,16 @@ type (
 
 // FailoverOf says for each host which guests would come back by themselves if it alone died now, and why the others
 // would not. It goes by the spec in force. An external scheduler isn't asked, and no guest is inspected.
-func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions) (all []Failover) {
+func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions) []Failover {
+	all := rehearseLosses(st, obs, now, o)
+	markWork(st, all)
+	if slices.ContainsFunc(all, func(f Failover) bool { return slices.ContainsFunc(f.Guests, f.Strands) }) {
+		markMaintenance(st, obs, now, o, all)
+	}
+	return all
+}
+
+func rehearseLosses(st state.State, obs *Observed, now time.Time, o FailoverOptions) (all []Failover) {
 	given := input.New(st, obs, now, Options{Evacuate: &Evacuation{}, Explain: o.Host != ""})
 	d := surveyDecided(given)
 	mover := relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out)
@@ -32,7 +41,7 @@ func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions)
 	for _, h := range d.hosts.All {
 		if isWatched(st, h) && h.Reachable {
 			answering++
-		} else if isWatched(st, h) {
+		} else if isWatched(st, h) && !st.IsDrained(h.Spec) {
 			silent++
 		}
 	}
@@ -53,7 +62,10 @@ func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions)
 			in, _ := st.Instances.Get(string(g.Address))
 			return g.To != "" && !in.Stopped
 		}) {
-			f.Obstacles = []string{"no running guest could come back elsewhere, so its power would not be cut"}
+			f.Obstacles = []string{plan.NothingToGain}
+			for k, g := range f.Guests { // Each of these is off, and would count once it runs.
+				f.Guests[k].Passing = g.To != ""
+			}
 		}
 		all = append(all, f)
 	}

@@ -30,9 +30,14 @@ func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, [
 			seen.Hosts[s.Hosts[i].Address] = &HostObservation{}
 		}
 	}
+	return withSpec(st, &s, st.Roll), &seen, append(mistakes, more...)
+}
+
+// withSpec returns the record as it would be with another spec in force, and another roll.
+func withSpec(st state.State, s *spec.Spec, roll *state.Roll) state.State {
 	was := st.Desired
-	st.Desired = state.NewDesired(&s)
+	st.Desired, st.Roll = state.NewDesired(s), roll
 	st.Desired.Base, st.Desired.Unclear, st.Desired.Proposal = was.Base, was.Unclear, was.Proposal
 	st.Desired.Unselected = was.Unselected
-	return st, &seen, append(mistakes, more...)
+	return st
 }

@@ -36,6 +36,7 @@ type Input struct {
 	Rounds map[string]planner.RoundStatus
 	// IsUnattended is set if no process carries out operations, as in a folder between two commands.
 	IsUnattended bool
+	RollCommand  RollCommand
 
 	// Tasks are the background tasks of this process, and on a leader also those of the other members.
 	Tasks []wire.Task
@@ -75,9 +76,8 @@ type Audience int
 
 // The audiences.
 const (
-	Everybody    Audience = iota
-	TenantOnly            // operators have an item about the cause, which the tenant can't see
-	ReceiverOnly          // only for notify blocks that want its kind
+	Everybody  Audience = iota
+	TenantOnly          // operators have an item about the cause, which the tenant can't see
 )
 
 // List is the result of Find.
@@ -134,6 +134,7 @@ func Find(in Input) List {
 		f.addGuests()
 		f.addSetbacks()
 		f.addUnattended()
+		f.addRoll()
 		f.addStalls()
 		f.addHeldCopies()
 		f.addBackups()

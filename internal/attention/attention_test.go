@@ -199,8 +199,20 @@ func TestFind(t *testing.T) {
 				Reason: state.Reason{Code: planner.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
 		}, "warning backup_failing instance.db, warning backup_overdue instance.db"},
 		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} }, ""},
-		"no room":                {func(f *fleet) { f.strand(plan.WaitsRoom); f.spec.Fencing.Enabled = true }, "warning failover host.a"},
-		"local":                  {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
+		"room asked for": {func(f *fleet) {
+			f.Outlook, f.spec.Scheduler.Survive = &attention.Outlook{NotAbsorbed: []string{"a"}}, &spec.Survive{}
+		}, "warning n_plus_one fleet"},
+		"about to be started by a roll": {func(f *fleet) {
+			f.stopForRoll(state.RollBack)
+			f.RollCommand = attention.CommandRuns
+		}, "info guest_down instance.db"},
+		"stopped by a roll that has ended": {func(f *fleet) {
+			f.stopForRoll(state.RollBack)
+			f.RollCommand = attention.CommandEnded
+		}, down + ", warning roll_interrupted fleet"},
+		"no room": {func(f *fleet) { f.strand(plan.WaitsRoom); f.spec.Fencing.Enabled = true },
+			"warning failover host.a"},
+		"local": {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
 		"held, and off or unplanned since": {func(f *fleet) {
 			f.State.Restoration = &state.Restoration{Held: []string{""}, TakenOver: true}
 			f.host.Domains[0].Power, f.HasPlan = planner.PowerOff, true

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
@@ -71,7 +72,7 @@ func (f *finder) isUnderWay(a spec.Address) bool {
 	}
 	in, ok := f.State.Instances.Get(string(a))
 	if !ok || f.Seen.Hosts[in.Host] == nil || !f.Seen.Hosts[in.Host].Reachable ||
-		!f.worked[a].After(f.Seen.Hosts[in.Host].LastSeen) {
+		!f.worked[a].After(f.Seen.Hosts[in.Host].LastSeen) && !f.hasJustMoved(a) {
 		return false
 	}
 	f.leaveUndecided(a, Unreached)
@@ -79,12 +80,22 @@ func (f *finder) isUnderWay(a spec.Address) bool {
 	return true
 }
 
+// gapLag is how long the drift controller may keep a gap that rests on an observation from before a migration.
+const gapLag = 30 * time.Second
+
+// hasJustMoved reports whether the gaps may still have a guest on the host that it has left.
+func (f *finder) hasJustMoved(a spec.Address) bool {
+	return !f.IsFresh && slices.ContainsFunc(f.State.EndedMigrations(a), func(op *state.Operation) bool {
+		return op.Phase == state.Done && f.Now.Sub(op.Ended).Abs() < gapLag
+	})
+}
+
 // explains returns a test for an item of a gap's subject that makes the gap needless to list.
 func explains(g drift.Gap) func(*Item) bool {
 	return func(item *Item) bool {
 		switch item.Kind {
 		case Frozen, DiskLost, HostSilent, Evacuation, NotReady:
-			return item.Audience == Everybody
+			return item.Audience == Everybody && item.Severity != info
 		case GuestDown, RolloutHalted, Fencing, StorageMissing, BackupFailing, Drift:
 			return g.Class == drift.Left
 		}

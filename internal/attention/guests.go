@@ -36,6 +36,9 @@ func (f *finder) addGuests() {
 		f.addStartObstacles(in)
 		wanted := f.shouldRun(a)
 		switch {
+		case o != nil && !o.Reachable && wanted && in.Stopped && f.isStoppedByRoll(in):
+			f.addUnstarted(in)
+			f.leaveUndecided(a, DiskLost, Drift)
 		case o != nil && !o.Reachable && wanted && a.Tenant() != "":
 			f.add(keyOf(GuestDown, a, ""), "its host doesn't answer, so it may be down",
 				"ask the fleet's operators").Audience = TenantOnly
@@ -71,9 +74,8 @@ func (f *finder) addGuests() {
 
 // addUnstarted lists a guest that should run, and that the record has as stopped.
 func (f *finder) addUnstarted(in *state.Instance) {
-	key, roll := keyOf(GuestDown, in.Address, ""), f.State.Roll
-	stage := roll.StageOf(f.State.Desired.Index.Hosts[in.Host])
-	if (stage == state.RollDraining || stage == state.RollEmpty) && slices.Contains(roll.Stops, in.UUID) {
+	key := keyOf(GuestDown, in.Address, "")
+	if f.isStoppedByRoll(in) {
 		f.add(key, "a roll has stopped it", "wait; the roll starts it once its host is back").Severity = info
 		return
 	}

@@ -21,6 +21,9 @@ func (f *finder) addHosts() {
 		h := &hosts[i]
 		switch o := f.Seen.Hosts[h.Address]; {
 		case o != nil && o.Reachable:
+		case o != nil && f.State.IsDrained(h):
+			f.add(keyOf(HostSilent, h.Address, ""), "it is drained and empty, and "+o.Trouble()+": "+o.Error,
+				"once it is back, "+advise.Command("drain -undo %s", h.Name)+" lets it take guests").Severity = info
 		case o == nil, mayBeOff(f.State, h):
 			f.leaveUndecided(h.Address, HostSilent)
 		default:
@@ -39,11 +42,7 @@ func (f *finder) addHosts() {
 }
 
 // mayBeOff reports whether an operator has taken a host out of service.
-func mayBeOff(st state.State, h *spec.Host) bool {
-	recorded, ok := st.Hosts.Get(string(h.Address))
-	return state.IsDeclaredFenced(h) || st.Roll.StageOf(h) == state.RollEmpty ||
-		st.ModeOf(h) == spec.ModeDrain && (!ok || recorded.Used.Instances == 0)
-}
+func mayBeOff(st state.State, h *spec.Host) bool { return state.IsDeclaredFenced(h) || st.MayBeOff(h) }
 
 func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 	policy := f.State.Whole().Fencing.WithDefaults()
@@ -54,7 +53,10 @@ func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 		item.Problem = "it is on, but " + o.Error
 	}
 	if f.State.ModeOf(h) == spec.ModeFenced {
-		item.Audience, item.Remedy = ReceiverOnly, adviseUnfence(h)
+		item.Severity, item.Remedy = f.rateFencedHost(h), adviseUnfence(h)
+		if len(f.State.Residents(h.Address)) > 0 {
+			item.Remedy = "`novaplan apply` evacuates its guests; " + item.Remedy
+		}
 		return
 	}
 	if !policy.Enabled {
@@ -75,6 +77,22 @@ func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
 	default:
 		item.Remedy += "; once you have made sure that it is off, " + advise.Command("fence %s -by-hand", h.Name)
 	}
+}
+
+// rateFencedHost returns the severity of a fenced host's silence. That stays critical for a while after the evacuation,
+// so that receivers hear of a death however fast its guests were back. Who has asked for the fencing knows of it.
+func (f *finder) rateFencedHost(h *spec.Host) string {
+	fencing := f.State.FencingOf(h)
+	wasAsked := len(fencing.Steps) > 0 && fencing.Steps[len(fencing.Steps)-1].By != state.ByController
+	switch {
+	case len(f.State.Residents(h.Address)) > 0:
+		return critical
+	case wasAsked:
+		return info
+	case f.Now.Sub(fencing.Since) < longDelay:
+		return critical
+	}
+	return warning
 }
 
 // mayBeRebooting reports whether a leader has found a host silent for less than patience. Nobody else knows how long it

@@ -28,6 +28,7 @@ const (
 	Unplugged        Kind = "unplugged"
 	NotReady         Kind = "not_ready"
 	RolloutHalted    Kind = "rollout_halted"
+	RollInterrupted  Kind = "roll_interrupted"
 	Frozen           Kind = "frozen"
 	Stalled          Kind = "stalled"
 	FenceDevice      Kind = "fence_device"
@@ -94,6 +95,7 @@ var kinds = []traits{
 	{Unplugged, critical, CriticalDelay, "it is plugged in again, or no longer runs"},
 	{NotReady, critical, 0, "it is ready, or no longer has to be"},
 	{RolloutHalted, warning, 0, "the rollout is no longer halted"},
+	{RollInterrupted, warning, shortDelay, "the roll goes on, or has ended"},
 	{Unreached, warning, shortDelay, "it is as the spec says, or the spec has changed"},
 	{Stalled, warning, shortDelay, "the operation goes on, or has ended"},
 	{FenceDevice, warning, 0, "passes its check, or was removed"},
@@ -107,7 +109,7 @@ var kinds = []traits{
 	{BackupUncopied, warning, longDelay, "its off-site copy is no longer behind"},
 	{ReplicaBehind, warning, longDelay, "no replica is behind for this cause any more"},
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
-	{NPlusOne, warning, longDelay, "N+1 holds again"},
+	{NPlusOne, warning, longDelay, "N+1 holds again, or isn't asked for"},
 	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},
 	{TooFewServers, warning, longDelay, "it has as many servers as it needs"},
 	{MemberUnfit, warning, longDelay, "it no longer falls short in this, or was removed"},

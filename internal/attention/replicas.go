@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,7 +29,9 @@ type lag struct {
 	problem string
 	limit   time.Duration // the age from which it is behind
 	hasCopy bool
-	isGrave bool // nothing excuses it
+	isGrave bool // only a drain excuses it
+
+	isTooOld bool // it is beyond max_age, which nothing excuses
 }
 
 var unplacedReplicas = keyOf(ReplicaBehind, "fleet", "unplaced")
@@ -36,7 +39,7 @@ var unplacedReplicas = keyOf(ReplicaBehind, "fleet", "unplaced")
 // addReplicas lists the replicas that are behind. Those with a common cause share an item.
 func (f *finder) addReplicas() {
 	var unplaced []*lag
-	byCause, placing := map[spec.Address][]*lag{}, map[spec.Address]bool{}
+	byCause, waiting, placing := map[spec.Address][]*lag{}, map[spec.Address][]*lag{}, map[spec.Address]bool{}
 	for op := range f.State.Open() {
 		if op.Action == state.PlaceReplica {
 			placing[op.Instance] = true
@@ -56,6 +59,9 @@ func (f *finder) addReplicas() {
 		case l.replica == nil && placing[want.Address]:
 		case l.replica == nil:
 			unplaced = append(unplaced, l)
+		case f.waitsForService(l):
+			waiting[l.replica.Host] = append(waiting[l.replica.Host], l)
+			fallthrough
 		case f.isExcused(l):
 			f.leaveUndecided(want.Address, ReplicaBehind)
 			f.leaveUndecided(l.replica.Host, ReplicaBehind)
@@ -67,19 +73,33 @@ func (f *finder) addReplicas() {
 		}
 	}
 	for i := range f.State.Desired.Spec.Hosts {
-		if h := &f.State.Desired.Spec.Hosts[i]; len(byCause[h.Address]) > 0 {
-			f.addLags(keyOf(ReplicaBehind, h.Address, ""), byCause[h.Address],
-				"it is out of service, so %s behind",
-				"bring it back; once it is fenced, `novaplan apply` places its replicas anew if another host has room")
-		}
+		h := &f.State.Desired.Spec.Hosts[i]
+		f.addLagsOfHost(h, byCause[h.Address], waiting[h.Address])
 	}
 	if all := byCause["fleet"]; len(all) > 0 {
-		f.addLags(keyOf(ReplicaBehind, "fleet", ""), all, "neither a server nor `novaplan watch` runs, so %s behind",
+		f.addLags(keyOf(ReplicaBehind, "fleet", ""), warning, all,
+			"neither a server nor `novaplan watch` runs, so %s behind",
 			"run one of them; `novaplan apply` makes the rounds that are due")
 	}
 	if len(unplaced) > 0 {
-		f.addLags(unplacedReplicas, unplaced, "%s on no host",
+		f.addLags(unplacedReplicas, warning, unplaced, "%s on no host",
 			"`novaplan apply` places replicas, or says what each host lacks")
+	}
+}
+
+// addLagsOfHost lists the replicas that a host keeps behind, and apart from them those that only wait for its service.
+func (f *finder) addLagsOfHost(h *spec.Host, behind, waiting []*lag) {
+	const remedy = "bring it back; once it is fenced, `novaplan apply` places its replicas anew if another host has room"
+	if len(behind) > 0 {
+		format := "it is out of service, so %s behind"
+		if slices.ContainsFunc(behind, func(l *lag) bool { return l.isTooOld }) {
+			format += "; what is beyond max_age would not fail over unasked"
+		}
+		f.addLags(keyOf(ReplicaBehind, h.Address, ""), warning, behind, format, remedy)
+	}
+	if len(waiting) > 0 {
+		f.addLags(keyOf(ReplicaBehind, h.Address, "service"), info, waiting,
+			"it is drained or in a roll, and %s behind", remedy)
 	}
 }
 
@@ -131,9 +151,21 @@ func (f *finder) findLag(want *spec.Instance) *lag {
 	}
 	l.isGrave = age > l.limit+maxExcuse
 	if l.hasCopy && rules.MaxAge > 0 && age > rules.MaxAge {
-		l.problem, l.isGrave = l.problem+", which is beyond max_age, so it would not fail over unasked", true
+		l.problem += ", which is beyond max_age, so it would not fail over unasked"
+		l.isGrave, l.isTooOld = true, true
 	}
 	return l
+}
+
+// waitsForService reports whether a replica is behind because a drain or a roll has its host, or is catching up there.
+// A repair may take weeks, but a roll that takes a day was forgotten.
+func (f *finder) waitsForService(l *lag) bool {
+	round, partner := f.Rounds[l.in.UUID], f.State.Desired.Index.Hosts[l.replica.Host]
+	if l.isTooOld || !f.State.IsDrained(partner) {
+		return !l.isGrave && f.State.Roll.StageOf(partner).IsOutOfService()
+	}
+	o := f.Seen.Hosts[partner.Address]
+	return o == nil || !o.Reachable || round.Error == "" && (round.Waits != "" || !round.Began.IsZero())
 }
 
 // isExcused reports whether a lag is the expected effect of work that will end, or can't be judged yet.
@@ -144,14 +176,14 @@ func (f *finder) isExcused(l *lag) bool {
 		return true
 	case l.isGrave:
 		return false
-	case f.State.Roll.StageOf(partner).IsOutOfService():
-		return true
 	case round.Error != "" || f.findCommonCause(l) != "":
 		return false
 	case f.State.Busy(l.in.Address) != nil:
 		return true
 	case !l.hasCopy:
 		return !round.Began.IsZero() || round.Waits != ""
+	case round.AwaitsHost: // That is back, and the round is about to begin.
+		return true
 	}
 	return !round.Full && f.Now.Sub(round.Began) < l.limit // It is catching up.
 }
@@ -191,16 +223,17 @@ func (f *finder) addLag(l *lag) {
 
 // addLags lists replicas under their common cause. format has a place for "the replicas of ... are". Tenants, who can't
 // see that item, get one for each of their guests.
-func (f *finder) addLags(key Key, all []*lag, format, remedy string) {
+func (f *finder) addLags(key Key, severity string, all []*lag, format, remedy string) {
 	var guests []spec.Address
 	for _, l := range all {
 		guests = append(guests, l.in.Address)
 		if l.in.Address.Tenant() != "" {
-			f.add(keyOf(ReplicaBehind, l.in.Address, ""), l.problem, "ask the fleet's operators").Audience = TenantOnly
+			item := f.add(keyOf(ReplicaBehind, l.in.Address, ""), l.problem, "ask the fleet's operators")
+			item.Audience, item.Severity = TenantOnly, severity
 		}
 	}
 	subject := phrase.Plural(len(all), "the replica of %s is", "the replicas of %s are")
-	f.add(key, fmt.Sprintf(format, fmt.Sprintf(subject, listSome(guests))), remedy)
+	f.add(key, fmt.Sprintf(format, fmt.Sprintf(subject, listSome(guests))), remedy).Severity = severity
 }
 
 // isListedAsLag reports whether a gap is about a replica without a host, of which addReplicas tells for all at once.

@@ -52,7 +52,8 @@ func (f *finder) addSiteStart() {
 	}
 	var late []string
 	for _, h := range f.State.Whole().Hosts {
-		if o := f.Seen.Hosts[h.Address]; s.Awaits(h.Name, f.Now) && (o == nil || !o.Reachable) {
+		if o := f.Seen.Hosts[h.Address]; s.Awaits(h.Name, f.Now) && (o == nil || !o.Reachable) &&
+			!f.State.IsDrained(&h) {
 			late = append(late, h.Name)
 		}
 	}

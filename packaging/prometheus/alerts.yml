@@ -79,9 +79,7 @@ groups:
         expr: |
           max by (job, host) (novaplan_host_reachable) == 0
           unless on (job, host) novaplan_host_info{mode="fenced"}
-          unless on (job, host) (
-            novaplan_host_info{mode="drain"} and on (job, host) novaplan_host_used{resource="instances"} == 0
-          )
+          unless on (job, host) novaplan_host_may_be_off
           unless on (job) novaplan_cut_off == 1
         for: 5m
         labels: {severity: critical}
@@ -99,8 +97,8 @@ groups:
 
       - alert: NovaplanFleetNearlyFull
         expr: |
-          sum by (job, resource) (novaplan_host_promised and on (job, host) novaplan_host_info{mode="active"})
-          / sum by (job, resource) (novaplan_host_limit and on (job, host) novaplan_host_info{mode="active"})
+          sum by (job, resource) (novaplan_host_promised and on (job, host) novaplan_host_info{mode=~"active|drain"})
+          / sum by (job, resource) (novaplan_host_limit and on (job, host) novaplan_host_info{mode=~"active|drain"})
           > 0.9
         for: 30m
         labels: {severity: warning}
@@ -219,6 +217,7 @@ groups:
           max by (job, host) (novaplan_host_fenceable) == 0
           and on (job, host) novaplan_host_fence_stage{stage="up"}
           and on (job) novaplan_fencing_enabled == 1
+          unless on (job, host) novaplan_host_may_be_off
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -20,4 +20,6 @@ const (
 	WaitsTooOld    = "too-old"   // its newest data lacks more than the max_age of its replica block
 	WaitsRoom      = "no-room"   // no other host passes the filters
 	WaitsUnsettled = "unsettled" // it is frozen, has no block, or may be on another host
+
+	WaitsReplicaHost = "replica-host" // the host of its replica is silent, or takes no guests
 )

@@ -58,7 +58,12 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
 	loop.Parallel(len(perHost), c.Parallel, func(i int) {
-		perHost[i] = append(c.checkHost(ctx, &req.Spec.Hosts[i]), c.checkFenceDevices(ctx, i)...)
+		if h := &req.Spec.Hosts[i]; c.isOffForService(h) {
+			perHost[i] = []planner.Check{newCheck(h, "reachable", planner.CheckOK,
+				"not checked: it doesn't answer, and may be off, because a drain or a roll has emptied it", "")}
+		} else {
+			perHost[i] = append(c.checkHost(ctx, h), c.checkFenceDevices(ctx, i)...)
+		}
 	})
 	perPair := c.checkMigrations(ctx)
 	if err := ctx.Err(); err != nil {
@@ -107,6 +112,18 @@ func (c *checker) isForeign(s *spec.Host) bool {
 	}
 	seen := c.Observed.Hosts[s.Address]
 	return seen != nil && seen.Inventory.Owner != "" && !seen.Claimed
+}
+
+// isOffForService reports whether a host is silent, and the spec in force allows that. One that was never claimed is
+// being set up, and its silence is what doctor is asked about.
+func (c *checker) isOffForService(s *spec.Host) bool {
+	if c.Observed == nil || c.State.Desired == nil {
+		return false
+	}
+	seen, inForce := c.Observed.Hosts[s.Address], c.State.Desired.Index.Hosts[s.Address]
+	recorded, ok := c.State.Hosts.Get(string(s.Address))
+	return seen != nil && !seen.Reachable && !seen.HasSpoken() && seen.FailedDriver == "" && ok && recorded.Claimed &&
+		inForce != nil && inForce.URI == s.URI && c.State.MayBeOff(inForce)
 }
 
 // advice returns the wording of fixes for a host.

@@ -10,11 +10,10 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // checkFailover says for each host which guests would come back if it died now. That is a warning only in a fleet that
-// counts on it, and not for guests whose blocks make them wait.
+// counts on it, and not for guests whose blocks make them wait, or that wait only for planned work.
 func (c *checker) checkFailover() (checks []planner.Check) {
 	if c.State.Desired == nil || c.Observed == nil {
 		return nil
@@ -23,7 +22,7 @@ func (c *checker) checkFailover() (checks []planner.Check) {
 	for _, f := range planner.FailoverOf(c.State, c.Observed, c.Observed.At, o) {
 		check := planner.Check{Host: f.Host, Name: "failover", Status: planner.CheckOK, Detail: describeFailover(f)}
 		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {
-			return g.Outcome != plan.WaitsLocal && g.Outcome != plan.WaitsTied && (g.To == "" || len(f.Obstacles) > 0)
+			return f.Strands(g) && !g.Passing
 		}) {
 			check.Status, check.Fix = statusOf(attention.Failover),
 				advise.Command("capacity -host %s", c.hosts.Name(c.State, f.Host))+" lists each guest"

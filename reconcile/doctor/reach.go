@@ -113,6 +113,9 @@ func (c *checker) listTargets() []targetGroup {
 	buckets := targetGroup{name: "buckets", inTurn: true}
 	for i := range c.Spec.Hosts {
 		h := &c.Spec.Hosts[i]
+		if c.isOffForService(h) {
+			continue
+		}
 		hosts.targets = append(hosts.targets, target{Host: h})
 		for _, d := range c.State.FenceDevices(h) {
 			if !d.IsLease() && c.Devices != nil { // A lease is read through the hosts.

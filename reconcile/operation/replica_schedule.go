@@ -185,11 +185,15 @@ func (s *roundScheduler) consider(
 	if due.After(now) {
 		return due
 	}
-	slot.status.Waits = cmp.Or(whyGuestRests(st, in), s.whyUnusable(st, in.Host))
+	slot.status.Waits, slot.status.AwaitsHost = cmp.Or(whyGuestRests(st, in), s.whyUnusable(st, in.Host)), false
 	if slot.status.Waits != "" {
 		return now.Add(roundRecheck)
 	}
 	slot.status.Waits = s.whyUnusable(st, replica.Host)
+	slot.status.AwaitsHost = slot.status.Waits != ""
+	if slot.status.AwaitsHost && st.MayBeOff(st.Desired.Index.Hosts[replica.Host]) {
+		slot.status.Error = "" // The last round may have failed only because the host was switched off.
+	}
 	if op != nil {
 		slot.status.Waits = fmt.Sprintf("operation %s (%s) has the guest", op.ID, op.Intent())
 		isAbandoned = isAbandoned && slot.isQuiet

@@ -27,6 +27,13 @@ func (c *Client) Roll(ctx context.Context) (*wire.Roll, error) {
 	return get[wire.Roll](ctx, c, "/v1/roll", url.Values{})
 }
 
+// ReportRollCommand says that the caller, who drives the roll, still "runs" or has "ended". A roll whose command has
+// been silent for a minute needs attention.
+func (c *Client) ReportRollCommand(ctx context.Context, state string) error {
+	_, err := get[wire.Roll](ctx, c, "/v1/roll", url.Values{"command": {state}})
+	return err
+}
+
 // AdvanceRoll takes one step of a roll.
 func (c *Client) AdvanceRoll(ctx context.Context, req wire.RollRequest) (*wire.Roll, error) {
 	out := new(wire.Roll)

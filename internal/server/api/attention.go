@@ -15,6 +15,9 @@ import (
 func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attention.Input {
 	in := attention.Input{State: st, Seen: seen, Now: time.Now(), Stalls: h.findStalls(st)}
 	in.IsUnattended, in.Rounds = h.Executor == nil, h.replicaRounds()
+	if _, leads := h.Leader(); leads && st.Roll != nil {
+		in.RollCommand = h.rollWatch.Get(st)
+	}
 	if h.DriftStatus != nil {
 		if s, ok := h.DriftStatus(); ok {
 			in.Drift, in.Gaps, in.HasPlan = &s, s.Gaps, s.HasPlan

@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
@@ -56,6 +57,8 @@ type Handler struct {
 	overlaps overlapTracker
 	notes    *noteWriter
 	viewers  presenceTracker
+
+	rollWatch attention.RollWatch
 
 	// stackUploads runs two at a time, so that one stack's slow folders make nobody else wait.
 	stackUploads *budget.Queue

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -23,13 +24,27 @@ func (h *Handler) registerMaintenanceRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "roll", Method: http.MethodGet, Path: "/v1/roll", Tags: []string{"apply"},
 		Summary: "The progress of rolling maintenance",
-	}, blocking(h, func(_ context.Context, st state.State, _ *ReadParams) (wire.Roll, error) {
-		return convert.FromRoll(planner.RollResult{Roll: st.Roll}), nil
-	}))
+	}, blocking(h, h.getRoll))
 	register(h, operators(), huma.Operation{
 		OperationID: "advance-roll", Method: http.MethodPost, Path: "/v1/roll", Tags: []string{"apply"},
 		Summary: "Take one step of rolling maintenance",
 	}, h.advanceRoll)
+}
+
+type rollInput struct {
+	ReadParams
+	Command string `query:"command" enum:"runs,ended" doc:"from whoever drives the roll, every few seconds"`
+}
+
+func (h *Handler) getRoll(ctx context.Context, st state.State, req *rollInput) (wire.Roll, error) {
+	if req.Command != "" && callOf(ctx).caller.Role.Includes(state.Operator) {
+		command := attention.CommandRuns
+		if req.Command == "ended" {
+			command = attention.CommandEnded
+		}
+		h.rollWatch.Note(st, command)
+	}
+	return convert.FromRoll(planner.RollResult{Roll: st.Roll}), nil
 }
 
 type capacityInput struct {
@@ -102,6 +117,7 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 			Code: CodeInvalid, Message: "begin needs the options and the digest of a plan with waves",
 		}
 	}
+	h.rollWatch.Note(h.Planner.State(), attention.CommandRuns)
 	result, err := roller.AdvanceRoll(ctx, step)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 var modeUsers = map[string]string{
 	"ModeOf":           "it answers for all others",
 	"assume":           "it edits the spec for a what-if plan",
+	"endMaintenance":   "it edits the spec, to see what would hold without the drains",
 	"showModeChange":   "it shows the edit of the attribute",
 	"findHosts":        "it reads the word in a block that drain is about to edit",
 	"withoutDrains":    "it reads the files of a watcher, which may have no record at hand",

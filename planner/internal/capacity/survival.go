@@ -202,6 +202,15 @@ func (t *trial) noteFailure(l *loss, found placement.Solution) {
 		Detail:  []string{t.picker.DescribeFailure(l.requests, found).Summary}})
 }
 
+// FindUnabsorbed names the hosts for whose guests no places are found.
+func FindUnabsorbed(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
+) []string {
+	t := newTrial(given, hosts, picker, future, out, spec.LoseHost)
+	t.run(nil)
+	return t.result.Failing
+}
+
 // CheckSurvival checks the survive block against the fleet as a proposed spec or a rebalance leaves it. A tenant is
 // only checked if a failure could block its additions.
 func CheckSurvival(

@@ -65,7 +65,11 @@ func (m *Mover) Rehearse(h *fleet.Host, budget *placement.Budget) (guests []plan
 		if a.undecided[inst] {
 			why += "; " + undecidedText
 		}
-		note(inst, plan.WaitsRoom, "", why)
+		outcome := plan.WaitsRoom
+		if inst.FailsOver() && m.hosts.Get(inst.Restore.Replica.Host).Refusal != "" {
+			outcome = plan.WaitsReplicaHost
+		}
+		note(inst, outcome, "", why)
 	}
 	slices.SortStableFunc(guests, func(a, b plan.GuestFailover) int { return cmp.Compare(b.Priority, a.Priority) })
 	return guests

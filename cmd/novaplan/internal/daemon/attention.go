@@ -25,36 +25,29 @@ func (s *server) attentionInput() (attention.Input, bool) {
 // describeServers implements api.Ports.Servers.
 func (s *server) describeServers() (members []attention.Member, outlook *attention.Outlook) {
 	known, _ := s.node.Members(context.Background()) // It fails only when the server is about to end.
-	if s.node.State().Whole().Fencing.Enabled {
-		outlook = s.outlook()
-	}
-	return s.convertMembers(known), outlook
+	return s.convertMembers(known), s.outlook()
 }
 
-// outlook returns nil unless this member leads and has observed every host.
+// outlook returns nil unless the fleet needs one, and this member leads and has observed every host.
 func (s *server) outlook() *attention.Outlook {
 	st, seen := s.node.State(), s.backend.LastObservation()
-	if seen == nil {
+	if seen == nil || !attention.NeedsOutlook(st) {
 		return nil
 	}
 	return s.outlooks.Get(s.versions.Of(st), func() *attention.Outlook {
-		capacity := s.metrics.Capacity(st, seen)
-		if capacity == nil {
-			return nil
-		}
-		o := &attention.Outlook{NotAbsorbed: capacity.Survival.Failing}
+		var servers planner.Servers
 		if st.Whole().Fencing.Enabled {
-			servers := s.Servers(context.Background())
-			o.Failover = planner.FailoverOf(st, seen, seen.At, planner.FailoverOptions{Served: true, Servers: servers})
+			servers = s.Servers(context.Background())
 		}
-		return o
+		return attention.NewOutlook(st, seen, servers)
 	})
 }
 
-// refreshOutlook keeps the outlook recent, because the status of a large fleet doesn't wait for it.
+// refreshOutlook keeps the outlook recent, because the status of a large fleet doesn't wait for it. It also has
+// a new leader begin to time the silence of a roll's command.
 func (s *server) refreshOutlook(context.Context) error {
-	if s.node.State().Whole().Fencing.Enabled {
-		s.outlook()
+	if st := s.node.State(); attention.NeedsOutlook(st) || st.Roll != nil {
+		s.attentionInput()
 	}
 	return nil
 }

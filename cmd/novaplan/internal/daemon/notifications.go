@@ -10,7 +10,7 @@ import (
 // sendNotifications serves the notify blocks until ctx ends.
 func (s *server) sendNotifications(ctx context.Context) {
 	service := notify.Service{
-		Sender: s.conf.Sender(), Node: s.node, Input: s.attentionInput, Outlook: s.outlook,
+		Sender: s.conf.Sender(), Node: s.node, Input: s.attentionInput,
 		Meter: s.metrics.NotificationMeter, Log: s.log,
 	}
 	service.Run(ctx, s.receivers)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -17,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 )
@@ -77,7 +79,34 @@ func Run(ctx context.Context, c *cli.Context, opts *Options) (err error) {
 	if err != nil || opts.DryRun || opts.Abort {
 		return err
 	}
+	defer d.showPresence(ctx)()
 	return d.explainStop(ctx, d.drive(ctx))
+}
+
+// presenceInterval is how often the controller hears that the command still runs, also while it waits for a person.
+const presenceInterval = 10 * time.Second
+
+// showPresence keeps the roll from counting as interrupted until leave is called. Errors are ignored: an older server
+// refuses the reports, and a lost one only makes a wrong item appear, or a right one late.
+func (d *driver) showPresence(ctx context.Context) (leave func()) {
+	report := func(ctx context.Context, state string) {
+		ctx, cancel := context.WithTimeout(ctx, presenceInterval/2)
+		defer cancel()
+		_ = d.session.ReportRollCommand(ctx, state)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for loop.Sleep(ctx, presenceInterval) == nil {
+			report(ctx, "runs")
+		}
+	})
+	return func() {
+		stop()
+		if reporting.Wait(); d.roll.Version != 0 {
+			report(context.WithoutCancel(ctx), "ended")
+		}
+	}
 }
 
 // begin shows the waves, asks, and has them recorded.

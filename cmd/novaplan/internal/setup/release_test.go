@@ -37,6 +37,7 @@ var sinceRelease = map[string]string{
 	"RestoreAll.of":                         "it is sent only from level 13 on",
 	"RestoreAll.ignore_unread":              "only a new flag sends it",
 	"Options.awaited":                       "it is sent only from level 14 on",
+	"GET /v1/roll?command":                  "its refusal is ignored",
 	"Ask.record":                            "it is sent only from level 13 on",
 	"Options.no_compare":                    "only a new flag sends it",
 	"Ask.despite_lock":                      "only a new flag sends it",

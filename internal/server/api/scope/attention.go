@@ -12,8 +12,7 @@ func (s Scope) Attention(st state.State, list attention.List) (out []wire.Attent
 	redact := s.Redactor(st)
 	for _, item := range list.Items {
 		isOwn, isFleets := s.Includes(item.Tenant), item.Tenant == "" && !item.IsAboutStack()
-		if item.Audience == attention.ReceiverOnly || s.Confined && !isOwn ||
-			!s.Confined && (item.Audience == attention.TenantOnly || !isOwn && !isFleets) {
+		if s.Confined && !isOwn || !s.Confined && (item.Audience == attention.TenantOnly || !isOwn && !isFleets) {
 			continue
 		}
 		out = append(out, wire.Attention{

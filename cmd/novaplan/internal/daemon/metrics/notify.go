@@ -2,9 +2,6 @@ package metrics
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 )
 
 func newNotifications() *prometheus.CounterVec {
@@ -23,9 +20,4 @@ func (m *Registry) NotificationMeter(receiver string) func(error) {
 			ok.Inc()
 		}
 	}
-}
-
-// Capacity returns the count that scrapes use, or nil until every host has been observed.
-func (m *Registry) Capacity(st state.State, seen *planner.Observed) *planner.Capacity {
-	return m.collector.capacity.get(st, seen)
 }

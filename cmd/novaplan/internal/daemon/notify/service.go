@@ -77,8 +77,6 @@ type Service struct {
 	Node Node
 	// Input returns what the conditions follow from, or false if that isn't known yet.
 	Input func() (attention.Input, bool)
-	// Outlook supplies the outlook that the input of a fleet without fencing lacks.
-	Outlook func() *attention.Outlook
 	// Meter returns the function that counts a receiver's attempts.
 	Meter func(receiver string) func(error)
 	Log   *slog.Logger
@@ -127,8 +125,8 @@ func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
 			c.Receiver, couriers[r.Name] = r, c
 			running.Go(func() { c.run(round) })
 		}
-		if current := receivers; len(current) > 0 {
-			running.Go(func() { s.watch(round, current) })
+		if len(receivers) > 0 {
+			running.Go(func() { s.watch(round) })
 		} else {
 			s.publish(&view{})
 		}
@@ -149,7 +147,7 @@ func (s *Service) flush(ctx context.Context, couriers map[string]*courier) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	s.look(ctx, false)
+	s.look(ctx)
 	var running sync.WaitGroup
 	for _, c := range couriers {
 		running.Go(func() { c.flush(ctx) })
@@ -158,11 +156,10 @@ func (s *Service) flush(ctx context.Context, couriers map[string]*courier) {
 }
 
 // watch keeps the view up to date.
-func (s *Service) watch(ctx context.Context, receivers []Receiver) {
-	wantsOutlook := slices.ContainsFunc(receivers, func(r Receiver) bool { return r.wants(attention.NPlusOne) })
+func (s *Service) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		isHeld := s.Node.State().Site.Holds()
-		s.rest(ctx, min(max(lookInterval, lookRest*s.look(ctx, wantsOutlook)), longestLook), isHeld)
+		s.rest(ctx, min(max(lookInterval, lookRest*s.look(ctx)), longestLook), isHeld)
 	}
 }
 
@@ -184,7 +181,7 @@ func (s *Service) rest(ctx context.Context, d time.Duration, isHeld bool) {
 }
 
 // look replaces the view, and returns how long it took to find the conditions. It contacts no host.
-func (s *Service) look(ctx context.Context, wantsOutlook bool) (took time.Duration) {
+func (s *Service) look(ctx context.Context) (took time.Duration) {
 	members, err := s.Node.Members(ctx)
 	if err != nil {
 		return 0 // The server is about to end.
@@ -194,9 +191,6 @@ func (s *Service) look(ctx context.Context, wantsOutlook bool) (took time.Durati
 		in, known := s.Input()
 		if !known {
 			return 0
-		}
-		if in.Outlook == nil && wantsOutlook {
-			in.Outlook = s.Outlook()
 		}
 		begun := time.Now()
 		next.list, next.led = attention.Find(in), cmp.Or(last.led, next.at)

@@ -148,6 +148,7 @@ func (w *world) configure(receivers ...Receiver) {
 
 func (w *world) input() attention.Input {
 	in := attention.Input{State: w.st, Seen: w.seen, Now: time.Now(), Members: ConvertMembers(w.members)}
+	in.Outlook = &attention.Outlook{NotAbsorbed: w.failing}
 	for i := range in.Members {
 		in.Members[i].IsLeader = in.Members[i].ID == w.leader
 	}
@@ -189,9 +190,6 @@ func inWorld(t *testing.T, run func(*world)) {
 				Sender: Sender{Member: id}, Node: node{w, id}, Log: slog.New(slog.DiscardHandler),
 				Input: func() (attention.Input, bool) {
 					return locked(w, w.input), !locked(w, func() bool { return w.isBlind })
-				},
-				Outlook: func() *attention.Outlook {
-					return &attention.Outlook{NotAbsorbed: locked(w, func() []string { return w.failing })}
 				},
 				Meter: func(string) func(error) {
 					return func(err error) {
@@ -284,7 +282,7 @@ func TestConditionsBeginAndEnd(t *testing.T) {
 		check("wrong password")
 		w.st.Instances = w.st.Instances.With("instance.db", &state.Instance{Phase: state.Frozen, Why: "two copies"})
 		w.st.Plans = w.st.Plans.With("p", &state.PendingPlan{ID: "p", Manifest: state.Revision{Stack: "shop"}})
-		w.failing = []string{"kvm2"}
+		w.failing, w.st.Desired.Spec.Scheduler.Survive = []string{"kvm2"}, &spec.Survive{}
 		w.members[2] = cluster.MemberInfo{ID: "c", Problem: "behind"}
 		w.members[2].CertificateEnds = time.Now().Add(day + 15*time.Minute)
 		w.ops.expect(10*time.Minute, "frozen instance.db: frozen: two copies",
