@@ -212,6 +212,7 @@ func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 	t.initTokenTracking(c.Level)
 	t.initHistoryParts(c.Level)
 	t.holdEarlierLosses(c.Level)
+	t.clampEarlierJumps(c.Level)
 	t.Level = c.Level
 	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
 	return nil

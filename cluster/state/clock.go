@@ -15,7 +15,7 @@ func (st *State) advance(e Entry) {
 	st.Index, st.Term = e.Index, e.Term
 	at := e.At.UTC().Round(0)
 	back := !st.Time.IsZero() && at.Before(st.Time.Add(-MaxClockJump))
-	turned := back && st.Level >= LevelLifecycle
+	turned := st.IsAheadOf(at)
 	forth := false
 	if !turned {
 		forth = st.dropReachedTimes(at)
@@ -35,6 +35,7 @@ func (st *State) advance(e Entry) {
 	switch {
 	case turned:
 		t.clampFutureTimes()
+		t.State = t.Reindex()
 		t.Sessions = Map[*Session]{} // they would last too long, and expired ones would be valid again
 	case forth:
 		t.restartAllRetention()
@@ -44,6 +45,19 @@ func (st *State) advance(e Entry) {
 			MaxClockJump, purgeDelayAfterJump),
 	})
 	*st = t.State
+}
+
+// IsAheadOf reports whether an entry of that time would turn the replicated clock back.
+func (st State) IsAheadOf(at time.Time) bool {
+	return st.Level >= LevelLifecycle && at.Before(st.Time.Add(-MaxClockJump))
+}
+
+// PurgesResume returns when expired disks are deleted again after the last jump of a clock. It is zero if none jumped.
+func (st State) PurgesResume() time.Time {
+	if st.ClockJump.IsZero() {
+		return time.Time{}
+	}
+	return st.ClockJump.Add(purgeDelayAfterJump)
 }
 
 // dropReachedTimes removes from TurnedFrom the times that at has reached, and reports whether there were any.
@@ -102,7 +116,83 @@ func (t *transition) clampFutureTimes() {
 		}
 		return r.UUID
 	})
-	t.State = t.Reindex()
+	if t.Level >= LevelFailover {
+		t.clampDueDates()
+	}
+}
+
+// clampDueDates is the part of clampFutureTimes that needs LevelFailover. A term that began in the future keeps its
+// length.
+func (t *transition) clampDueDates() {
+	past := func(times ...*time.Time) {
+		for _, at := range times {
+			if at.After(t.Time) {
+				*at = t.Time
+			}
+		}
+	}
+	restart := func(begins, ends *time.Time) {
+		if ahead := begins.Sub(t.Time); ahead > 0 && !ends.IsZero() {
+			*ends = ends.Add(-ahead)
+		}
+		past(begins)
+	}
+	guest := func(in *Instance) {
+		past(&in.CreatedAt)
+		editCopy(&in.FirstBoot, func(boot *FirstBoot) { past(&boot.Rebuilt) })
+	}
+	t.Instances = editAll(t.Instances, guest)
+	t.Volumes = editAll(t.Volumes, func(v *Volume) { past(&v.CreatedAt) })
+	t.Shelved = editAll(t.Shelved, func(s *Shelved) { past(&s.At); guest(&s.Instance) })
+	t.Trash = editAll(t.Trash, func(trash *Trash) {
+		editCopy(&trash.Was, guest)
+		editCopy(&trash.Volume, func(v *Volume) { past(&v.CreatedAt) })
+	})
+	t.Hosts = editAll(t.Hosts, func(h *Host) { editCopy(&h.Fencing, func(f *Fencing) { past(&f.Since) }) })
+	t.Placements = editAll(t.Placements, func(p *Placement) { past(&p.At) })
+	t.Firmware = editAll(t.Firmware, func(f *Firmware) { past(&f.At, &f.Variables.LastSeen, &f.TPM.LastSeen) })
+	t.Objects = editAll(t.Objects, func(o *Object) { past(&o.Created, &o.Updated) })
+	t.Replicas = editAll(t.Replicas, func(r *Replica) {
+		editCopy(&r.Copy, func(c *ReplicaCopy) {
+			c.Disks = slices.Clone(c.Disks)
+			for i := range c.Disks {
+				past(&c.Disks[i].Compared, &c.Disks[i].Comparing.Since)
+			}
+		})
+	})
+	t.Tokens = editAll(t.Tokens, func(token *Token) {
+		restart(&token.Created, &token.Expires)
+		past(&token.Used, &token.Tracked)
+	})
+	t.JoinTokens = editAll(t.JoinTokens, func(token *JoinToken) { restart(&token.Created, &token.Expires) })
+	editCopy(&t.Site, func(s *Site) { restart(&s.Since, &s.Deadline) })
+	editCopy(&t.Roll, func(r *Roll) { past(&r.Began) })
+}
+
+// clampEarlierJumps mends what a jump has left in the future before the record rises to LevelFailover.
+func (t *transition) clampEarlierJumps(level uint32) {
+	if t.Level < LevelFailover && level >= LevelFailover && len(t.TurnedFrom) > 0 {
+		t.clampDueDates()
+		t.State = t.Reindex()
+	}
+}
+
+// editAll returns a map with an edited copy of each value.
+func editAll[V any](m Map[*V], edit func(*V)) Map[*V] {
+	return m.Edit(func(put func(string, *V), _ func(string)) {
+		for key, v := range m.All() {
+			editCopy(&v, edit)
+			put(key, v)
+		}
+	})
+}
+
+// editCopy replaces a pointer by one to an edited copy, unless it is nil.
+func editCopy[V any](v **V, edit func(*V)) {
+	if *v != nil {
+		*v = new(**v)
+		edit(*v)
+	}
 }
 
 // restartRetention restarts the retention periods of trash, cached images and disks kept by a resize, if which selects
