@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -95,7 +96,8 @@ func (m *member) fillMemberInfo(info *MemberInfo) {
 		m.mu.Unlock()
 	}
 	info.Applied, info.Version, info.Level, info.Keys = st.Applied, st.Version, st.Level, st.Keys
-	info.CertificateEnds, info.Report = st.CertificateEnds, st.Report
+	info.CertificateInfo, info.Report = st.CertificateInfo, st.Report
+	info.ClockProblem, info.Uptime, info.WasStopped = m.readClocks().problemOf(info.ID), st.Uptime, st.Stopping
 	switch behind := m.node.raft.LastIndex() - min(st.LastIndex, m.node.raft.LastIndex()); {
 	case !info.Healthy:
 	case st.Contact < 0 || st.Contact > m.unhealthyAfter:
@@ -103,6 +105,22 @@ func (m *member) fillMemberInfo(info *MemberInfo) {
 	case st.LastIndex < m.expectedIndex():
 		info.Healthy, info.Problem = false, fmt.Sprintf("it is %d entries behind", behind)
 	}
+}
+
+// AnnounceStop tells the other members that this one is about to stop on purpose, as for a reboot. It waits for them
+// at most until ctx ends.
+func (n *Node) AnnounceStop(ctx context.Context) {
+	if n.member == nil || n.Err() != nil {
+		return
+	}
+	n.member.isStopping.Store(true)
+	var telling sync.WaitGroup
+	for _, s := range n.servers() {
+		if s.ID != n.member.ID { // One that misses it takes the stop for a failure.
+			telling.Go(func() { _, _ = n.member.callAlone(ctx, s, request{Kind: kindStatus}) })
+		}
+	}
+	telling.Wait()
 }
 
 // RemoveMember removes a member from the cluster. A reachable member is notified and stops with ErrRemoved; an

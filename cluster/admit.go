@@ -16,6 +16,9 @@ func (m *member) handleRequest(req request, _ net.Conn) response {
 	var resp response
 	switch req.Kind {
 	case kindStatus:
+		if from := req.From; from.Stopping && from.Group == m.group() && m.memberIDAt(from.Address) == from.ID {
+			m.updatePeer(from.Address, from, nil)
+		}
 	case kindPromise:
 		resp.Refused = m.handlePromise(req.Group)
 	case kindJoin:

@@ -76,12 +76,12 @@ func (m *member) chooseSuccessor(ctx context.Context, voters []server) (server, 
 	return m.findSuccessor(ctx, voters)
 }
 
-// findSuccessor returns the first of the voters that answers and isn't far behind. The last poll may be too old for
-// that, and a handover to a member that hangs can block writes for good.
+// findSuccessor returns the first of the voters that answers, isn't far behind and knows the time. The last poll may
+// be too old for that, and a handover to a member that hangs can block writes for good.
 func (m *member) findSuccessor(ctx context.Context, voters []server) (server, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.unhealthyAfter/2)
 	defer cancel()
-	fit, unfit := make(chan server, len(voters)), make(chan error, len(voters))
+	fit, unfit, clocks := make(chan server, len(voters)), make(chan error, len(voters)), m.readClocks()
 	for _, s := range voters {
 		go func() {
 			switch answer, err := m.callAlone(ctx, s, request{Kind: kindStatus}); {
@@ -89,6 +89,8 @@ func (m *member) findSuccessor(ctx context.Context, voters []server) (server, er
 				unfit <- fmt.Errorf("member %q doesn't answer", s.ID)
 			case answer.Status.LastIndex < m.expectedIndex():
 				unfit <- fmt.Errorf("member %q is still catching up", s.ID)
+			case clocks.problemOf(s.ID) != "":
+				unfit <- fmt.Errorf("member %q would write nothing: %s", s.ID, clocks.problemOf(s.ID))
 			default:
 				fit <- s
 			}

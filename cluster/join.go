@@ -121,6 +121,7 @@ func (m *member) updatePeer(address string, st status, err error) {
 	}
 	p.err = err
 	if err == nil {
+		st.Stopping = st.Stopping || p.status.Stopping && p.status.Boot == st.Boot // An older answer may come later.
 		p.status, p.lastSeen = st, time.Now()
 	}
 }

@@ -35,6 +35,7 @@ type member struct {
 	committed    uint64 // the commit index that saveProgress stored last
 	startedAt    time.Time
 	catchUpIndex atomic.Uint64 // see updateCatchUpIndex
+	isStopping   atomic.Bool   // see AnnounceStop
 
 	mu         sync.Mutex
 	identity   identity
@@ -115,6 +116,7 @@ func (m *member) start() {
 	m.running.Go(m.runMembershipLoop)
 	m.running.Go(m.runAutopilot)
 	m.running.Go(m.compactLog)
+	m.running.Go(m.watchClock)
 }
 
 func (m *member) close() error {
@@ -207,10 +209,11 @@ func (m *member) status() status {
 		Expect: m.BootstrapExpect, Level: n.supportedLevel(), Version: m.Version, ClusterID: st.ClusterID,
 		Leads: n.raft.State() == raft.Leader, LastTerm: n.raftStat("last_log_term"), LastIndex: n.raft.LastIndex(),
 		Applied: st.Index, Contact: n.LastContact(), Servers: n.servers(),
+		Clock: n.clock.now().Round(0), Uptime: time.Since(m.startedAt), Stopping: m.isStopping.Load(),
 	}
 	_, s.Leader = n.Leader()
-	if m.CertificateEnds != nil {
-		s.CertificateEnds = m.CertificateEnds()
+	if m.Certificate != nil {
+		s.CertificateInfo = m.Certificate()
 	}
 	if m.Keys != nil {
 		s.Keys = m.Keys()

@@ -46,8 +46,8 @@ type Membership struct {
 	// the archive, which the others then join. The first term is above every epoch in the archive.
 	Restore string
 	Version string // of this novaplan, for MemberInfo
-	// CertificateEnds returns the expiry of this member's certificate, for MemberInfo. It may be nil.
-	CertificateEnds func() time.Time
+	// Certificate describes this member's certificate, for MemberInfo. It may be nil.
+	Certificate func() CertificateInfo
 	// Keys returns the names of this member's keys for secrets, the sealing key first, for MemberInfo. It must not
 	// block, and may be nil.
 	Keys func() []string
@@ -108,7 +108,17 @@ type MemberInfo struct {
 	Version     string
 	Level       uint32   // the highest state.Level it supports; 0: not known
 	Keys        []string // names of its keys for secrets, the sealing key first; empty if none or unknown
-	// CertificateEnds is zero without TLS, or if it is not known.
-	CertificateEnds time.Time
-	Report          []byte // its Membership.Report; empty if it has none
+	CertificateInfo
+
+	Report       []byte        // its Membership.Report; empty if it has none
+	ClockProblem string        // see Node.ClockProblem
+	Uptime       time.Duration // at its last answer; 0 if it is not known
+	WasStopped   bool          // its last word was Node.AnnounceStop
+}
+
+// CertificateInfo is what a member tells of its certificate. It is zero without TLS, and older members tell only a part.
+type CertificateInfo struct {
+	CertificateEnds  time.Time `json:"certificate_ends,omitzero"`
+	AuthorityEnds    time.Time `json:"authority_ends,omitzero"`
+	CertificateNames []string  `json:"certificate_names,omitempty"` // by which other machines call it
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -27,6 +25,9 @@ func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, erro
 
 // ProposeAll is Propose for several commands in order, which share disk writes. Each is applied or refused on its own.
 func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
+	if problem := n.ClockProblem(); problem != "" {
+		return nil, fmt.Errorf("%w: it writes nothing, because %s", ErrNotLeader, problem)
+	}
 	entries, err := n.clock.encode(commands)
 	if err != nil {
 		return nil, err
@@ -107,44 +108,4 @@ func (r *record) wait(ctx context.Context, index uint64, down <-chan struct{}, c
 			return ctx.Err()
 		}
 	}
-}
-
-// clock timestamps entries and detects when the wall clock steps away from the monotonic one.
-type clock struct {
-	now  func() time.Time
-	mu   sync.Mutex
-	last time.Time
-}
-
-// encode turns commands into timestamped log entries.
-func (c *clock) encode(commands []state.Command) ([][]byte, error) {
-	at, stepped := c.read()
-	entries := make([][]byte, len(commands))
-	for i, command := range commands {
-		data, err := state.EncodeCommand(state.Entry{At: at, ClockStepped: stepped && i == 0, Command: command})
-		if err != nil {
-			return nil, err
-		}
-		if len(data) > maxEntry {
-			return nil, fmt.Errorf("%w: %d bytes, the most is %d", ErrTooLarge, len(data), maxEntry)
-		}
-		entries[i] = data
-	}
-	return entries, nil
-}
-
-func (c *clock) read() (now time.Time, stepped bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now = c.now()
-	if !c.last.IsZero() {
-		stepped = clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
-	}
-	c.last = now
-	return now, stepped
-}
-
-// clocksDiverged reports whether two measurements of one interval differ by more than state.MaxClockJump.
-func clocksDiverged(wall, monotonic time.Duration) bool {
-	return (wall - monotonic).Abs() > state.MaxClockJump
 }

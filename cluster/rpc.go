@@ -72,8 +72,11 @@ type status struct {
 	Contact   time.Duration `json:"contact"` // since it heard from the leader; -1: never
 	Servers   []server      `json:"servers"` // the configuration as it knows it
 
-	CertificateEnds time.Time       `json:"certificate_ends,omitzero"`
-	Report          json.RawMessage `json:"report,omitempty"`
+	CertificateInfo
+	Report   json.RawMessage `json:"report,omitempty"`
+	Clock    time.Time       `json:"clock,omitzero"`
+	Uptime   time.Duration   `json:"uptime,omitempty"`
+	Stopping bool            `json:"stopping,omitempty"` // it was told to stop
 }
 
 // server is one entry of a raft configuration.

@@ -131,3 +131,18 @@ func CoversHost(cert *x509.Certificate, host string) bool {
 	}
 	return cert.VerifyHostname(host) == nil
 }
+
+// OutsideNames returns the DNS names and addresses in a certificate, without those by which a machine calls itself.
+func OutsideNames(cert *x509.Certificate) (names []string) {
+	for _, name := range cert.DNSNames {
+		if name != "localhost" {
+			names = append(names, name)
+		}
+	}
+	for _, ip := range cert.IPAddresses {
+		if text := ip.String(); text != "127.0.0.1" && text != "::1" {
+			names = append(names, text)
+		}
+	}
+	return names
+}

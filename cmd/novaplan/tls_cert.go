@@ -14,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // certFlags are the flags of cert create.
@@ -34,7 +35,8 @@ func newCertCreate(c *cli.Context) *cobra.Command {
 addresses that clients call it by; localhost is always included. A client's certificate has a role: a viewer reads and
 plans, an operator also applies, and an admin also manages tokens and members.
 
-To renew a certificate, create it again with -force. Servers read the new files without a restart.`,
+To renew a certificate, create it again with -force. It keeps the names and addresses of the file that it replaces;
+delete that first to drop one. Servers read the new files without a restart.`,
 		Example: `  novaplan tls cert create -server alpha -dns alpha.example.org -ip 10.0.0.1
   novaplan tls cert create -client ci -role viewer -days 90
   novaplan tls cert create -client ann -role operator -stack shop`,
@@ -48,15 +50,7 @@ To renew a certificate, create it again with -force. Servers read the new files 
 			if err != nil {
 				return err
 			}
-			pair, err := authority.Issue(req, time.Now())
-			if err != nil {
-				return err
-			}
-			base := "client-" + req.Name
-			if req.Role == pki.Server {
-				base = "server-" + req.Name
-			}
-			return flags.write(c, pair, base+".pem", base+"-key.pem")
+			return flags.issue(c, authority, req)
 		},
 	}
 	flags.add(cmd, pki.CertificateLife)
@@ -70,6 +64,48 @@ To renew a certificate, create it again with -force. Servers read the new files 
 		"include this IP `ADDRESS`, at which clients reach the server; repeatable")
 	flags.addAuthority(cmd)
 	return cmd
+}
+
+// issue writes a certificate. That of a server keeps the names of the one that it replaces.
+func (f *certFlags) issue(c *cli.Context, authority *pki.Authority, req pki.Request) error {
+	base := "client-" + req.Name
+	var kept []string
+	if req.Role == pki.Server {
+		base = "server-" + req.Name
+		if old, err := pki.ReadCertificates(filepath.Join(f.dir, base+".pem")); err == nil && f.force {
+			kept = slices.DeleteFunc(pki.OutsideNames(old[0]), func(name string) bool { return !addName(&req, name) })
+		}
+	}
+	pair, err := authority.Issue(req, time.Now())
+	if err != nil && len(kept) > 0 {
+		return fmt.Errorf("%w (it would keep %s from %s.pem, unless you delete that file)", err,
+			phrase.Join(kept, "and"), base)
+	} else if err != nil {
+		return err
+	}
+	if err := f.write(c, pair, base+".pem", base+"-key.pem"); err != nil {
+		return err
+	}
+	if len(kept) > 0 {
+		fmt.Fprintf(c.Out, "It keeps %s from the certificate that it replaces.\n", phrase.Join(kept, "and"))
+	}
+	if pair.Cert.NotAfter.Equal(authority.Cert.NotAfter) {
+		fmt.Fprintln(c.Out, "It ends early, because its authority does. docs/servers/archives.md says how to replace that.")
+	}
+	return nil
+}
+
+// addName adds a DNS name or an address to a request, and reports whether it is new there.
+func addName(req *pki.Request, name string) bool {
+	switch ip := net.ParseIP(name); {
+	case ip == nil && !slices.Contains(req.DNS, name):
+		req.DNS = append(req.DNS, name)
+	case ip != nil && !slices.ContainsFunc(req.IPs, ip.Equal):
+		req.IPs = append(req.IPs, ip)
+	default:
+		return false
+	}
+	return true
 }
 
 func (f *certFlags) addAuthority(cmd *cobra.Command) {
@@ -106,18 +142,13 @@ func (f *certFlags) request(cmd *cobra.Command) (pki.Request, error) {
 		if net.ParseIP(name) != nil {
 			return req, cli.UsageError(cmd, fmt.Sprintf("-dns %s is an address: use -ip", name))
 		}
-		if !slices.Contains(req.DNS, name) {
-			req.DNS = append(req.DNS, name)
-		}
+		addName(&req, name)
 	}
 	for _, text := range f.ips {
-		ip := net.ParseIP(text)
-		if ip == nil {
+		if net.ParseIP(text) == nil {
 			return req, cli.UsageError(cmd, fmt.Sprintf("-ip %s is no address: use -dns for names", text))
 		}
-		if !slices.ContainsFunc(req.IPs, ip.Equal) {
-			req.IPs = append(req.IPs, ip)
-		}
+		addName(&req, text)
 	}
 	return req, nil
 }

@@ -61,6 +61,7 @@ type Item struct {
 	Tenant   string // the stack that it concerns, or "" for the hosts' stack
 	Audience Audience
 	Delay    time.Duration // how long it must last before it is notified
+	IsNews   bool          // it is notified, although it is only information
 
 	hasReason bool // Problem ends with the planner's reason
 }

@@ -62,14 +62,17 @@ func NeedsOutlook(st state.State) bool {
 	return st.Whole().Fencing.Enabled || st.Whole().Scheduler.Survive != nil
 }
 
-// addNPlusOne lists a lack of room for a host's loss.
+// addNPlusOne lists a lack of room for a host's loss. That is a warning only in a fleet that counts on the room.
 func (f *finder) addNPlusOne() {
 	whole, key := f.State.Whole(), keyOf(NPlusOne, "fleet", "")
 	if f.Outlook == nil || len(whole.Hosts) < 2 {
 		f.leaveUndecided("fleet", NPlusOne)
 	} else if hosts := without(f.Outlook.NotAbsorbed, f.Outlook.Excused); len(hosts) > 0 {
-		f.add(key, "N+1 doesn't hold: no other places were found for the guests of "+listSome(hosts),
+		item := f.add(key, "N+1 doesn't hold: no other places were found for the guests of "+listSome(hosts),
 			"`novaplan capacity` says what is lacking")
+		if !NeedsOutlook(f.State) {
+			item.Severity, item.IsNews = info, true
+		}
 	} else if hosts = f.Outlook.Excused; len(hosts) > 0 {
 		f.add(key,
 			"N+1 doesn't hold during a drain or a roll: not all guests of "+listSome(hosts)+" could run elsewhere",
@@ -83,9 +86,7 @@ func (f *finder) addFailover() {
 	if f.Outlook != nil && f.Outlook.isOutdated(f.Seen) {
 		f.Outlook = nil
 	}
-	if NeedsOutlook(f.State) {
-		f.addNPlusOne()
-	}
+	f.addNPlusOne()
 	if !whole.Fencing.Enabled {
 		return
 	}

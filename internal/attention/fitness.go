@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,11 +9,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Lack is something that keeps a member from leading as well as the others.
+// Lack is something that a member finds wrong with itself.
 type Lack struct {
 	Topic           string // a member has at most one lack of each
 	Problem, Remedy string
+	Kind            Kind   // "" if it keeps the member from leading as well as the others
+	Severity        string // "" for that of its kind
 }
+
+// HindersLeading reports whether a member without this lack would be the better leader.
+func (l Lack) HindersLeading() bool { return l.Kind == "" || l.Severity == critical }
 
 // formingDelay is how long an operator may take to join the next server before receivers are told.
 const formingDelay = time.Hour
@@ -20,14 +26,27 @@ const formingDelay = time.Hour
 func (f *finder) addLacks(m Member) {
 	subject := spec.Address("server " + m.ID)
 	if !m.IsChecked {
-		f.leaveUndecided(subject, MemberUnfit)
+		f.leaveUndecided(subject, MemberUnfit, ServerDisk, Setting)
+	}
+	if m.ClockProblem != "" {
+		f.add(keyOf(Clock, subject, ""), m.ClockProblem+", so it doesn't lead, and saves no archives",
+			"set the clock there, and see to it that `timedatectl` calls it synchronized")
+	} else if m.Problem != "" {
+		f.leaveUndecided(subject, Clock)
 	}
 	lead := "it would fall short as the leader: "
 	if m.IsLeader {
 		lead = "it falls short as the leader: "
 	}
 	for _, lack := range m.Lacks {
-		f.add(keyOf(MemberUnfit, subject, lack.Topic), lead+lack.Problem, lack.Remedy)
+		key, problem := keyOf(lack.Kind, subject, lack.Topic), lack.Problem
+		if lack.Kind == Credential { // Several servers may see the same clients.
+			key.Subject = "fleet"
+		} else if !slices.Contains(Kinds(), lack.Kind) { // A newer member may know more kinds.
+			key.Kind, problem = MemberUnfit, lead+problem
+		}
+		item := f.add(key, problem, lack.Remedy)
+		item.Severity = cmp.Or(lack.Severity, item.Severity)
 	}
 }
 

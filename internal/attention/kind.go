@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -47,6 +48,12 @@ const (
 	MemberUnfit      Kind = "member_unfit"
 	TooFewServers    Kind = "too_few_servers"
 	Certificate      Kind = "certificate"
+	ReceiverFailing  Kind = "receiver_failing"
+	ServerDisk       Kind = "server_disk"
+	Clock            Kind = "clock"
+	MemberOutdated   Kind = "member_outdated"
+	Setting          Kind = "setting"
+	Credential       Kind = "credential"
 	TaskFailing      Kind = "task_failing"
 	Repository       Kind = "repository"
 	Overridden       Kind = "overridden"
@@ -109,11 +116,17 @@ var kinds = []traits{
 	{BackupUncopied, warning, longDelay, "its off-site copy is no longer behind"},
 	{ReplicaBehind, warning, longDelay, "no replica is behind for this cause any more"},
 	{Failover, warning, longDelay, "nothing is known to hinder a failover"},
-	{NPlusOne, warning, longDelay, "N+1 holds again, or isn't asked for"},
+	{NPlusOne, warning, longDelay, "N+1 holds again"},
+	{ServerDisk, warning, shortDelay, "the disk has room again, or is no longer used"},
+	{ReceiverFailing, warning, shortDelay, "it accepts messages again, or was removed"},
+	{Clock, warning, shortDelay, "its clock agrees with the others again, or it was removed"},
 	{MemberUnhealthy, warning, longDelay, "it is healthy again, or was removed"},
 	{TooFewServers, warning, longDelay, "it has as many servers as it needs"},
 	{MemberUnfit, warning, longDelay, "it no longer falls short in this, or was removed"},
 	{Certificate, warning, 0, "its certificate was renewed, or it was removed"},
+	{Credential, warning, shortDelay, "none that is in use is known to end soon"},
+	{MemberOutdated, warning, shortDelay, "no server is known to run an earlier release any more"},
+	{Setting, warning, longDelay, "it is mended, or the server was removed"},
 	{TaskFailing, warning, shortDelay, "the task works again, or no longer runs there"},
 	{Repository, warning, shortDelay, "its branch is followed again, or no longer should be"},
 	{Overridden, warning, shortDelay, "no apply from elsewhere is known to override its source any more"},
@@ -136,6 +149,16 @@ func Severities() []string { return []string{critical, warning, info} }
 
 // SeverityOf returns the severity of a kind. An item has another if it is milder or graver than is usual for its kind.
 func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
+
+// CanBeCritical reports whether some items of a kind are critical.
+func CanBeCritical(kind Kind) bool { return SeverityOf(kind) == critical || kind == ServerDisk }
+
+// IsAboutServers reports whether a kind is about something that running servers need.
+func (k Kind) IsAboutServers() bool {
+	return slices.Contains([]Kind{
+		ServerDisk, ReceiverFailing, Clock, TooFewServers, MemberUnfit, Certificate, Credential, MemberOutdated, Setting,
+	}, k)
+}
 
 // FailsDoctor reports whether doctor fails for a kind, instead of warning. Besides the critical kinds, those are the
 // protections that are set up and don't work: they wake nobody, but scripts rely on doctor to prove them.
@@ -160,6 +183,10 @@ func DescribeEnd(st state.State, k Key) string {
 		return "it has left the spec"
 	case k.Kind == Site && k.Detail != "":
 		return "no host is given time to boot any more"
+	case k.Kind == Certificate && k.Subject == "fleet":
+		return "its certificate authority was replaced"
+	case k.Kind == Clock && k.Subject == "fleet":
+		return "no clock has jumped for a day"
 	case k.Kind == FenceDevice:
 		return k.Detail + " " + text
 	case k.Detail != "" && k.Kind != Certificate:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/alike"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,11 +17,19 @@ type Member struct {
 	ID                string
 	IsLeader, IsVoter bool
 	IsSilent          bool
-	Problem           string    // "" if it is healthy
-	CertificateEnds   time.Time // zero if unknown
-	Expects           int       // its bootstrap_expect; 0 if unknown
-	IsChecked         bool      // its Lacks are known
+	IsRestarting      bool   // it was stopped on purpose a short while ago
+	Problem           string // "" if it is healthy
+	ClockProblem      string
+	Expects           int  // its bootstrap_expect; 0 if unknown
+	IsChecked         bool // its Lacks are known
 	Lacks             []Lack
+
+	// These are zero if they are unknown.
+	CertificateEnds, AuthorityEnds time.Time
+	Names                          []string // in its certificate
+	Version                        string
+	Level                          uint32 // the highest that it supports
+	Uptime                         time.Duration
 }
 
 func (f *finder) addServers() {
@@ -29,8 +38,11 @@ func (f *finder) addServers() {
 		f.add(keyOf(NoLeader, "fleet", ""), "no server leads, so nothing is fenced, repaired or observed",
 			"start a majority of the servers; `novaplan operator raft list` lists them")
 	}
-	voters, healthy := 0, 0
+	voters, healthy, silent := 0, 0, 0
 	for _, m := range f.Members {
+		if m.IsSilent {
+			silent++
+		}
 		if m.IsVoter {
 			if voters++; m.Problem == "" {
 				healthy++
@@ -38,10 +50,20 @@ func (f *finder) addServers() {
 		}
 	}
 	f.addMargin()
+	f.addAuthority()
+	f.addTokens()
+	f.addReceivers()
+	f.addClockJump()
+	f.addReleases()
 	for _, m := range f.Members {
 		f.addCertificate(m)
 		f.addLacks(m)
 		if m.Problem == "" || !hasLeader && !m.IsSilent {
+			continue
+		}
+		if m.IsRestarting && hasLeader && silent <= 1 {
+			f.add(keyOf(MemberUnhealthy, "server "+m.ID, ""), "it was stopped on purpose",
+				"start it again, and wait until it is healthy before you stop another").Severity = info
 			continue
 		}
 		item := f.add(keyOf(MemberUnhealthy, "server "+m.ID, ""), m.Problem,
@@ -59,24 +81,56 @@ func (f *finder) addServers() {
 	}
 }
 
-// addCertificate gives each stage of a certificate's end its own key, so that receivers are reminded.
-func (f *finder) addCertificate(m Member) {
-	subject := spec.Address("server " + m.ID)
-	if m.CertificateEnds.IsZero() {
-		f.leaveUndecided(subject, Certificate)
-		return
-	}
-	advice := "renew it with " + advise.Command("tls cert create -server %s -force", m.ID)
-	if f.State.EnrolledAs(m.ID) != nil {
-		advice = "its log says why it can't renew it"
-	}
-	for _, days := range []int{1, 7, 30} {
-		if m.CertificateEnds.Sub(f.Now) < time.Duration(days)*24*time.Hour {
-			f.leaveUndecided(subject, Certificate)
-			f.add(keyOf(Certificate, subject, fmt.Sprint(days)),
-				"its certificate is valid until "+m.CertificateEnds.UTC().Format(time.RFC3339), advice)
-			return
+// addClockJump lists the last jump of a leader's clock, for as long as that stops the trash from being emptied.
+func (f *finder) addClockJump() {
+	if resume := f.State.PurgesResume(); len(f.Members) > 0 && f.Now.Before(resume) {
+		item := f.add(keyOf(Clock, "fleet", ""),
+			fmt.Sprintf("a leader's clock has jumped, so nothing expires from the trash until %s", phrase.Time(resume)),
+			"check the source of time on the servers with `timedatectl`")
+		if f.Now.Sub(f.State.ClockJump) > time.Hour {
+			item.Severity = info
 		}
+	}
+}
+
+// upgradeTime is how long servers may run different releases before that is a warning.
+const upgradeTime = 4 * time.Hour
+
+// addReleases lists the servers that an upgrade has left behind. Only levels can be ordered, not versions.
+func (f *finder) addReleases() {
+	var newest Member
+	var runs []string
+	uptimes := map[string]time.Duration{} // the longest of each release; 0 for one that doesn't tell
+	for _, m := range f.Members {
+		if m.Level == 0 {
+			f.leaveUndecided(spec.Address("server "+m.ID), MemberOutdated)
+			f.leaveUndecided("fleet", MemberOutdated)
+			continue
+		}
+		if m.Level > newest.Level {
+			newest = m
+		}
+		release := fmt.Sprint(m.Version, " ", m.Level)
+		uptimes[release], runs = max(uptimes[release], m.Uptime), append(runs, m.ID+" has "+m.Version)
+	}
+	add := func(subject, problem, remedy string) {
+		item := f.add(keyOf(MemberOutdated, subject, ""), problem, remedy)
+		for _, uptime := range uptimes {
+			if uptime > 0 && uptime < upgradeTime {
+				item.Severity = info
+			}
+		}
+	}
+	before := len(f.Items)
+	for _, m := range f.Members {
+		if m.Level != 0 && m.Level < newest.Level {
+			add("server "+m.ID, fmt.Sprintf("it runs an earlier release (%s) than %s (%s), so the whole fleet lacks "+
+				"what needs the new one", m.Version, newest.ID, newest.Version), "upgrade novaplan there, and restart it")
+		}
+	}
+	if len(uptimes) > 1 && len(f.Items) == before {
+		add("fleet", "its servers run different releases: "+strings.Join(runs, ", "),
+			"upgrade novaplan on those with the earlier one, and restart them one at a time")
 	}
 }
 

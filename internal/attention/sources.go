@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,8 @@ func (f *finder) addSource() {
 	if r := f.Folder.Repository; r != nil {
 		remedy = "push a commit that corrects " + f.Folder.Source
 		if r.Problem != "" {
-			f.add(keyOf(Repository, "repository", ""), r.Problem+"; nothing is changed", r.Remedy)
+			f.add(keyOf(Repository, "repository", ""), r.Problem+"; nothing is changed",
+				cmp.Or(adviseOnFullDisk(r.Problem), r.Remedy))
 		} else if r.Commit == "" { // A new leader is still fetching.
 			f.leaveUndecided("repository", Repository)
 		}

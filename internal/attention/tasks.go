@@ -29,9 +29,18 @@ func (f *finder) addTasks() {
 				"look for a disk, mount or host that hangs, and if there is none, restart it"+seeAll)
 		case t.Failing:
 			f.add(key, name+" keeps failing: "+strings.TrimSpace(t.LastError),
-				cmp.Or(t.Advice, "mend what the error names")+seeAll)
+				cmp.Or(adviseOnFullDisk(t.LastError), t.Advice, "mend what the error names")+seeAll)
 		case t.Failures > 0: // After a restart, it takes a while to count as failing again.
 			f.undecided[key] = true
 		}
 	}
+}
+
+// adviseOnFullDisk returns the remedy for the text of an error that comes from a full disk, and "" for any other.
+func adviseOnFullDisk(problem string) string {
+	text := strings.ToLower(problem)
+	if strings.Contains(text, "no space left on device") || strings.Contains(text, "disk quota exceeded") {
+		return "enlarge the disk that is full, or delete other files there"
+	}
+	return ""
 }

@@ -44,11 +44,14 @@ func SyncDir(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// FreeSpace returns how many bytes this user may still write to a folder.
-func FreeSpace(dir string) (int64, error) {
+// RoomOf measures the file system of a folder.
+func RoomOf(dir string) (Room, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
-	return int64(st.Bavail) * int64(st.Bsize), err
+	return Room{
+		Free: int64(st.Bavail) * int64(st.Bsize), Size: int64(st.Blocks) * int64(st.Bsize),
+		FreeFiles: int64(st.Ffree), Files: int64(st.Files),
+	}, err
 }
 
 // Writable reports whether this user may write to a file, or create files in a folder.

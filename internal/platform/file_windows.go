@@ -84,15 +84,15 @@ func SyncDir(path string) error {
 	return errors.Join(err, dir.Close())
 }
 
-// FreeSpace returns how many bytes this user may still write to a folder.
-func FreeSpace(dir string) (int64, error) {
+// RoomOf measures the file system of a folder.
+func RoomOf(dir string) (Room, error) {
 	name, err := windows.UTF16PtrFromString(dir + `\`) // The name of a share needs the trailing backslash.
 	if err != nil {
-		return 0, err
+		return Room{}, err
 	}
-	var free uint64
-	err = windows.GetDiskFreeSpaceEx(name, &free, nil, nil)
-	return int64(free), err
+	var free, size uint64
+	err = windows.GetDiskFreeSpaceEx(name, &free, &size, nil)
+	return Room{Free: int64(free), Size: int64(size)}, err
 }
 
 // Writable reports whether this user may write to a file, or create files in a folder.

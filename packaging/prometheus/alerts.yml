@@ -6,7 +6,7 @@ groups:
     rules:
       - alert: NovaplanServerDown
         expr: up{job=~"novaplan.*"} == 0
-        for: 5m
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.instance }} can't be scraped"
@@ -24,7 +24,7 @@ groups:
 
       - alert: NovaplanMemberUnhealthy
         expr: max by (job, member) (novaplan_member_healthy and on (job, instance) novaplan_leader == 1) == 0
-        for: 5m
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Member {{ $labels.member }} is unhealthy"

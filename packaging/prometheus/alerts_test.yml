@@ -10,9 +10,9 @@ tests:
       - series: up{job="novaplan",instance="b"}
         values: 1x40
     alert_rule_test:
-      - {alertname: NovaplanServerDown, eval_time: 14m, exp_alerts: []}
+      - {alertname: NovaplanServerDown, eval_time: 19m, exp_alerts: []}
       - alertname: NovaplanServerDown
-        eval_time: 15m
+        eval_time: 20m
         exp_alerts:
           - exp_labels: {job: novaplan, instance: a, severity: warning}
             exp_annotations:
@@ -48,9 +48,9 @@ tests:
       - series: novaplan_member_healthy{job="novaplan",instance="b",member="a"}
         values: 0x40
     alert_rule_test:
-      - {alertname: NovaplanMemberUnhealthy, eval_time: 14m, exp_alerts: []}
+      - {alertname: NovaplanMemberUnhealthy, eval_time: 19m, exp_alerts: []}
       - alertname: NovaplanMemberUnhealthy
-        eval_time: 15m
+        eval_time: 20m
         exp_alerts:
           - exp_labels: {job: novaplan, member: b, severity: warning}
             exp_annotations:

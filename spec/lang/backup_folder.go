@@ -44,18 +44,31 @@ func checkBackupFolder(a *arg, b *backupBlock) {
 
 // CheckFolderMeant returns an error if the name of a folder for backups looks like that of another kind of place.
 func CheckFolderMeant(folder string) error {
+	if advice := adviseOnPlace(folder); advice != "" {
+		return fmt.Errorf(
+			"%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q",
+			folder, advice, plainFolder(folder))
+	}
+	return nil
+}
+
+// LooksLikeOtherPlace reports whether a path looks like a URL, a share, or something that a shell would expand. plain
+// is then a name of the same file that has no other meaning.
+func LooksLikeOtherPlace(path string) (plain string, does bool) {
+	return plainFolder(path), adviseOnPlace(path) != ""
+}
+
+func adviseOnPlace(path string) string {
 	for _, place := range otherPlaces {
-		if !place.pattern().MatchString(folder) {
+		if !place.pattern().MatchString(path) {
 			continue
 		}
 		if place.pathOnWindows && runtime.GOOS == "windows" {
-			return nil
+			break
 		}
-		return fmt.Errorf(
-			"%q would be a folder on the machine that runs novaplan. %s If you do mean that folder, write %q",
-			folder, place.advice, plainFolder(folder))
+		return place.advice
 	}
-	return nil
+	return ""
 }
 
 // plainFolder returns a name of the same folder that has no other meaning.

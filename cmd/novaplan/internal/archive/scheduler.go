@@ -45,6 +45,7 @@ type Record interface {
 	State() state.State
 	Leader() (id, address string)
 	Behind() bool
+	ClockProblem() string
 	Save(context.Context, io.Writer) (cluster.ArchiveInfo, error)
 }
 
@@ -93,8 +94,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// errNotCurrent is why no archive is saved on a member that has no leader, or is behind it.
-var errNotCurrent = errors.New("an archive is due, but this member's record isn't known to be current")
+// errNotCurrent is why no archive is saved on a member that has no leader, is behind it, or has a wrong clock.
+var errNotCurrent = errors.New("an archive is due, but this member's record or clock isn't known to be current")
 
 // judgeRound returns the result of a round for the table of tasks. It has succeeded only if no archive is overdue,
 // counted to its beginning, because a save may be slow.
@@ -116,7 +117,7 @@ func (s *Scheduler) saveIfDue(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	leader, _ := s.record.Leader()
-	current := leader != "" && !s.record.Behind()
+	current := leader != "" && !s.record.Behind() && s.record.ClockProblem() == ""
 	empty := s.record.State().Desired == nil
 	s.wasEmpty = s.wasEmpty || current && empty
 	if len(have) == 0 {

@@ -23,6 +23,7 @@ type savedRecord struct {
 	archive []byte
 	leader  string
 	behind  bool
+	clock   string
 }
 
 func (*savedRecord) State() state.State {
@@ -32,6 +33,8 @@ func (*savedRecord) State() state.State {
 func (r *savedRecord) Leader() (string, string) { return r.leader, "" }
 
 func (r *savedRecord) Behind() bool { return r.behind }
+
+func (r *savedRecord) ClockProblem() string { return r.clock }
 
 func (r *savedRecord) Save(_ context.Context, w io.Writer) (cluster.ArchiveInfo, error) {
 	_, err := w.Write(r.archive)
@@ -62,7 +65,7 @@ func TestArchivesOnSchedule(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	well, kept := savedRecord{whole, "a", false}, "02T16 03T16 04T08 04T16"
+	well, kept := savedRecord{whole, "a", false, ""}, "02T16 03T16 04T08 04T16"
 	synctest.Test(t, func(t *testing.T) {
 		for _, step := range []struct {
 			name     string
@@ -74,10 +77,11 @@ func TestArchivesOnSchedule(t *testing.T) {
 			{"first start", well, time.Hour, "01T00", 0},
 			{"restart", well, time.Hour, "01T00", 0},
 			{"four days", well, 94*time.Hour - time.Second, kept, 0},
-			{"no leader", savedRecord{whole, "", false}, time.Minute, kept, 0},
-			{"behind", savedRecord{whole, "b", true}, time.Minute, kept, 0},
-			{"cut off", savedRecord{whole[:1000], "a", false}, 57*time.Minute + 31*time.Second, kept, 58},
-			{"no leader again", savedRecord{whole, "", false}, 30 * time.Second, kept, 0},
+			{"no leader", savedRecord{whole, "", false, ""}, time.Minute, kept, 0},
+			{"behind", savedRecord{whole, "b", true, ""}, 30 * time.Second, kept, 0},
+			{"wrong clock", savedRecord{whole, "b", false, "ahead"}, 30 * time.Second, kept, 0},
+			{"cut off", savedRecord{whole[:1000], "a", false, ""}, 57*time.Minute + 31*time.Second, kept, 58},
+			{"no leader again", savedRecord{whole, "", false, ""}, 30 * time.Second, kept, 0},
 			{"well again", well, time.Hour, "03T16 04T16 05T01", 0},
 		} {
 			a := &Scheduler{Schedule: conf, record: &step.record, member: "a", log: slog.New(slog.DiscardHandler)}

@@ -2,8 +2,10 @@ package daemon
 
 import (
 	"context"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
@@ -28,10 +30,17 @@ func (s *server) describeServers() (members []attention.Member, outlook *attenti
 	return s.convertMembers(known), s.outlook()
 }
 
+// needsOutlook reports whether the spec or a receiver asks what a host's loss would do.
+func (s *server) needsOutlook(st state.State) bool {
+	return attention.NeedsOutlook(st) || slices.ContainsFunc(s.fleet.inForce().Receivers, func(r notify.Receiver) bool {
+		return r.Severity == "" && slices.Contains(r.Kinds, attention.NPlusOne)
+	})
+}
+
 // outlook returns nil unless the fleet needs one, and this member leads and has observed every host.
 func (s *server) outlook() *attention.Outlook {
 	st, seen := s.node.State(), s.backend.LastObservation()
-	if seen == nil || !attention.NeedsOutlook(st) {
+	if seen == nil || !s.needsOutlook(st) {
 		return nil
 	}
 	return s.outlooks.Get(s.versions.Of(st), func() *attention.Outlook {
@@ -46,7 +55,7 @@ func (s *server) outlook() *attention.Outlook {
 // refreshOutlook keeps the outlook recent, because the status of a large fleet doesn't wait for it. It also has
 // a new leader begin to time the silence of a roll's command.
 func (s *server) refreshOutlook(context.Context) error {
-	if st := s.node.State(); attention.NeedsOutlook(st) || st.Roll != nil {
+	if st := s.node.State(); s.needsOutlook(st) || st.Roll != nil {
 		s.attentionInput()
 	}
 	return nil

@@ -146,7 +146,11 @@ func (s *server) rootHandler(w *httpServers) http.Handler {
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { writeHealth(rw, s.node.Err()) })
 	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { writeHealth(rw, s.checkReady(w)) })
 	if s.conf.Metrics != config.MetricsOff {
-		mux.Handle("GET /metrics", s.guardMetrics(w, s.metrics.Handler()))
+		scrape := s.metrics.Handler()
+		mux.Handle("GET /metrics", s.guardMetrics(w, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+			s.lastScrape.Store(time.Now().Unix())
+			scrape.ServeHTTP(rw, r)
+		})))
 	}
 	mux.HandleFunc("/", func(rw http.ResponseWriter, r *http.Request) {
 		if s.awaitAPI(r.Context(), w) == nil {

@@ -32,8 +32,13 @@ func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
 			k.Keys = m.sealer.keyIDs()
 		}
 		var problems []string
+		if k.ClockProblem != "" {
+			problems = append(problems, k.ClockProblem)
+		}
 		for _, lack := range lacks[k.ID] {
-			problems = append(problems, lack.Problem)
+			if lack.HindersLeading() {
+				problems = append(problems, lack.Problem)
+			}
 		}
 		out = append(out, wire.Member{
 			ID: k.ID, Address: k.Address, Voter: k.Voter, Leader: k.Leader, Healthy: k.Healthy, Problem: k.Problem,

@@ -56,6 +56,9 @@ func (s *server) renewIfDue(st state.State) (bool, error) {
 	if !enroll.IsDue(certs[0], wanted, now) {
 		return false, nil
 	}
+	if s.node != nil && s.node.ClockProblem() != "" { // Nobody else would accept the new one.
+		return false, task.Postpone(errors.New(s.node.ClockProblem()))
+	}
 	key, err := seal.LoadFile(s.conf.SecretsKey)
 	if err != nil {
 		return false, err

@@ -47,6 +47,7 @@ func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
 		return auth.Holder{}, false
 	}
 	cert := cs.PeerCertificates[0]
+	s.clients.note(id, cert)
 	return auth.Holder{
 		Name: id.Name, Role: string(id.Role), Tenant: id.Stack, Serial: pki.Serial(cert), Expires: cert.NotAfter,
 	}, true

@@ -56,7 +56,7 @@ type selfReport struct {
 
 // checkSelf keeps this member's report current until ctx ends.
 func (s *server) checkSelf(ctx context.Context) {
-	checks := s.selfChecks()
+	checks := append(s.selfChecks(), s.needChecks()...)
 	for i, check := range checks {
 		checks[i].Run = func(ctx context.Context) []string {
 			if check.IsRelative && len(s.MemberNames(ctx)) < 2 { // There is nobody to compare with.
@@ -130,7 +130,7 @@ func (s *server) judgeMembers(known []cluster.MemberInfo) map[string][]attention
 // listFit implements cluster.Membership.Prefer.
 func (s *server) listFit(known []cluster.MemberInfo) (ids []string) {
 	for id, lacks := range s.judgeMembers(known) {
-		if len(lacks) == 0 {
+		if !slices.ContainsFunc(lacks, attention.Lack.HindersLeading) {
 			ids = append(ids, id)
 		}
 	}

@@ -56,7 +56,9 @@ type server struct {
 	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
 	keyNames atomic.Pointer[[]string]
 
-	report selfReport
+	report     selfReport
+	clients    endingClients
+	lastScrape atomic.Int64 // Unix time of the last request for /metrics
 
 	tokenUses *tokenuse.Recorder
 	fleet     fleetConfig
@@ -110,7 +112,7 @@ func (s *server) open(ctx context.Context) error {
 	node, err := cluster.Open(ctx, s.conf.DataDir, cluster.Options{
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
-			RetryJoin: s.conf.RetryJoin, CertificateEnds: s.certificateEnds,
+			RetryJoin: s.conf.RetryJoin, Certificate: s.describeCertificate,
 			Restore: s.restore, Version: s.cli.Build.Version, Keys: s.keys, Answer: s.answerMember,
 			Report: s.encodeReport, Prefer: s.listFit,
 		},
@@ -266,8 +268,8 @@ func (s *server) reload() {
 	s.log.Info("reloaded", "level", conf.LogLevel.String())
 }
 
-// handoverTimeout limits how long a stopping leader waits for its successor.
-const handoverTimeout = 5 * time.Second
+// How long a stopping server waits for its successor, and for the others to hear that it stops on purpose.
+const handoverTimeout, announceTimeout = 5 * time.Second, 2 * time.Second
 
 // close hands over leadership first, so that the other members lose no time. It then closes the controller, the HTTP
 // servers, the record and the port.
@@ -278,6 +280,11 @@ func (s *server) close(ctx context.Context) error {
 		if err := s.node.TransferLeadership(ctx, ""); err != nil {
 			s.log.Debug("leadership transfer failed", "error", err)
 		}
+		cancel()
+	}
+	if s.stopping.Load() {
+		ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+		s.node.AnnounceStop(ctx)
 		cancel()
 	}
 	errs = append(errs, s.controllers.replace(nil))

@@ -126,6 +126,18 @@ func textPart(name, path string) bundlePart {
 	}}
 }
 
+// profilePart is a profile of the server's process. Only the local socket has its route.
+func profilePart(name, profile string) bundlePart {
+	return bundlePart{name, func(ctx context.Context, member *client.Client) ([]byte, error) {
+		data, err := textPart(name, "/debug/pprof/"+profile+"?debug=1").read(ctx, member)
+		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeOldMember {
+			return nil, errors.New("a server gives profiles only on its own machine; " +
+				"run this there as root, with the file sock in its data_dir as -addr")
+		}
+		return data, err
+	}}
+}
+
 func bundleParts(build cli.Build) []bundlePart {
 	return []bundlePart{
 		{"version.txt", func(context.Context, *client.Client) ([]byte, error) {
@@ -145,7 +157,7 @@ func bundleParts(build cli.Build) []bundlePart {
 		jsonPart("settings.json", (*client.Client).Settings),
 		textPart("metrics.txt", "/metrics"),
 		textPart("ready.txt", "/readyz"),
-		textPart("goroutines.txt", "/debug/pprof/goroutine?debug=1"),
-		textPart("heap.txt", "/debug/pprof/heap?debug=1"),
+		profilePart("goroutines.txt", "goroutine"),
+		profilePart("heap.txt", "heap"),
 	}
 }

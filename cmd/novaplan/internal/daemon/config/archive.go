@@ -16,7 +16,7 @@ import (
 
 func archiveAttributes() []attribute {
 	return []attribute{
-		{"dir", cty.String, setPath(func(c *Config) *string { return &c.Archive.Dir })},
+		{ArchiveDir, cty.String, setPath(func(c *Config) *string { return &c.Archive.Dir })},
 		{"interval", cty.String,
 			setDuration(time.Second, func(c *Config) *time.Duration { return &c.Archive.Interval })},
 		{"keep", cty.Number, setCount(1, func(c *Config) *int { return &c.Archive.Keep })},

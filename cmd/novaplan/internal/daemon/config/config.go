@@ -89,6 +89,8 @@ type Config struct {
 	OIDC                *sso.Config // nil without single sign-on
 	// Notify has the notify blocks, with their secrets.
 	Notify []notify.Receiver
+	// OddPaths has the paths that look like something else, by the names of their attributes.
+	OddPaths map[string]*OddPath
 
 	ranges map[string]hcl.Range // the source range of each attribute that is set
 	source []byte

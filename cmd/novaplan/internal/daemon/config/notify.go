@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 )
@@ -38,17 +39,19 @@ func (r *reader) readNotify(block *hcl.Block) {
 	case len(r.c.Notify) == maxReceivers:
 		r.errorf(block.DefRange, "Too many notify blocks", "A server can have %d.", maxReceivers)
 	}
-	var except []notify.Kind
 	attributes := []attribute{
 		{"kinds", cty.List(cty.String), setList(&n.Kinds, parseKind)},
-		{"except", cty.List(cty.String), setList(&except, parseKind)},
+		{"except", cty.List(cty.String), setList(&n.Except, parseKind)},
+		{"severity", cty.String,
+			setEnum(func(*Config) *string { return &n.Severity }, wire.SeverityCritical, wire.SeverityWarning)},
+		{"heartbeat", cty.String, setLifetime(day, func(*Config) *time.Duration { return &n.Heartbeat })},
 		{"timeout", cty.String, setLifetime(time.Hour, func(*Config) *time.Duration { return &n.Timeout })},
 	}
 	schema := schemaOf(attributes)
 	schema.Blocks = []hcl.BlockHeaderSchema{{Type: "webhook"}, {Type: "mail"}, {Type: "command"}}
 	ways := r.readBody(block.Body, schema, attributes).Blocks
-	n.Kinds = slices.DeleteFunc(n.Kinds, func(k notify.Kind) bool { return slices.Contains(except, k) })
-	if len(n.Kinds) == 0 {
+	n.Kinds = slices.DeleteFunc(n.Kinds, func(k notify.Kind) bool { return slices.Contains(n.Except, k) })
+	if len(n.Kinds) == 0 && n.Heartbeat == 0 {
 		r.errorf(block.DefRange, "No kind is left", "Nothing would be sent. Leave out kinds and except to get all.")
 	}
 	if len(ways) != 1 {

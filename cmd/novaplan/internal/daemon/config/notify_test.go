@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -69,6 +70,7 @@ func TestNotifyAsInTheManual(t *testing.T) {
 	for name, text := range map[string]string{
 		"server.hcl": strings.ReplaceAll(example, "/usr/local/bin/page", filepath.ToSlash(self)),
 		"chat.url":   "https://chat.example.org/hooks/1\n", "mail.password": "hunter2\n",
+		"monitor.url": "https://monitor.example.org/ping/1\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -80,7 +82,8 @@ func TestNotifyAsInTheManual(t *testing.T) {
 	}
 	if m := c.Notify[1].Transport.(*notify.Mail); m.Password != "hunter2" || m.Security != notify.StartTLS ||
 		c.Notify[0].Transport.(*notify.Webhook).Format != "slack" ||
-		slices.Contains(c.Notify[1].Kinds, "plan_waiting") || !slices.Equal(c.Notify[0].Kinds, notify.Kinds()) {
+		c.Notify[2].Heartbeat != 5*time.Minute || len(c.Notify[2].Kinds) > 0 || c.Notify[3].Severity != "critical" ||
+		!slices.Equal(c.Notify[0].Kinds, notify.Kinds()) {
 		t.Errorf("%+v, %+v", c.Notify, m)
 	}
 }

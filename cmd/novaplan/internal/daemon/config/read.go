@@ -72,6 +72,7 @@ type reader struct {
 	isPortable bool   // the source is the Text of a Block
 	c          *Config
 	contents   map[hcl.Body]*hcl.BodyContent // of the bodies that were read
+	attribute  *hcl.Attribute                // the one that is being set
 	diags      hcl.Diagnostics
 }
 
@@ -91,11 +92,6 @@ type attribute struct {
 
 func setText(field func(*Config) *string) func(*reader, cty.Value) error {
 	return func(r *reader, v cty.Value) error { *field(r.c) = v.AsString(); return nil }
-}
-
-// setPath returns a setter for a path, which may be relative to the configuration's folder.
-func setPath(field func(*Config) *string) func(*reader, cty.Value) error {
-	return func(r *reader, v cty.Value) error { *field(r.c) = r.resolvePath(v.AsString()); return nil }
 }
 
 // setEnum returns a setter that accepts one of the given words.
@@ -136,13 +132,6 @@ func setHostTimeouts(r *reader, v cty.Value) error {
 		}
 	}
 	return nil
-}
-
-func (r *reader) resolvePath(p string) string {
-	if p == "" || filepath.IsAbs(p) {
-		return p
-	}
-	return filepath.Join(r.dir, p)
 }
 
 // serverAttributes returns the top-level attributes of server.hcl.
@@ -308,7 +297,7 @@ func (r *reader) readAttribute(attr *hcl.Attribute, s attribute) {
 		r.diags = append(r.diags, diags...)
 		return
 	}
-	r.c.ranges[s.name] = attr.Expr.Range()
+	r.attribute, r.c.ranges[s.name] = attr, attr.Expr.Range()
 	converted, err := convert.Convert(value, s.kind)
 	switch {
 	case err != nil:

@@ -157,7 +157,8 @@ func parseSources(entries ...string) (rules []disk.SourceRule) {
 }
 
 func TestJudge(t *testing.T) {
-	agent, key := []Finding{{"agent", "none", true}}, []Finding{{TopicKey, "wrong", false}}
+	agent := []Finding{{Topic: "agent", Line: "none", IsRelative: true}}
+	key := []Finding{{Topic: TopicKey, Line: "wrong"}}
 	for name, c := range map[string]struct {
 		change func(site)
 		want   string

@@ -50,7 +50,8 @@ func Judge(members []cluster.MemberInfo, isUp func(spec.Address) bool) map[strin
 	return all
 }
 
-// listFindings returns one lack for each topic of a member's findings. The verdict doesn't depend on who leads.
+// listFindings returns one lack for each topic of a member's findings, with the severity of the first. The verdict
+// doesn't depend on who leads.
 func listFindings(m member, all []member) (lacks []attention.Lack) {
 	for _, f := range m.report.Findings {
 		isSpared := func(other member) bool { return !slices.Contains(other.report.Findings, f) }
@@ -63,7 +64,9 @@ func listFindings(m member, all []member) (lacks []attention.Lack) {
 		}
 		remedy = cmp.Or(remedy, "mend that on server "+m.ID)
 		if len(lacks) == 0 || lacks[len(lacks)-1].Topic != f.Topic {
-			lacks = append(lacks, attention.Lack{Topic: f.Topic, Problem: problem, Remedy: remedy})
+			lacks = append(lacks, attention.Lack{
+				Topic: f.Topic, Problem: problem, Remedy: remedy, Kind: f.Kind, Severity: f.Severity,
+			})
 			continue
 		}
 		last := &lacks[len(lacks)-1]

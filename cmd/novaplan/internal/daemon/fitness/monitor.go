@@ -1,15 +1,18 @@
-// Package fitness finds the members that could not lead as well as the others. Each member checks itself with a
-// [Monitor] and a [HostTracker], and sends its [Report] along with its status. [Judge] compares the reports.
+// Package fitness finds the members that could not lead as well as the others, go on working, or start again. Each
+// member checks itself with a [Monitor] and a [HostTracker], and sends its [Report] along with its status. [Judge]
+// compares the reports.
 package fitness
 
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/phrase"
 )
@@ -22,7 +25,14 @@ type Check struct {
 	// IsRelative is set if a line counts only where some member doesn't have it. What all lack of such things makes the
 	// leader's work fail, and is reported there.
 	IsRelative bool
+	// Kind is that of the items, unless they are about the member's fitness to lead.
+	Kind attention.Kind
+	// IsCheap is set if the check may run at each Interval.
+	IsCheap bool
 }
+
+// WithSeverity marks a line of a Check as milder or graver than its kind.
+func WithSeverity(severity, line string) string { return severity + "\t" + line }
 
 // Report is what a member tells the others. Members of neighbouring releases read it.
 type Report struct {
@@ -33,9 +43,11 @@ type Report struct {
 
 // Finding is one line of a Check.
 type Finding struct {
-	Topic      string `json:"topic"`
-	Line       string `json:"line"`
-	IsRelative bool   `json:"relative,omitempty"`
+	Topic      string         `json:"topic"`
+	Line       string         `json:"line"`
+	IsRelative bool           `json:"relative,omitempty"`
+	Kind       attention.Kind `json:"kind,omitempty"`
+	Severity   string         `json:"severity,omitempty"`
 }
 
 const (
@@ -79,7 +91,7 @@ func (m *Monitor) Start(ctx context.Context, version func() any) {
 					if loop.Sleep(ctx, Interval) != nil {
 						return
 					}
-					isDue = !isClean || version() != checked || time.Since(at) >= calmInterval
+					isDue = !isClean || m.checks[i].IsCheap || version() != checked || time.Since(at) >= calmInterval
 				}
 			}
 		}()
@@ -115,7 +127,12 @@ func (m *Monitor) Findings() (all []Finding, ok bool) {
 			return nil, false
 		}
 		for _, line := range r.lines {
-			all = append(all, Finding{m.checks[i].Topic, shortenLine(line), m.checks[i].IsRelative})
+			found := Finding{Topic: m.checks[i].Topic, IsRelative: m.checks[i].IsRelative, Kind: m.checks[i].Kind}
+			if severity, rest, _ := strings.Cut(line, "\t"); slices.Contains(attention.Severities(), severity) {
+				found.Severity, line = severity, rest
+			}
+			found.Line = shortenLine(line)
+			all = append(all, found)
 		}
 	}
 	return all, true

@@ -22,6 +22,8 @@ type InForce struct {
 	SignOn     *sso.Provider      // nil without single sign-on
 	Archive    archive.Schedule   // zero if no archives are scheduled
 	Receivers  []notify.Receiver
+	// OddArchiveDir is nil unless the folder of Archive looks like something else.
+	OddArchiveDir *config.OddPath
 	// Problems say where the member can't go by the record, or its file differs from it, each with its remedy
 	// after a line break. There are none until the member has caught up with a leader: a member that has just started
 	// has only the beginning of the record, which may lack blocks that are in force.
@@ -88,6 +90,9 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 		next.Problems = nil
 	}
 	next.Archive = k.adaptSchedule(next.Archive)
+	if next.Archive.Dir != "" && k.file.Archive != nil {
+		next.OddArchiveDir = k.file.OddPaths[config.ArchiveDir]
+	}
 	if err := k.file.SignersError(); err != nil {
 		next.Problems = append(next.Problems, fmt.Sprintf("it can't read its allowed_signers, so no key in that file "+
 			"counts: %v\nput the file back, and let the server's user read it", err))
@@ -107,7 +112,7 @@ func (f *InForce) add(p parsedBlock) {
 	case c.OIDC != nil:
 		f.SignOn = p.signOn
 	case c.Archive != nil:
-		f.Archive = *c.Archive
+		f.Archive, f.OddArchiveDir = *c.Archive, c.OddPaths[config.ArchiveDir]
 	default:
 		f.Receivers = slices.Concat(c.Notify, f.Receivers)
 	}

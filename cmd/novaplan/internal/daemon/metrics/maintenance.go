@@ -7,9 +7,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
+	"github.com/novaplan/novaplan/internal/attention"
 )
-
-const day = 24 * time.Hour
 
 // The metrics of archives and tokens. Tokens are only counted: their names are for admins, and metrics are not.
 var (
@@ -34,8 +33,7 @@ func (c *collector) collectArchives(out chan<- prometheus.Metric, set setter) {
 }
 
 func collectTokens(st state.State, set setter) {
-	const week = 7 * day
-	var endless, unused, ending float64
+	var endless, unused float64
 	now := time.Now()
 	for _, t := range st.Tokens.All() {
 		if !t.Live(st.Time, now) {
@@ -44,10 +42,8 @@ func collectTokens(st state.State, set setter) {
 		idle := st.IdleSince(t)
 		endless += oneIf(t.Expires.IsZero())
 		unused += oneIf(!idle.IsZero() && now.Sub(idle) >= tokenuse.LongUnused)
-		// Short-lived tokens are expected to expire, so they do not count.
-		ending += oneIf(t.Expires.Sub(t.Created) > 2*week && t.Expires.Sub(now) < week && now.Sub(t.Used) < week)
 	}
 	set(descTokens, endless, "endless")
 	set(descTokens, unused, "unused")
-	set(descTokens, ending, "ending")
+	set(descTokens, float64(attention.CountEndingTokens(st, now)), "ending")
 }

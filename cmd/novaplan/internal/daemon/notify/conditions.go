@@ -51,7 +51,7 @@ func (last conditions) next(list attention.List, now, led time.Time) conditions 
 			continue // Events, tellOfLeader and the item about the cause tell of these.
 		}
 		key := joinKey(item.Key)
-		if item.Severity == wire.SeverityInfo {
+		if item.Severity == wire.SeverityInfo && !item.IsNews {
 			all[key] = condition{}
 			continue
 		}
@@ -72,8 +72,11 @@ func (last conditions) next(list attention.List, now, led time.Time) conditions 
 func ConvertMembers(known []cluster.MemberInfo) (all []attention.Member) {
 	for _, m := range known {
 		all = append(all, attention.Member{
-			ID: m.ID, IsLeader: m.Leader, IsVoter: m.Voter, Problem: m.Problem, CertificateEnds: m.CertificateEnds,
-			IsSilent: !m.Healthy && (m.LastContact < 0 || m.LastContact > silentAfter),
+			ID: m.ID, IsLeader: m.Leader, IsVoter: m.Voter, Problem: m.Problem, ClockProblem: m.ClockProblem,
+			IsSilent:        !m.Healthy && (m.LastContact < 0 || m.LastContact > silentAfter),
+			IsRestarting:    m.WasStopped && m.LastContact >= 0 && m.LastContact < restartTime,
+			CertificateEnds: m.CertificateEnds, AuthorityEnds: m.AuthorityEnds, Names: m.CertificateNames,
+			Version: m.Version, Level: m.Level, Uptime: m.Uptime,
 		})
 	}
 	return all
@@ -81,6 +84,10 @@ func ConvertMembers(known []cluster.MemberInfo) (all []attention.Member) {
 
 // silentAfter tells an unhealthy member that is down from one that answers.
 const silentAfter = 3 * time.Second
+
+// restartTime is how long a server that was stopped on purpose may stay away without a notice. That ends before the
+// leader would remove it.
+const restartTime = 9 * time.Minute
 
 // heardWithin is how recently a member must have answered to be left the telling that there is no leader.
 const heardWithin = 20 * time.Second

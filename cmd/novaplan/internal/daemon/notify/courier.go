@@ -26,6 +26,10 @@ type courier struct {
 	pace
 	size  sizer
 	count func(error)
+	all   []Receiver // its own too
+
+	verdict *string // on the receiver, until the record has it; see noteHealth
+	beatAt  time.Time
 
 	followed    *view
 	owed        conditions // the urgent ones that are yet to be told
@@ -48,7 +52,7 @@ func (s *Service) newCourier(name string) *courier {
 
 func (c *courier) run(ctx context.Context) {
 	c.retry.Reset() // The receiver's settings may have been mended.
-	c.retryAt, c.urgentAt = time.Time{}, time.Time{}
+	c.retryAt, c.urgentAt, c.beatAt = time.Time{}, time.Time{}, time.Time{}
 	for ctx.Err() == nil {
 		c.tell(ctx)
 		select {
@@ -74,6 +78,7 @@ func (c *courier) tell(ctx context.Context) {
 	switch {
 	case term == 0 || st.Level == 0:
 		c.handOver(ctx, st)
+		c.verdict = nil // The leader finds out for itself.
 	case st.Level < state.LevelTeams:
 		if !c.toldLevel {
 			c.Log.Warn("notifications begin once all members are upgraded", "notify", c.Name)
@@ -88,6 +93,8 @@ func (c *courier) tell(ctx context.Context) {
 		for isRest := false; c.tellNews(ctx, term, isRest); {
 			isRest = true
 		}
+		c.shareHealth(ctx)
+		c.beat(ctx, term)
 	}
 }
 
@@ -202,7 +209,10 @@ func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
 	} else {
 		c.size.noteFailure(m, err)
 	}
+	c.noteHealth(hasArrived, err)
 	switch {
+	case err == nil && m.Notices[0].Kind == heartbeat:
+		c.noteSuccess(m, start)
 	case err == nil:
 		c.noteSuccess(m, start)
 		c.Log.Info("notified", "notify", c.Name, "id", m.ID, "title", m.title())

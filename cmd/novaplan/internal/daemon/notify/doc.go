@@ -5,5 +5,5 @@
 // arrives at least once, whoever leads, and a receiver that was down gets one summary.
 //
 // An urgent condition is owed to a receiver once it is due, and is told even if it ends first; see owed.go. pace.go
-// says when a message may leave.
+// says when a message may leave. health.go watches the receivers themselves.
 package notify

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 )
@@ -42,6 +43,7 @@ func (c *courier) compose(st state.State, term uint64) *draft {
 	if v := c.followed; term != 0 && v.term == term {
 		c.addEnded(d, st, v, told)
 		c.addBegun(d, v, told)
+		c.addProbe(d, st)
 	}
 	d.cost, d.isCut = c.size.limit-d.room, d.isCut || isSmall && d.room <= 0
 	d.seal(st.ClusterID, c.Name, told.Version, d.note.Begun, d.note.Ended)
@@ -70,8 +72,12 @@ func (c *courier) addEvents(d *draft, st state.State, after uint64) {
 		if n.Kind == guestRestarted {
 			n.Text = "it was found off or paused, and runs again: " + n.Text
 		}
+		n.Severity = wire.SeverityWarning
+		if n.Kind == evacuation {
+			n.Severity = wire.SeverityCritical
+		}
 		switch before := len(d.Notices); {
-		case !c.wants(n.Kind):
+		case !c.takes(n.Kind, n.Severity):
 		case d.room <= 0:
 			d.note.Event, d.isCut = min(d.note.Event, e.Seq-1), true
 			d.precedesUrgent = d.precedesUrgent || n.isUrgent()
@@ -141,20 +147,21 @@ func (c *courier) addEnded(d *draft, st state.State, v *view, told *state.Receiv
 		}
 		k := splitKey(key)
 		_, lasts := v.conditions[key]
-		if (lasts || v.list.IsUndecided(k) || !c.flaps.mayEnd(key)) && c.wants(k.Kind) {
+		isWanted := c.wants(k.Kind) || k.Kind == attention.ReceiverFailing // See isFor.
+		if (lasts || v.list.IsUndecided(k) || !c.flaps.mayEnd(key)) && isWanted {
 			continue
 		}
 		_, isOwed := c.owed[key]
 		isOwed = isOwed || has(told, urgentMark+key)
 		if !d.room.take(key, "") {
-			d.precedesUrgent = d.precedesUrgent || isOwed && c.wants(k.Kind)
+			d.precedesUrgent = d.precedesUrgent || isOwed && isWanted
 			continue
 		}
 		d.note.Ended = append(d.note.Ended, key)
 		if isOwed {
 			d.note.Ended = append(d.note.Ended, urgentMark+key)
 		}
-		if c.wants(k.Kind) {
+		if isWanted {
 			d.add(Notice{
 				Kind: k.Kind, Status: resolved, Subject: k.Subject, Text: attention.DescribeEnd(st, k), At: v.at,
 				isOwed: isOwed,
@@ -168,7 +175,7 @@ func (c *courier) addBegun(d *draft, v *view, told *state.Receiver) {
 	var keys []string
 	for key, found := range v.conditions {
 		_, isOwed := c.owed[key]
-		if !found.isUrgent && !isOwed && !has(told, key) && found.isDue(v.at) && c.wants(splitKey(key).Kind) {
+		if !found.isUrgent && !isOwed && !has(told, key) && found.isDue(v.at) && c.isFor(key, found) {
 			keys = append(keys, key)
 		}
 	}

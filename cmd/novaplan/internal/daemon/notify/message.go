@@ -29,8 +29,9 @@ const (
 	hostRebooted    Kind = "host_rebooted"
 
 	// These pass every filter.
-	gap  Kind = "gap"
-	test Kind = "test"
+	gap       Kind = "gap"
+	test      Kind = "test"
+	heartbeat Kind = "heartbeat"
 )
 
 // Kinds returns the kinds that a receiver can choose from, the gravest first.
@@ -57,7 +58,7 @@ type Notice struct {
 	Event   uint64    `json:"event,omitempty"` // its number in the history
 	Stage   string    `json:"stage,omitempty"` // of fencing
 
-	Severity string `json:"severity,omitempty"` // of a condition that begins
+	Severity string `json:"severity,omitempty"` // of an event, or of a condition that begins
 
 	isOwed bool // it begins or ends an urgent condition, and is never omitted
 }
@@ -110,7 +111,7 @@ func (m *Message) hasUrgent() bool {
 }
 
 func (m *Message) hasOrdinary() bool {
-	return slices.ContainsFunc(m.Notices, func(n Notice) bool { return !n.isUrgent() })
+	return slices.ContainsFunc(m.Notices, func(n Notice) bool { return !n.isUrgent() && n.Kind != heartbeat })
 }
 
 // Limits on a message.

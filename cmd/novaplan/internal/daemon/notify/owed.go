@@ -69,7 +69,7 @@ func (c *courier) follow() {
 func (c *courier) owe(v *view, by time.Time) {
 	told, known := c.Node.State().Receivers.Get(c.Name)
 	for key, found := range v.conditions {
-		if known && found.isUrgent && found.isDue(by) && c.wants(splitKey(key).Kind) && !has(told, urgentMark+key) &&
+		if known && found.isUrgent && found.isDue(by) && c.isFor(key, found) && !has(told, urgentMark+key) &&
 			(c.uncommitted == nil || !slices.Contains(c.uncommitted.Begun, urgentMark+key)) {
 			c.owed[key] = found
 		}

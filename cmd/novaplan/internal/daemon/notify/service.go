@@ -26,11 +26,21 @@ type Transport interface {
 type Receiver struct {
 	Name      string
 	Kinds     []Kind
+	Except    []Kind        // those that it declines by name; Kinds has none of them
+	Severity  string        // the mildest that it takes; "" for all
+	Heartbeat time.Duration // 0 for none
 	Timeout   time.Duration // of one attempt
 	Transport Transport
 }
 
 func (r Receiver) wants(k Kind) bool { return slices.Contains(r.Kinds, k) }
+
+func (r Receiver) takes(k Kind, severity string) bool {
+	order := attention.Severities()
+	return r.wants(k) && (r.Severity == "" || slices.Index(order, severity) <= slices.Index(order, r.Severity))
+}
+
+var errTimeout = errors.New("it took longer than the timeout")
 
 func (r Receiver) send(ctx context.Context, m *Message) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
@@ -38,9 +48,9 @@ func (r Receiver) send(ctx context.Context, m *Message) error {
 	err := r.Transport.Send(ctx, m)
 	if err != nil && !errors.Is(err, errPartly) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		if errors.Is(err, errNoGreeting) {
-			return fmt.Errorf("it took longer than the timeout of %s: %w", r.Timeout, errNoGreeting)
+			return fmt.Errorf("%w of %s: %w", errTimeout, r.Timeout, errNoGreeting)
 		}
-		return fmt.Errorf("it took longer than the timeout of %s", r.Timeout)
+		return fmt.Errorf("%w of %s", errTimeout, r.Timeout)
 	}
 	return err
 }
@@ -122,7 +132,7 @@ func (s *Service) Run(ctx context.Context, configured <-chan []Receiver) {
 			if c == nil {
 				c = s.newCourier(r.Name)
 			}
-			c.Receiver, couriers[r.Name] = r, c
+			c.Receiver, c.all, couriers[r.Name] = r, receivers, c
 			running.Go(func() { c.run(round) })
 		}
 		if len(receivers) > 0 {

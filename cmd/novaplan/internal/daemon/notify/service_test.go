@@ -292,7 +292,8 @@ func TestConditionsBeginAndEnd(t *testing.T) {
 		w.ops.expect(10*time.Minute, "certificate server c")
 		check("")
 		w.st.Instances, w.st.Plans, w.failing = w.st.Instances.Without("instance.db"), w.st.Plans.Without("p"), nil
-		w.members[2] = cluster.MemberInfo{ID: "c", Healthy: true, CertificateEnds: time.Now().Add(365 * day)}
+		w.members[2] = cluster.MemberInfo{ID: "c", Healthy: true}
+		w.members[2].CertificateEnds = time.Now().Add(365 * day)
 		w.ops.expect(10*time.Minute, "frozen Resolved", "fence_device Resolved", "n_plus_one Resolved",
 			"member_unhealthy Resolved", "certificate Resolved", "plan_waiting Resolved")
 	})

@@ -49,6 +49,8 @@ const titles = {
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
   restored: 'Restored from an archive: %', task_failing: 'A task of % fails',
   cannot_start: '% may not start again', replica_behind: 'Replica behind: %',
+  server_disk: 'Little space: %', receiver_failing: 'Messages to % fail', clock: 'Wrong time: %',
+  credential: 'A credential in use ends', member_outdated: 'Not upgraded: %', setting: 'Check server.hcl of %',
 };
 
 /** The views of the kinds whose subject has none of its own. @type {Record<string, string | undefined>} */

@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+func TestWhoseClockIsWrong(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		voters int
+		ahead  []time.Duration // of a, b, c; those that are missing don't answer
+		want   []string
+	}{
+		{3, []time.Duration{0, 50 * time.Second, 100 * time.Second}, []string{"", "", ""}},
+		{3, []time.Duration{0, 2 * day, 0}, []string{"", "48h ahead of those of a and c", ""}},
+		{3, []time.Duration{-5 * time.Minute, 0, 0}, []string{"5m behind those of b and c", "", ""}},
+		{3, []time.Duration{0, day, 2 * day}, []string{"24h behind", "", "24h ahead"}},
+		{3, []time.Duration{day, 0}, []string{"ahead of that of b, and no majority", ""}},
+		{2, []time.Duration{0, day}, []string{"", "no majority"}},
+		{5, []time.Duration{day, day, 0}, []string{"no majority", "no majority", ""}},
+		{1, []time.Duration{0}, []string{""}},
+	} {
+		r := clockReadings{majority: c.voters/2 + 1}
+		for i, ahead := range c.ahead {
+			r.all = append(r.all, clockReading{server{ID: "abc"[i : i+1], Voter: true}, ahead})
+		}
+		for i, want := range c.want {
+			if got := r.problemOf(r.all[i].ID); !strings.Contains(got, want) || (got == "") != (want == "") {
+				t.Errorf("%v of %d: %s has %q, want %q", c.ahead, c.voters, r.all[i].ID, got, want)
+			}
+		}
+	}
+}
+
+// withClocks returns the offsets of the members' clocks.
+func withClocks(g *testCluster) map[string]*atomic.Int64 {
+	offsets := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
+	g.options = func(o *Options) {
+		offset := offsets[o.Membership.ID]
+		o.Now = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+	}
+	return offsets
+}
+
+func TestLeaderWithAWrongClockWritesNothing(t *testing.T) {
+	for _, isOneDown := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := inMemory(t)
+			offsets, wrong := withClocks(g), g.bootstrap("a", "b", "c")
+			id, _ := wrong.Leader()
+			if isOneDown {
+				g.kill(map[string]string{"a": "b", "b": "c", "c": "a"}[id])
+			}
+			time.Sleep(5 * time.Second)
+			offsets[id].Store(int64(48 * time.Hour))
+			if _, err := wrong.Propose(t.Context(), state.Command{Purge: &state.Purge{}}); !errors.Is(err, ErrNotLeader) {
+				t.Errorf("its write ends with %v", err)
+			}
+			time.Sleep(5 * time.Second)
+			next := g.leader()
+			if st := next.State(); next == wrong || st.Time.After(time.Now()) || !st.ClockJump.IsZero() {
+				t.Fatalf("it leads: %t; the record's clock says %s", next == wrong, st.Time)
+			}
+			if err := next.TransferLeadership(t.Context(), id); err == nil || !strings.Contains(err.Error(), "48h ahead") {
+				t.Errorf("a handover to it ends with %v", err)
+			}
+			offsets[id].Store(0)
+			time.Sleep(time.Second)
+			if err := next.TransferLeadership(t.Context(), id); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// Tokens would otherwise stay expired until the next write.
+func TestRecordFollowsAClockThatIsSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		offsets := withClocks(g)
+		offsets["a"].Store(int64(400 * 24 * time.Hour))
+		n := g.bootstrap("a")
+		offsets["a"].Store(0)
+		if time.Sleep(time.Second); n.State().Time.After(time.Now()) {
+			t.Errorf("the record's clock says %s", n.State().Time)
+		}
+	})
+}
+
+func TestAnnouncedStopLastsUntilTheNextStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		g.bootstrap("a", "b", "c")
+		for _, isAnnounced := range []bool{true, false} {
+			if isAnnounced {
+				g.node("c").AnnounceStop(t.Context())
+			}
+			g.kill("c")
+			time.Sleep(5 * time.Second)
+			members, _ := g.leader().Members(t.Context())
+			for _, m := range members {
+				if m.WasStopped != (m.ID == "c" && isAnnounced) {
+					t.Errorf("announced: %t; %+v", isAnnounced, m)
+				}
+			}
+			g.start("c")
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
