@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type member struct {
 	machine labtest.Machine
 	disk    *labtest.Disk // holds its data; nil for an ordinary directory
 	config  string
+	program string         // "" for the one under test
 	env     []string       // extra environment
 	log     string         // path
 	api     *client.Client // connects only to this member
@@ -153,7 +155,7 @@ func (c *trio) start(m *member) {
 	if m.disk != nil {
 		line = m.disk.CommandPrefix(m.machine)
 	}
-	line = append(line, b.path, "server", "-config", m.config)
+	line = append(line, cmp.Or(m.program, b.path), "server", "-config", m.config)
 	m.process = exec.Command(line[0], line[1:]...)
 	m.process.Dir = c.dir
 	m.process.Env = append(os.Environ(), "XDG_CONFIG_HOME="+c.config, "XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"),

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,11 +33,19 @@ type site struct {
 	tenant *fleet // the commands of the team "shop", in its folder
 
 	mu      sync.Mutex
-	notices []siteNotice
+	notices []siteNotice // since the last call of hears
+	told    []toldNotice // all of them
+
+	isChatGone atomic.Bool // the second receiver answers 404
 }
 
 // siteNotice is a notice that the receiver has got, and the member that sent it.
 type siteNotice struct{ Member, Kind, Status, Subject, Stage string }
+
+type toldNotice struct {
+	siteNotice
+	Severity, Text string
+}
 
 const (
 	// siteSettings is all that is added to server.hcl, and only on the first server.
@@ -210,7 +219,7 @@ func (s *site) serveIntranet() {
 	routes.HandleFunc("POST /pager/secret-part", func(_ http.ResponseWriter, r *http.Request) {
 		var message struct {
 			Member  string
-			Notices []siteNotice
+			Notices []toldNotice
 		}
 		if err := json.NewDecoder(r.Body).Decode(&message); err != nil {
 			return // The sender was killed.
@@ -219,7 +228,12 @@ func (s *site) serveIntranet() {
 		defer s.mu.Unlock()
 		for _, n := range message.Notices {
 			n.Member = message.Member
-			s.notices = append(s.notices, n)
+			s.notices, s.told = append(s.notices, n.siteNotice), append(s.told, n)
+		}
+	})
+	routes.HandleFunc("POST /chat", func(w http.ResponseWriter, r *http.Request) {
+		if s.isChatGone.Load() {
+			http.NotFound(w, r)
 		}
 	})
 	server := &http.Server{Handler: routes}
