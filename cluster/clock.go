@@ -69,7 +69,8 @@ func (c *clock) hasStepped() bool {
 // clockReading is a member's clock, compared with this member's.
 type clockReading struct {
 	server
-	ahead time.Duration
+	ahead          time.Duration
+	isBeforeRecord bool // it would turn the record's time back
 }
 
 // clockReadings has the members that answer and tell their time.
@@ -81,7 +82,7 @@ type clockReadings struct {
 // readClocks adds the monotonic time since each peer's last answer to the time in that answer. So this member sees a
 // step of its own clock at once.
 func (m *member) readClocks() (r clockReadings) {
-	servers, now, voters := m.node.servers(), m.node.clock.now().Round(0), 0
+	st, servers, now, voters := m.node.State(), m.node.servers(), m.node.clock.now().Round(0), 0
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range servers {
@@ -91,8 +92,11 @@ func (m *member) readClocks() (r clockReadings) {
 		if p := m.peers[s.Address]; s.ID == m.ID {
 			r.all = append(r.all, clockReading{server: s})
 		} else if m.isReachable(p) && !p.status.Clock.IsZero() {
-			r.all = append(r.all, clockReading{s, p.status.Clock.Add(time.Since(p.lastSeen)).Sub(now)})
+			r.all = append(r.all, clockReading{server: s, ahead: p.status.Clock.Add(time.Since(p.lastSeen)).Sub(now)})
 		}
+	}
+	for i := range r.all {
+		r.all[i].isBeforeRecord = st.IsAheadOf(now.Add(r.all[i].ahead))
 	}
 	r.majority = voters/2 + 1
 	return r
@@ -120,7 +124,8 @@ func (r clockReadings) isOutvoted(own clockReading) bool {
 }
 
 // problemOf says in a clause why a member's clock can't be trusted, or returns "". Where no majority decides, the
-// earlier clock counts, because that deletes nothing too soon. At least one voter has no problem.
+// earliest clock counts that isn't before the record's time: a later one would empty the trash too soon, and an
+// earlier one would backdate the backups. At least one voter has no problem.
 func (r clockReadings) problemOf(id string) string {
 	at := slices.IndexFunc(r.all, func(c clockReading) bool { return c.ID == id })
 	if at < 0 {
@@ -133,8 +138,17 @@ func (r clockReadings) problemOf(id string) string {
 		return own.describe("ahead of", earlier)
 	case len(later) >= r.majority:
 		return own.describe("behind", later)
+	case agreeing >= r.majority:
+		return ""
 	}
-	if earlier = slices.DeleteFunc(earlier, r.isOutvoted); agreeing >= r.majority || len(earlier) == 0 {
+	later = slices.DeleteFunc(later, func(c clockReading) bool { return c.isBeforeRecord || r.isOutvoted(c) })
+	if own.isBeforeRecord && len(later) > 0 {
+		return own.describe("behind", later) + ", and before the time of the record"
+	}
+	earlier = slices.DeleteFunc(earlier, func(c clockReading) bool {
+		return c.isBeforeRecord && !own.isBeforeRecord || r.isOutvoted(c)
+	})
+	if len(earlier) == 0 {
 		return ""
 	}
 	return own.describe("ahead of", earlier) + ", and no majority says which is right"
@@ -158,6 +172,9 @@ func (n *Node) ClockProblem() string {
 	return n.member.readClocks().problemOf(n.member.ID)
 }
 
+// clockSettles is how long a machine may take after its boot to get the time from the network.
+const clockSettles = 5 * time.Minute
+
 // watchClock has a leader with a wrong clock hand over. Any other leader tells the record of a jump at once, because
 // tokens and due dates go by the record's time too.
 func (m *member) watchClock() {
@@ -168,7 +185,8 @@ func (m *member) watchClock() {
 		case problem != "":
 			m.log.Error("this member hands the lead over", "why", problem)
 			n.handOverLeadership()
-		case n.Term() != 0 && (n.clock.hasStepped() || n.State().IsAheadOf(n.clock.now())):
+		case n.Term() != 0 && (n.clock.hasStepped() ||
+			time.Since(m.startedAt) > clockSettles && n.State().IsAheadOf(n.clock.now())):
 			ctx, cancel := context.WithTimeout(m.ctx, m.rpcTimeout)
 			_, _ = n.Propose(ctx, state.Command{Purge: &state.Purge{}}) // It only moves the clock, and is repeated.
 			cancel()

@@ -15,7 +15,7 @@ func TestWhoseClockIsWrong(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
 		voters int
-		ahead  []time.Duration // of a, b, c; those that are missing don't answer
+		ahead  []time.Duration // of a, b and c, ahead of the record; those that are missing don't answer
 		want   []string
 	}{
 		{3, []time.Duration{0, 50 * time.Second, 100 * time.Second}, []string{"", "", ""}},
@@ -24,12 +24,14 @@ func TestWhoseClockIsWrong(t *testing.T) {
 		{3, []time.Duration{0, day, 2 * day}, []string{"24h behind", "", "24h ahead"}},
 		{3, []time.Duration{day, 0}, []string{"ahead of that of b, and no majority", ""}},
 		{2, []time.Duration{0, day}, []string{"", "no majority"}},
+		{3, []time.Duration{0, -day}, []string{"", "24h behind that of a, and before the time of the record"}},
+		{2, []time.Duration{-day, -2 * day}, []string{"no majority", ""}},
 		{5, []time.Duration{day, day, 0}, []string{"no majority", "no majority", ""}},
 		{1, []time.Duration{0}, []string{""}},
 	} {
 		r := clockReadings{majority: c.voters/2 + 1}
 		for i, ahead := range c.ahead {
-			r.all = append(r.all, clockReading{server{ID: "abc"[i : i+1], Voter: true}, ahead})
+			r.all = append(r.all, clockReading{server{ID: "abc"[i : i+1], Voter: true}, ahead, ahead < -time.Hour})
 		}
 		for i, want := range c.want {
 			if got := r.problemOf(r.all[i].ID); !strings.Contains(got, want) || (got == "") != (want == "") {

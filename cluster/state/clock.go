@@ -160,10 +160,8 @@ func (t *transition) clampDueDates() {
 			}
 		})
 	})
-	t.Tokens = editAll(t.Tokens, func(token *Token) {
-		restart(&token.Created, &token.Expires)
-		past(&token.Used, &token.Tracked)
-	})
+	// The present time may be the wrong one, and would then end all tokens for good. One that lasts too long can be deleted.
+	t.Tokens = editAll(t.Tokens, func(token *Token) { past(&token.Used, &token.Tracked) })
 	t.JoinTokens = editAll(t.JoinTokens, func(token *JoinToken) { restart(&token.Created, &token.Expires) })
 	editCopy(&t.Site, func(s *Site) { restart(&s.Since, &s.Deadline) })
 	editCopy(&t.Roll, func(r *Roll) { past(&r.Began) })

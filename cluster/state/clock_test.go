@@ -16,6 +16,8 @@ var notDue = regexp.MustCompile(`^(` + strings.Join([]string{
 	`ClockJump|ConfigBlocks\.Since|Enrolled\..*|History\.At|Plans\..*|Restoration\.AsOf|Trash\.(Purged|Object)\..*`,
 	`Hosts\.(FenceChecks\.Since|Fencing\.Steps\.At)|JoinTokens\.Used|Tokens\.Keys\.Created`,
 	`.*\.(Revoked|Fault\.At|RecordedStop\.At)`,
+	// These would lock everybody out, if the clock that goes back is wrong.
+	`Tokens\.(Created|Expires)`,
 	// No leader's clock has given these.
 	`.*\.Committed|RevokedCertificates\.Expires`,
 	// These are copies, which the record dates anew or drops.

@@ -17,6 +17,9 @@ const day = 24 * time.Hour
 // CredentialNotice is how long before its end a client's token or certificate needs attention.
 const CredentialNotice = 7 * day
 
+// TopicClients is that of the Lack about the clients' certificates, which a member remembers only while it runs.
+const TopicClients = "clients' certificates"
+
 // IsShortLived reports whether a credential was meant to end soon.
 func IsShortLived(begins, ends time.Time) bool { return ends.Sub(begins) <= 2*CredentialNotice }
 

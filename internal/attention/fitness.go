@@ -28,6 +28,9 @@ func (f *finder) addLacks(m Member) {
 	if !m.IsChecked {
 		f.leaveUndecided(subject, MemberUnfit, ServerDisk, Setting)
 	}
+	if m.IsSilent || m.Uptime > 0 && m.Uptime < day {
+		f.undecided[keyOf(Credential, "fleet", TopicClients)] = true
+	}
 	if m.ClockProblem != "" {
 		f.add(keyOf(Clock, subject, ""), m.ClockProblem+", so it doesn't lead, and saves no archives",
 			"set the clock there, and see to it that `timedatectl` calls it synchronized")

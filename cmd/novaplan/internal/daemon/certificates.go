@@ -69,8 +69,8 @@ func (s *server) checkClients(context.Context) (lines []string) {
 		if id.Stack != "" {
 			renew = advise.Command("tls cert create -client %s -role %s -stack %s -force", id.Name, id.Role, id.Stack)
 		}
-		line := fmt.Sprintf("the certificate of %s is in use, and valid until %s\nhand out a new one from %s; "+
-			"if it is no longer needed, %s", id.Name, phrase.Time(cert.NotAfter), renew,
+		line := fmt.Sprintf("the certificate of %s has been in use, and is valid until %s\n"+
+			"hand out a new one from %s, and then %s", id.Name, phrase.Time(cert.NotAfter), renew,
 			advise.Command("tls cert revoke %s", pki.Serial(cert)))
 		if attention.IsShortLived(cert.NotBefore, cert.NotAfter) {
 			line = fitness.WithSeverity(wire.SeverityInfo, line)

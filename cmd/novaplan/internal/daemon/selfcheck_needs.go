@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hashicorp/hcl/v2"
-
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fitness"
@@ -30,7 +28,7 @@ func (s *server) needChecks() []fitness.Check {
 		s.roomCheck(fitness.Disk{Holds: "its audit log"}, func() string { return auditDir }),
 		{Topic: "server.hcl", Kind: attention.Setting, Run: s.checkFile, IsCheap: true},
 		{Topic: "paths", Kind: attention.Setting, Run: s.checkPaths, IsCheap: true},
-		{Topic: "clients' certificates", Kind: attention.Credential, Run: s.checkClients, IsCheap: true},
+		{Topic: attention.TopicClients, Kind: attention.Credential, Run: s.checkClients, IsCheap: true},
 	}
 }
 
@@ -54,22 +52,14 @@ func deviceOf(dir string) (id platform.FileID) {
 	return id
 }
 
-// checkFile reads server.hcl as the next start would. It names no values, because the file has secrets.
+// checkFile reads server.hcl as the next start would.
 func (s *server) checkFile(context.Context) []string {
 	if info, err := os.Stat(s.path); err == nil && !info.Mode().IsRegular() { // A pipe can be read only once.
 		return nil
 	}
-	_, _, diags := config.Read(s.path)
-	for _, d := range diags {
-		if d.Severity != hcl.DiagError {
-			continue
-		}
-		at := s.path
-		if d.Subject != nil {
-			at += fmt.Sprint(":", d.Subject.Start.Line)
-		}
-		return []string{fmt.Sprintf("it would not start again: %s: %s\nrun %s there, and mend what it shows",
-			at, d.Summary, advise.Command("server -check -config %s", s.path))}
+	if mistake := config.FindMistake(s.path); mistake != "" {
+		return []string{fmt.Sprintf("it would not start again: %s\nrun %s there, and mend what it shows",
+			mistake, advise.Command("server -check -config %s", s.path))}
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ func (p OddPath) Line(then string) string {
 	return p.Problem + "\nin server.hcl, " + p.Remedy + "; then " + then + " the server"
 }
 
-// login matches the user and password in a URL.
-var login = lazy.Regexp(`/[^/]*@`)
+// These match the login and the query of a URL, or of user:password@host:path.
+var login, query = lazy.Regexp(`^(\w+://)?.*@`), lazy.Regexp(`\?.*`)
 
 // setPath returns a setter for a path, which may be relative to the configuration's folder.
 func setPath(field func(*Config) *string) func(*reader, cty.Value) error {
@@ -36,21 +36,21 @@ func setPath(field func(*Config) *string) func(*reader, cty.Value) error {
 
 // warnOfOddPath is no error, because earlier releases have started with such a file.
 func (r *reader) warnOfOddPath(path string) {
-	plain, isOdd := lang.LooksLikeOtherPlace(path)
-	if !isOdd {
+	if _, isOdd := lang.LooksLikeOtherPlace(path); !isOdd {
 		return
 	}
+	path = query().ReplaceAllString(login().ReplaceAllString(path, "${1}***@"), "?***") // Any viewer reads the result.
+	plain, _ := lang.LooksLikeOtherPlace(path)
 	name, at := r.attribute.Name, r.attribute.Expr.Range()
 	label := name
 	if name == ArchiveDir {
 		label = "the archive block's dir"
 	}
-	hide := func(text string) string { return login().ReplaceAllString(text, "/***@") }
 	local, _ := filepath.Abs(r.resolvePath(path)) // Without a working directory, the message only lacks the path.
 	odd := OddPath{
-		Problem: fmt.Sprintf("%s is %q, which is taken for %s on the server itself", label, hide(path), hide(local)),
+		Problem: fmt.Sprintf("%s is %q, which is taken for %s on the server itself", label, path, local),
 		Remedy: fmt.Sprintf("write a whole local path, such as that of a mounted share, or %q if you do mean this one",
-			hide(plain)),
+			plain),
 	}
 	if r.c.OddPaths == nil {
 		r.c.OddPaths = map[string]*OddPath{}

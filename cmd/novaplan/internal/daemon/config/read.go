@@ -58,6 +58,20 @@ func Read(path string) (c *Config, files map[string]*hcl.File, diags hcl.Diagnos
 	return r.c, files, r.diags
 }
 
+// FindMistake returns the place and the kind of the first mistake in a file, or "". It quotes no value, which may be a
+// secret.
+func FindMistake(path string) string {
+	_, _, diags := Read(path)
+	for _, d := range diags {
+		if d.Severity == hcl.DiagError && d.Subject != nil {
+			return fmt.Sprintf("%s:%d: %s", path, lineOf(d), d.Summary)
+		} else if d.Severity == hcl.DiagError {
+			return path + ": " + d.Summary
+		}
+	}
+	return ""
+}
+
 // lineOf returns the line of a diagnostic, or 0.
 func lineOf(d *hcl.Diagnostic) int {
 	if d.Subject == nil {

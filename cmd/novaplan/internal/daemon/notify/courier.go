@@ -28,8 +28,9 @@ type courier struct {
 	count func(error)
 	all   []Receiver // its own too
 
-	verdict *string // on the receiver, until the record has it; see noteHealth
-	beatAt  time.Time
+	verdict     *string // on the receiver, until the record has it; see noteHealth
+	beatAt      time.Time
+	refusesNews bool // the last attempt that was no heartbeat has failed
 
 	followed    *view
 	owed        conditions // the urgent ones that are yet to be told
@@ -204,6 +205,11 @@ func (c *courier) deliver(ctx context.Context, m *Message, paid []string) bool {
 	}
 	c.count(err)
 	hasArrived := err == nil || errors.Is(err, errPartly)
+	if isBeat := m.Notices[0].Kind == heartbeat; !isBeat {
+		c.refusesNews = !hasArrived
+	} else if hasArrived && c.refusesNews { // That says nothing about the news.
+		return true
+	}
 	if hasArrived {
 		c.size.noteSuccess(m)
 	} else {

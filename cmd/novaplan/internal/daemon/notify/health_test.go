@@ -128,6 +128,16 @@ func TestHeartbeatsDelayNoNews(t *testing.T) {
 	})
 }
 
+func TestHeartbeatsHideNoFailure(t *testing.T) {
+	inWorld(t, func(w *world) {
+		both := (&inbox{w: w, takesOnlyBeats: true}).as("both", Kinds()...)
+		both.Heartbeat = 5 * time.Minute
+		w.publish(both, w.ops.as("ops", Kinds()...))
+		w.event(state.OutcomeFailed)
+		w.ops.expect(20*time.Minute, "operation_failed", "receiver_failing notify both")
+	})
+}
+
 func TestReceiverChoosesBySeverity(t *testing.T) {
 	inWorld(t, func(w *world) {
 		pager := w.ops.as("ops", Kinds()...)

@@ -92,6 +92,8 @@ type inbox struct {
 	tried       []string // IDs
 	got         []*Message
 	takes       time.Duration
+
+	takesOnlyBeats bool
 }
 
 func (in *inbox) Send(ctx context.Context, m *Message) error {
@@ -104,7 +106,7 @@ func (in *inbox) Send(ctx context.Context, m *Message) error {
 	}
 	return locked(in.w, func() error {
 		in.tried = append(in.tried, m.ID)
-		if in.down {
+		if in.down || in.takesOnlyBeats && m.Notices[0].Kind != heartbeat {
 			return errors.New("down")
 		}
 		in.got = append(in.got, m)
