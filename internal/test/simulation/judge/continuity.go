@@ -82,6 +82,16 @@ func (j *Judge) takeWrites(writer *domain) {
 	}
 }
 
+func (j *Judge) noteStartsByHand() {
+	for _, next := range j.event.Domains {
+		if was := j.domains[next.Key()]; j.event.ByHand && next.Power == Running && was != nil && !was.executes() {
+			for _, d := range next.Disks {
+				j.beforeStart[d.ID] = version{data: j.head(d.ID), at: j.event.At}
+			}
+		}
+	}
+}
+
 // judgeViews is the rule Continuity: a guest sees the last write to each disk, unless a consent replaces that.
 func (j *Judge) judgeViews() {
 	for _, key := range j.sortedGuests() {
@@ -108,7 +118,9 @@ func (j *Judge) sortedGuests() (keys []string) {
 // judgeSwitch gives a disk other data than it had.
 func (j *Judge) judgeSwitch(id DiskID, data Data, who string) {
 	j.Counts[Switches]++
-	if !j.hasConsent(id.Owner(), Never, Never, func(c *consent) bool { return c.findBranch(id, data) >= 0 }) {
+	before, wasStarted := j.beforeStart[id]
+	isUnknowable := wasStarted && data == before.data && j.wasDestroyed(j.recorded[id], before.at)
+	if !isUnknowable && !j.hasConsent(id.Owner(), Never, Never, func(c *consent) bool { return c.findBranch(id, data) >= 0 }) {
 		j.failf(Continuity, "%s %s instead of %s, and no plan says so", who, j.describe(data), j.describe(j.head(id)))
 	}
 	j.setHead(id, data)

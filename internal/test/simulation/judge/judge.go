@@ -97,6 +97,9 @@ type Judge struct {
 	// forgotten has the disks that had been given up when an old record came back. No host can tell it of their last
 	// writes, so they go on with the version that it names.
 	forgotten map[DiskID]bool
+	// beforeStart has what each disk had when its guest was last started by hand. If a disaster takes all writes since,
+	// no host can tell of them.
+	beforeStart map[DiskID]version
 
 	pasts    map[DiskID][]version
 	origins  map[Data]origin
@@ -112,7 +115,7 @@ func New() *Judge {
 		copies: map[string]*claim{}, open: map[string]*consent{}, consents: map[string][]*consent{},
 		destroyed: map[Place]Time{}, recorded: map[DiskID][]Disk{}, entries: map[DiskID]entry{},
 		pasts: map[DiskID][]version{}, origins: map[Data]origin{}, tips: map[Data]*tip{},
-		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{},
+		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{}, beforeStart: map[DiskID]version{},
 	}
 }
 
@@ -128,6 +131,7 @@ func (j *Judge) Take(e Event) []Finding {
 	if d := j.domains[e.Writer]; d != nil {
 		j.takeWrites(d)
 	} else {
+		j.noteStartsByHand()
 		j.takeDomains()
 		j.takeHoldings()
 		j.takeConsents()

@@ -244,17 +244,26 @@ func TestNoSurprise(t *testing.T) {
 
 func TestContinuity(t *testing.T) {
 	backedUp := func() *story { return newStory().copy("a", "old").write().copy("a", "backup").write() }
+	byHand := func() *story {
+		return newStory().crash().copy("a", "b").as(Cause{ByHand: true}).start("a").as(Cause{}).write().crash()
+	}
 	verdicts{
-		"a blanked disk":             {newStory().copy("", "a"), "an empty disk instead"},
-		"the same, old record":       {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
-		"a copy":                     {newStory().crash().copy("a", "b").start("b"), ""},
-		"a copy that is too early":   {newStory().copy("a", "b").write().crash().start("b"), "no plan says so"},
-		"an old record's older disk": {backedUp().crash().restoreOldRecord("old").start("old"), "no plan says so"},
-		"a rebuild":                  {newStory().rebuild(), ""},
-		"the old disk afterwards":    {newStory().rebuild().crash().start("a"), "no plan says so"},
-		"a restore":                  {backedUp().replace("backup").copy("backup", "b").start("b"), ""},
-		"of another backup":          {backedUp().replace("backup").copy("old", "b").start("b"), "no plan says so"},
-		"one that does nothing":      {backedUp().replace("backup").start("a").end(Succeeded), "still has"},
+		"a blanked disk":                 {newStory().copy("", "a"), "an empty disk instead"},
+		"the same, old record":           {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
+		"a copy":                         {newStory().crash().copy("a", "b").start("b"), ""},
+		"a copy that is too early":       {newStory().copy("a", "b").write().crash().start("b"), "no plan says so"},
+		"an old record's older disk":     {backedUp().crash().restoreOldRecord("old").start("old"), "no plan says so"},
+		"a start by hand after the copy": {byHand().start("b"), "no plan says so"},
+		"the same, and a wiped host":     {byHand().as(Cause{IsDisaster: true}).delete("a").as(Cause{}).start("b"), ""},
+		"an early copy, and a wiped host": {
+			newStory().copy("a", "b").write().crash().as(Cause{IsDisaster: true}).delete("a").as(Cause{}).start("b"),
+			"no plan says so",
+		},
+		"a rebuild":               {newStory().rebuild(), ""},
+		"the old disk afterwards": {newStory().rebuild().crash().start("a"), "no plan says so"},
+		"a restore":               {backedUp().replace("backup").copy("backup", "b").start("b"), ""},
+		"of another backup":       {backedUp().replace("backup").copy("old", "b").start("b"), "no plan says so"},
+		"one that does nothing":   {backedUp().replace("backup").start("a").end(Succeeded), "still has"},
 		"one that is undone": {
 			backedUp().replace("backup").copy("backup", "b").start("b").write().power(Off).trash("b", retention).
 				end(Failed).start("a"), "",
