@@ -90,7 +90,7 @@ func TestRecordFollowsAClockThatIsSetBack(t *testing.T) {
 		offsets["a"].Store(int64(400 * 24 * time.Hour))
 		n := g.bootstrap("a")
 		offsets["a"].Store(0)
-		if time.Sleep(time.Second); n.State().Time.After(time.Now()) {
+		if time.Sleep(clockSettles + time.Second); n.State().Time.After(time.Now()) {
 			t.Errorf("the record's clock says %s", n.State().Time)
 		}
 	})

@@ -48,12 +48,13 @@ func UnabsorbedLosses(st state.State, obs *Observed) (all, lasting []string) {
 	if len(all) == 0 {
 		return nil, nil
 	}
+	crowded := findCrowded(st)
 	st, obs, ok := endMaintenance(st, obs)
 	if !ok {
 		return all, all
 	}
 	lasting = slices.Clone(all)
-	for _, after := range []state.State{st, withoutReplicas(st)} {
+	for _, after := range []state.State{st, withoutReplicas(st, crowded)} {
 		if len(lasting) > 0 {
 			failing := findUnabsorbed(after, obs)
 			lasting = slices.DeleteFunc(lasting, func(name string) bool { return !slices.Contains(failing, name) })
@@ -62,10 +63,26 @@ func UnabsorbedLosses(st state.State, obs *Observed) (all, lasting []string) {
 	return all, lasting
 }
 
-// withoutReplicas frees guests from the hosts of their replicas. Maintenance crowds those hosts with the guests that it
-// moves, so only the room of the whole fleet shows what was lacking before.
-func withoutReplicas(st state.State) state.State {
-	st.Replicas = state.State{}.Replicas
+// findCrowded returns the hosts with guests that have come from a host which is drained, or is part of the roll.
+func findCrowded(st state.State) map[spec.Address]bool {
+	crowded := map[spec.Address]bool{}
+	for _, in := range st.Instances.All() {
+		if p, ok := st.Placements.Get(in.UUID); ok && p.Action == state.Migrate && st.Desired != nil {
+			from := st.Desired.Index.Hosts[p.From]
+			crowded[in.Host] = crowded[in.Host] || st.IsInMaintenance(from) || st.Roll.StageOf(from) == state.RollDone
+		}
+	}
+	return crowded
+}
+
+// withoutReplicas frees guests from the hosts of their replicas, if maintenance has crowded those. Only the room of the
+// whole fleet then shows what was lacking before.
+func withoutReplicas(st state.State, crowded map[spec.Address]bool) state.State {
+	for key, r := range st.Replicas.All() {
+		if crowded[r.Host] {
+			st.Replicas = st.Replicas.Without(key)
+		}
+	}
 	return st
 }
 
@@ -98,23 +115,24 @@ func markWork(st state.State, all []Failover) {
 
 // markMaintenance sets Passing for the guests that would come back if all drains and the roll were over.
 func markMaintenance(st state.State, obs *Observed, now time.Time, o FailoverOptions, all []Failover) {
+	crowded := findCrowded(st)
 	st, obs, ok := endMaintenance(st, obs)
 	if !ok {
 		return
 	}
-	var crowded []string
+	var unabsorbed []string
 	isCounted, returns := false, map[spec.Address]bool{}
 	for _, f := range rehearseLosses(st, obs, now, o) {
 		for _, g := range f.Guests {
 			in, _ := st.Instances.Get(string(g.Address))
 			returns[g.Address] = g.To != "" && !f.HasLastingObstacle()
-			if g.Outcome != plan.WaitsRoom || st.ReplicaOf(in) == nil || f.HasLastingObstacle() {
+			if r := st.ReplicaOf(in); g.Outcome != plan.WaitsRoom || r == nil || !crowded[r.Host] || f.HasLastingObstacle() {
 				continue
 			}
 			if !isCounted {
-				crowded, isCounted = findUnabsorbed(withoutReplicas(st), obs), true
+				unabsorbed, isCounted = findUnabsorbed(withoutReplicas(st, crowded), obs), true
 			}
-			returns[g.Address] = !slices.Contains(crowded, f.Name)
+			returns[g.Address] = !slices.Contains(unabsorbed, f.Name)
 		}
 	}
 	for _, f := range all {

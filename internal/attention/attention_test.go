@@ -198,7 +198,8 @@ func TestFind(t *testing.T) {
 			f.record(state.Operation{Action: state.TakeSnapshot, Snapshot: &state.DiskSnapshot{BackupOf: f.db.UUID},
 				Reason: state.Reason{Code: planner.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
 		}, "warning backup_failing instance.db, warning backup_overdue instance.db"},
-		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} }, ""},
+		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} },
+			"info n_plus_one fleet"},
 		"room asked for": {func(f *fleet) {
 			f.Outlook, f.spec.Scheduler.Survive = &attention.Outlook{NotAbsorbed: []string{"a"}}, &spec.Survive{}
 		}, "warning n_plus_one fleet"},

@@ -79,7 +79,7 @@ groups:
         expr: |
           max by (job, host) (novaplan_host_reachable) == 0
           unless on (job, host) novaplan_host_info{mode="fenced"}
-          unless on (job, host) novaplan_host_may_be_off
+          unless on (job, host) novaplan_host_may_be_off == 1
           unless on (job) novaplan_cut_off == 1
         for: 5m
         labels: {severity: critical}
@@ -217,7 +217,7 @@ groups:
           max by (job, host) (novaplan_host_fenceable) == 0
           and on (job, host) novaplan_host_fence_stage{stage="up"}
           and on (job) novaplan_fencing_enabled == 1
-          unless on (job, host) novaplan_host_may_be_off
+          unless on (job, host) novaplan_host_may_be_off == 1
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -6,7 +6,7 @@ var (
 	descFencing      = gauge("fencing_enabled", "Whether silent hosts are fenced and evacuated unasked.")
 	descFenceStage   = gauge("host_fence_stage", "Always 1; the stage of a host's fencing, or up.", "host", "stage")
 	descFenceable    = gauge("host_fenceable", "Whether all fence devices of some level passed their check.", "host")
-	descMayBeOff     = gauge("host_may_be_off", "Always 1; names a host that a drain or a roll has emptied.", "host")
+	descMayBeOff     = gauge("host_may_be_off", "Whether a drain or a roll has emptied the host.", "host")
 	descFenceFailing = gauge("host_fence_devices_failing", "Fence devices that failed their last check.", "host")
 )
 
@@ -22,8 +22,6 @@ func collectFencing(st state.State, set setter) {
 		set(descFenceStage, 1, h.Name, string(st.FencingOf(h).Stage))
 		set(descFenceable, oneIf(state.FenceObstacle(devices) == ""), h.Name)
 		set(descFenceFailing, failing, h.Name)
-		if st.MayBeOff(h) {
-			set(descMayBeOff, 1, h.Name)
-		}
+		set(descMayBeOff, oneIf(st.MayBeOff(h)), h.Name)
 	}
 }
