@@ -100,6 +100,8 @@ func (m *member) fillMemberInfo(info *MemberInfo) {
 	info.ClockProblem, info.Uptime, info.WasStopped = m.readClocks().problemOf(info.ID), st.Uptime, st.Stopping
 	switch behind := m.node.raft.LastIndex() - min(st.LastIndex, m.node.raft.LastIndex()); {
 	case !info.Healthy:
+	case st.Stopping:
+		info.Healthy, info.Problem = false, "it was stopped"
 	case st.Contact < 0 || st.Contact > m.unhealthyAfter:
 		info.Healthy, info.Problem = false, "it doesn't hear a leader"
 	case st.LastIndex < m.expectedIndex():

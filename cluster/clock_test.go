@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -103,6 +104,11 @@ func TestAnnouncedStopLastsUntilTheNextStart(t *testing.T) {
 		for _, isAnnounced := range []bool{true, false} {
 			if isAnnounced {
 				g.node("c").AnnounceStop(t.Context())
+				// A script that reboots the servers in turn would go on too early.
+				members, _ := g.node("a").Members(t.Context())
+				if slices.ContainsFunc(members, func(m MemberInfo) bool { return m.ID == "c" && m.Healthy }) {
+					t.Error("it still counts as healthy")
+				}
 			}
 			g.kill("c")
 			time.Sleep(5 * time.Second)

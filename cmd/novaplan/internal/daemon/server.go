@@ -83,13 +83,16 @@ func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore
 	}
 	s.level.Set(conf.LogLevel)
 	s.log = newLogger(c.Err, conf, s.level)
+	hangup := make(chan os.Signal, 1) // An early one would otherwise end the process.
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
 	if err := s.open(ctx); err != nil {
 		return errors.Join(s.explainRemoval(err), s.close(context.Background()))
 	}
 	s.notify.send("READY=1\nSTATUS=ready")
 	s.log.Info("serving", "name", conf.Name, "version", c.Build.Version, "address", s.port.Address(),
 		"socket", cluster.Socket(conf.DataDir), "tls", s.certs != nil)
-	err := s.runUntilStopped(ctx)
+	err := s.runUntilStopped(ctx, hangup)
 	s.notify.send("STOPPING=1\nSTATUS=stopping")
 	return errors.Join(s.explainRemoval(err), s.close(context.Background()))
 }
@@ -202,10 +205,7 @@ func (s *server) metricSources() metrics.Sources {
 
 // runUntilStopped runs the background tasks until ctx ends or the node fails. A second signal cuts the grace period
 // short.
-func (s *server) runUntilStopped(ctx context.Context) error {
-	hangup := make(chan os.Signal, 1)
-	signal.Notify(hangup, syscall.SIGHUP)
-	defer signal.Stop(hangup)
+func (s *server) runUntilStopped(ctx context.Context, hangup <-chan os.Signal) error {
 	work, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
