@@ -39,6 +39,11 @@ func (h *host) tunnel(ctx context.Context, id, socket string, received *streamWr
 	})
 }
 
+// connectorGrace is the least time between the end of a connector and that of its stream. Calls that have waited for the
+// connector's lock free it just after it is destroyed, and libvirtd deadlocks if the stream ends at that moment (seen
+// with 9.0, in virChrdevFree). Nothing tells when they are done.
+const connectorGrace = 100 * time.Millisecond
+
 // streamChannel leaves the session open only if that can carry the next stream.
 func (h *host) streamChannel(
 	ctx context.Context, s *session, connector golibvirt.Domain, received *streamWriter, send func(*session) error,
@@ -63,6 +68,7 @@ func (h *host) streamChannel(
 	if err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainDestroy(connector) }); err != nil {
 		return err
 	}
+	pause(ctx, connectorGrace)
 	select {
 	case <-ended: // libvirt reports a server that hangs up as an error.
 		s.close(errClosed)
