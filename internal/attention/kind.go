@@ -126,7 +126,7 @@ var kinds = []traits{
 	{Certificate, warning, 0, "its certificate was renewed, or it was removed"},
 	{Credential, warning, shortDelay, "none that is in use is known to end soon"},
 	{MemberOutdated, warning, shortDelay, "no server is known to run an earlier release any more"},
-	{Setting, warning, longDelay, "it is mended, or the server was removed"},
+	{Setting, warning, longDelay, "its configuration no longer has this fault, or it was removed"},
 	{TaskFailing, warning, shortDelay, "the task works again, or no longer runs there"},
 	{Repository, warning, shortDelay, "its branch is followed again, or no longer should be"},
 	{Overridden, warning, shortDelay, "no apply from elsewhere is known to override its source any more"},

@@ -17,6 +17,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 const (
@@ -49,7 +51,14 @@ func (r *reader) readNotify(block *hcl.Block) {
 	}
 	schema := schemaOf(attributes)
 	schema.Blocks = []hcl.BlockHeaderSchema{{Type: "webhook"}, {Type: "mail"}, {Type: "command"}}
-	ways := r.readBody(block.Body, schema, attributes).Blocks
+	content := r.readBody(block.Body, schema, attributes)
+	ways := content.Blocks
+	if named := content.Attributes["kinds"]; named != nil && n.Severity == wire.SeverityCritical {
+		if mild := slices.DeleteFunc(slices.Clone(n.Kinds), attention.CanBeCritical); len(mild) > 0 {
+			r.errorf(named.Expr.Range(), "Never critical", "Nothing would be sent of %s. Leave out that, or severity.",
+				phrase.List(mild, len(mild)))
+		}
+	}
 	n.Kinds = slices.DeleteFunc(n.Kinds, func(k notify.Kind) bool { return slices.Contains(n.Except, k) })
 	if len(n.Kinds) == 0 && n.Heartbeat == 0 {
 		r.errorf(block.DefRange, "No kind is left", "Nothing would be sent. Leave out kinds and except to get all.")

@@ -34,12 +34,19 @@ notify "c" {
   kinds  = ["frozen"]
   except = ["frozen"]
   command { program = "echo hello" }
+}
+notify "d" {
+  severity  = "critical"
+  kinds     = ["frozen", "drift"]
+  heartbeat = "48h"
+  webhook { url = "https://example.org" }
 }`)
 	if diff := cmp.Diff([]string{
 		"1 Not one way of delivery", "2 A second notify block of this name", "3 Wrong value for kinds",
 		"5 Wrong value for url_file", "6 Wrong value for secret_file", "10 Missing from", "10 Half a login",
 		"11 Wrong value for server", "13 Wrong value for to", "14 Wrong value for password_file",
 		"14 password_file needs TLS", "17 No kind is left", "20 Wrong value for program",
+		"24 Never critical", "25 Wrong value for heartbeat",
 	}, said); diff != "" {
 		t.Error(diff)
 	}
