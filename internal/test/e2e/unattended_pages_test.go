@@ -144,11 +144,16 @@ var siteFaults = [][]siteFault{{
 		s.kill(s.member("gamma"))
 		return func() { s.start(s.member("gamma")); s.healthy() }
 	}},
-	{"a guest keeps crashing", "guest_down", siteDB, "in a row", func(s *site) func() {
+	{"a guest keeps crashing", "guest_down", siteDB, "the next try is at", func(s *site) func() {
 		in := s.instance(siteDB)
-		for range 3 {
-			s.retry(time.Second, func() error { _, err := s.lab.TryVirsh(in.HostName, "destroy", in.Domain); return err })
-		}
+		s.lab.Virsh(in.HostName, "destroy", in.Domain)
+		s.await(siteDB+" runs again", func(all *wire.Status) error {
+			if len(all.Pending) > 0 || s.instanceIn(all, siteDB).State != "running" {
+				return fmt.Errorf("it is off or starting")
+			}
+			return nil
+		})
+		s.lab.Virsh(in.HostName, "destroy", in.Domain)
 		return func() {}
 	}},
 }, {
