@@ -173,13 +173,20 @@ func (w *witness) findReasonToSpare(st state.State, h *spec.Host) string {
 	return ""
 }
 
+// isStorm leaves out the hosts that a drain has emptied, if they are silent: they may have been switched off.
 func (w *witness) isStorm(st state.State) bool {
 	total, silent := 0, 0
 	for i := range st.Whole().Hosts {
-		if h := &st.Whole().Hosts[i]; isExpected(st, h) {
-			if total++; time.Since(w.hosts[h.Name].excused) > noticeTime {
-				silent++
-			}
+		h := &st.Whole().Hosts[i]
+		if !isExpected(st, h) {
+			continue
+		}
+		isSilent := time.Since(w.hosts[h.Name].excused) > noticeTime
+		if isSilent && st.ModeOf(h) == spec.ModeDrain && len(st.Residents(h.Address)) == 0 {
+			continue
+		}
+		if total++; isSilent {
+			silent++
 		}
 	}
 	return silent > 1 && 2*silent >= total
