@@ -199,6 +199,7 @@ func TestSitePagesOnlyForTrouble(t *testing.T) {
 			mend()
 		}
 		s.isQuiet()
+		time.Sleep(30 * time.Second) // The message about these ends would take the next faults along at their first sign.
 		t.Logf("the receiver has got %+v", s.takeTold())
 	}
 }
