@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -71,6 +72,9 @@ func (f *pemFlags) write(c *cli.Context, pair pki.Pair, cert, key string) error 
 	write := pair.WriteNew
 	if f.force {
 		write = pair.Overwrite
+	}
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return err
 	}
 	err := write(cert, key)
 	if errors.Is(err, pki.ErrExists) {
