@@ -151,7 +151,9 @@ func Severities() []string { return []string{critical, warning, info} }
 func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
 
 // CanBeCritical reports whether some items of a kind are critical.
-func CanBeCritical(kind Kind) bool { return SeverityOf(kind) == critical || kind == ServerDisk }
+func CanBeCritical(kind Kind) bool {
+	return SeverityOf(kind) == critical || kind == ServerDisk || kind == Stalled
+}
 
 // IsAboutServers reports whether a kind is about something that running servers need.
 func (k Kind) IsAboutServers() bool {

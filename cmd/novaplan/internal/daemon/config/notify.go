@@ -55,8 +55,8 @@ func (r *reader) readNotify(block *hcl.Block) {
 	ways := content.Blocks
 	if named := content.Attributes["kinds"]; named != nil && n.Severity == wire.SeverityCritical {
 		if mild := slices.DeleteFunc(slices.Clone(n.Kinds), attention.CanBeCritical); len(mild) > 0 {
-			r.errorf(named.Expr.Range(), "Never critical", "Nothing would be sent of %s. Leave out that, or severity.",
-				phrase.List(mild, len(mild)))
+			r.errorf(named.Expr.Range(), "Never critical",
+				"These kinds would never be sent: %s. Take them out of kinds, or remove severity.", phrase.List(mild, len(mild)))
 		}
 	}
 	n.Kinds = slices.DeleteFunc(n.Kinds, func(k notify.Kind) bool { return slices.Contains(n.Except, k) })
