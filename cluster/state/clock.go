@@ -90,47 +90,36 @@ func (t *transition) restartAllRetention() {
 
 // clampFutureTimes resets to now every timestamp that decisions depend on and that lies in the future.
 func (t *transition) clampFutureTimes() {
-	ahead := func(at *time.Time) bool { return at.After(t.Time) }
-	t.restartRetention(ahead)
-	past := func(times ...*time.Time) {
-		for _, at := range times {
-			if ahead(at) {
-				*at = t.Time
-			}
-		}
-	}
-	t.Operations = rebuildMap(t.Operations, func(op *Operation) string {
-		past(&op.Approved, &op.Started, &op.Ended)
-		return op.ID
-	})
+	t.restartRetention(func(at *time.Time) bool { return at.After(t.Time) })
+	past := t.clampToNow
+	t.Operations = editAll(t.Operations, func(op *Operation) { past(&op.Approved, &op.Started, &op.Ended) })
 	if t.Level >= LevelTeams { // Request.Caused compares these times with those of the operations.
-		t.Requests = rebuildMap(t.Requests, func(r *Request) string { past(&r.At); return r.key() })
+		t.Requests = editAll(t.Requests, func(r *Request) { past(&r.At) })
 	}
-	t.Revisions = rebuildMap(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
-	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
-	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { past(&b.At, &b.Checked, &b.Tried); return b.ID })
-	t.Replicas = rebuildMap(t.Replicas, func(r *Replica) string {
-		if past(&r.Since); r.Copy != nil {
-			r.Copy = new(*r.Copy)
-			past(&r.Copy.At)
-		}
-		return r.UUID
+	t.Revisions = editAll(t.Revisions, func(r *Revision) { past(&r.At) })
+	t.Snapshots = editAll(t.Snapshots, func(s *DiskSnapshot) { past(&s.At) })
+	t.Backups = editAll(t.Backups, func(b *Backup) { past(&b.At, &b.Checked, &b.Tried) })
+	t.Replicas = editAll(t.Replicas, func(r *Replica) {
+		past(&r.Since)
+		editCopy(&r.Copy, func(c *ReplicaCopy) { past(&c.At) })
 	})
 	if t.Level >= LevelFailover {
 		t.clampDueDates()
 	}
 }
 
+func (t *transition) clampToNow(times ...*time.Time) {
+	for _, at := range times {
+		if at.After(t.Time) {
+			*at = t.Time
+		}
+	}
+}
+
 // clampDueDates is the part of clampFutureTimes that needs LevelFailover. A term that began in the future keeps its
 // length.
 func (t *transition) clampDueDates() {
-	past := func(times ...*time.Time) {
-		for _, at := range times {
-			if at.After(t.Time) {
-				*at = t.Time
-			}
-		}
-	}
+	past := t.clampToNow
 	restart := func(begins, ends *time.Time) {
 		if ahead := begins.Sub(t.Time); ahead > 0 && !ends.IsZero() {
 			*ends = ends.Add(-ahead)

@@ -23,9 +23,8 @@ func (t *transition) noteBoot(h *Host, boot string) {
 // mayReboot reports whether a host's reboot is no news: it was planned or part of fencing, or may be long ago.
 func (st State) mayReboot(h *Host) bool {
 	block := st.Desired.host(h.Address)
-	return block == nil || h.Unread || st.Site != nil || st.Roll.StageOf(block) == RollEmpty ||
-		st.ModeOf(block) == spec.ModeFenced || st.FencingOf(block).Stage == HostReturning ||
-		st.ModeOf(block) == spec.ModeDrain && h.Used.Instances == 0
+	return block == nil || h.Unread || st.Site != nil || st.MayBeOff(block) ||
+		st.ModeOf(block) == spec.ModeFenced || st.FencingOf(block).Stage == HostReturning
 }
 
 // forgetBoot follows planned work, whose reboot may be noticed only after the host is back in service.
