@@ -150,10 +150,8 @@ func Severities() []string { return []string{critical, warning, info} }
 // SeverityOf returns the severity of a kind. An item has another if it is milder or graver than is usual for its kind.
 func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
 
-// CanBeCritical reports whether some items of a kind are critical.
-func CanBeCritical(kind Kind) bool {
-	return SeverityOf(kind) == critical || kind == ServerDisk || kind == Stalled
-}
+// CanBeCritical reports whether a server lists some items of a kind as critical.
+func CanBeCritical(kind Kind) bool { return SeverityOf(kind) == critical || kind == ServerDisk }
 
 // IsAboutServers reports whether a kind is about something that running servers need.
 func (k Kind) IsAboutServers() bool {

@@ -155,10 +155,8 @@ func TestReceiverChoosesBySeverity(t *testing.T) {
 		if untold := FindUntold([]Receiver{pager}); len(untold) > 0 {
 			w.Errorf("nobody is said to take %s", untold)
 		}
-		for _, kind := range []Kind{attention.DiskLost, attention.Stalled, attention.ServerDisk} {
-			if !slices.Contains(FindUntold([]Receiver{w.ops.as("ops", fencing, noLeader)}), kind) {
-				w.Errorf("somebody is said to take %s", kind)
-			}
+		if !slices.Contains(FindUntold([]Receiver{w.ops.as("ops", fencing, noLeader)}), attention.DiskLost) {
+			w.Error("somebody is said to take disk_lost")
 		}
 	})
 }
