@@ -19,8 +19,10 @@ one can't be adopted. It only reads the hosts. It connects to them from this mac
 has a server.
 
 A FILE is a machine from VMware, VirtualBox or oVirt: an .ova, an .ovf, or a .vmx with its disks beside
-it. Adopt writes its instance and volumes, on hardware that it can boot from, and says what is dropped.
-That needs no host. The next apply copies the disks and starts it. See docs/moving-in/importing.md.
+it. It may also be a bare disk, such as a .vmdk, .vhdx, .qcow2 or .raw. Adopt writes its instance and
+volumes, on hardware that it can boot from, and says what is dropped. It asks the hosts which hardware
+they have, and does without those that don't answer. The next apply copies the disks and starts the
+guest. See docs/moving-in/importing.md.
 
 After you have adopted guests from OpenStack Nova, -to-projects hands each one to the stack that is
 named after its project. OpenStack clients then see it under its old ID. The arguments are names of
@@ -40,7 +42,7 @@ func newAdopt(c *cli.Context) *cobra.Command {
 			files := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !onboard.IsAppliance(arg) })
 			switch {
 			case len(files) == 0 && len(o.Networks) > 0:
-				return cli.UsageError(cmd, "-network goes with an .ova, .ovf or .vmx file")
+				return cli.UsageError(cmd, "-network goes with the file of a machine or a disk")
 			case len(files) > 0 && (len(files) < len(args) || all || toProjects || o.NovaComputeOff):
 				return cli.UsageError(cmd, "the files of machines go without hosts, domains, -all, -to-projects "+
 					"and -nova-compute-off")

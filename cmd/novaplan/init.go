@@ -48,7 +48,7 @@ func newInit(c *cli.Context) *cobra.Command {
 	flags.StringArrayVar(&o.Zones, "zone", nil, "put hosts of -from into a zone, as `ZONE=HOST,HOST`; repeatable")
 	flags.StringVar(&o.Image, "image", "", "use the cloud image at this `FILE` or URL for new instances")
 	flags.StringArrayVar(&o.Appliances, "appliance", nil,
-		"import the machine in this `FILE`: an .ova, .ovf or .vmx; repeatable")
+		"import the machine in this `FILE`: an .ova, .ovf, .vmx or disk; repeatable")
 	flags.StringArrayVar(&o.Networks, "network", nil,
 		"write a network, given as `BRIDGE=CIDR`, for Nova's guests with addresses in it; or NAME=BLOCK "+
 			"to choose the network of an appliance's cards; repeatable")

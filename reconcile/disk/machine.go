@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -20,7 +21,16 @@ import (
 func IsMachineFile(name string) bool { return IsVMX(name) || new(imageOfFile(name)).IsAppliance() }
 
 // IsVMX reports whether a file is named like VMware's file of a machine's settings.
-func IsVMX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".vmx") }
+func IsVMX(name string) bool {
+	return slices.Contains([]string{".vmx", ".vmtx"}, strings.ToLower(filepath.Ext(name)))
+}
+
+// IsDiskFile reports whether a file is named like a disk.
+func IsDiskFile(name string) bool {
+	format := imageOfFile(name).Format
+	return format != "" && format != spec.FormatISO && !IsMachineFile(name) ||
+		strings.EqualFold(filepath.Ext(name), ".img")
+}
 
 func imageOfFile(file string) spec.Image {
 	image := spec.Image{Location: file}
@@ -28,8 +38,8 @@ func imageOfFile(file string) spec.Image {
 	return image
 }
 
-// ReadMachine reads an OVA, an OVF or a VMX file at an absolute path, and checks the headers of its disks. It returns
-// either a machine with at least one disk, all of known capacity, or every reason why no instance can be made of it.
+// ReadMachine reads an OVA, an OVF, a VMX file or a bare disk at an absolute path, and checks the disks' headers. It
+// returns either a machine with at least one disk, all of known capacity, or every reason why it makes no instance.
 // The disks of a VMX file are named by their paths from its folder.
 func ReadMachine(file string) (a *foreign.Appliance, problems []string) {
 	switch info, err := os.Stat(file); {
@@ -39,6 +49,8 @@ func ReadMachine(file string) (a *foreign.Appliance, problems []string) {
 		return nil, []string{"it is no regular file"}
 	case IsVMX(file):
 		a, problems = readVMX(file)
+	case IsDiskFile(file):
+		a, problems = readBareDisk(file)
 	default:
 		a, problems = readExport(file)
 	}
@@ -58,19 +70,73 @@ func ReadMachine(file string) (a *foreign.Appliance, problems []string) {
 func readExport(file string) (a *foreign.Appliance, problems []string) {
 	image := imageOfFile(file)
 	if _, err := InspectLocal(image); err != nil {
-		return nil, append(missingDisks(image), err.Error())
+		return nil, append(missingDisks(image), withoutKind(err))
 	}
 	origin := LocalOrigin(image)
 	if origin.Appliance == nil {
 		return nil, []string{"its description can't be read while it is compressed: unpack it"}
 	}
-	for n, d := range origin.Appliance.Disks {
+	a = origin.Appliance.Attached()
+	for _, d := range a.Disks {
 		if d.Capacity == 0 {
 			problems = append(problems, fmt.Sprintf("the size of disk %d is not stated: "+
-				"write its bytes as ovf:capacity into the OVF", n+1))
+				"write its bytes as ovf:capacity into the OVF", d.Number))
 		}
 	}
-	return origin.Appliance, append(problems, describeNewer(origin.Newer)...)
+	return a, append(problems, describeNewer(origin.Newer)...)
+}
+
+// withoutKind returns the text of an error without the words of its sentinel, which speak of an image.
+func withoutKind(err error) string {
+	return strings.TrimPrefix(strings.TrimPrefix(err.Error(), ErrFormat.Error()+": "), ErrImage.Error()+": ")
+}
+
+// readBareDisk is ReadMachine for a disk.
+func readBareDisk(file string) (a *foreign.Appliance, problems []string) {
+	image := imageOfFile(file)
+	if image.Format == "" { // An .img is either.
+		image.Format = "raw"
+		withFile(file, func(_ *os.File, r *io.SectionReader) {
+			if head, err := readHead(r); err == nil && recognise(head).kind == "qcow2" {
+				image.Format = "qcow2"
+			}
+		})
+	}
+	capacity, err := InspectLocal(image)
+	if err == nil && image.IsCompressed() {
+		capacity, err = packedCapacity(image)
+	}
+	if err != nil {
+		return nil, []string{withoutKind(err)}
+	}
+	d := foreign.Disk{Name: filepath.Base(file), Format: image.Format, Capacity: capacity}
+	return foreign.BareDisk(d), append(describeNewer(LocalOrigin(image).Newer), signsOfLife(file, []foreign.Disk{d})...)
+}
+
+// packedCapacity returns the size of a compressed disk in bytes. A raw one has to be read to its end.
+func packedCapacity(image spec.Image) (int64, error) {
+	if image.Format != "raw" && image.Format != "qcow2" {
+		return 0, errors.New("its size can't be read while it is compressed: unpack it")
+	}
+	f, err := os.Open(image.Location)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	r, err := foreign.Decompress(f, image.Compression)
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	if image.Format == "raw" {
+		return io.Copy(io.Discard, io.LimitReader(r, foreign.MaxVirtual+1))
+	}
+	head, err := io.ReadAll(io.LimitReader(r, qcow2.HeaderBytes))
+	if err != nil {
+		return 0, err
+	}
+	h, err := qcow2.Parse(head)
+	return int64(min(h.Size, foreign.MaxVirtual+1)), err
 }
 
 // missingDisks names the disks of an OVF that aren't with it, except for the first, at which its check has stopped.
@@ -179,7 +245,7 @@ func inspectDiskOfVMX(d *foreign.Disk, file string) (problems []string) {
 	}
 	capacity, err := InspectLocal(image)
 	if err != nil {
-		return []string{fmt.Sprintf("%.80q, which is %s.fileName: %v", d.Name, d.ID, err)}
+		return []string{fmt.Sprintf("%.80q, which is %s.fileName: %v", d.Name, d.ID, withoutKind(err))}
 	}
 	d.Capacity = capacity
 	return describeNewer(LocalOrigin(image).Newer)
@@ -191,7 +257,7 @@ var runSuffix = lazy.Regexp(`-[0-9a-f]{8}$`)
 // signsOfLife reports the files that VMware keeps beside a machine while that runs or is suspended.
 func signsOfLife(file string, disks []foreign.Disk) (problems []string) {
 	own := strings.ToLower(filepath.Base(file))
-	stem := strings.TrimSuffix(own, ".vmx")
+	stem := strings.TrimSuffix(own, filepath.Ext(own))
 	entries, _ := os.ReadDir(filepath.Dir(file)) // The folder has just been opened.
 	for _, e := range entries {
 		name := strings.ToLower(e.Name())

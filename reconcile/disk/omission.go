@@ -32,6 +32,12 @@ func (o Origin) Omissions(s *spec.Spec, image *spec.Image) (all []Omission) {
 	if o.Appliance == nil || image.IsOfVolume() && len(usersOf(s, image)) == 0 {
 		return all
 	}
+	if disks := o.Appliance.Attached().Disks; len(disks) > 0 && disks[0].Number != 1 && !image.IsOfVolume() {
+		all = append(all, Omission{Title: "Another disk boots", Detail: fmt.Sprintf(
+			"Instances boot from %.80s, but the machine in %s boots from %.80s. Make that disk's own file the source, "+
+				"or let %s write the whole instance.", o.Appliance.Disks[0].Name, image.FileName(), disks[0].Name,
+			advise.Command("adopt %s", image.FileName()))})
+	}
 	if left := leftDisks(o.Appliance, s, image); len(left) > 0 && !image.IsOfVolume() {
 		all = append(all, describeDisks(o.Appliance, left, image))
 	}
@@ -53,7 +59,7 @@ func lostHardware(a *foreign.Appliance, s *spec.Spec, image *spec.Image) []Omiss
 	if len(a.Disks) == 0 || a.WantsCloudInit {
 		return nil
 	}
-	fit := a.Fit()
+	fit := a.Fit(nil)
 	lacks := func(name string) bool { return lacksProperty(s, image, name, "") }
 	choosesModel := slices.ContainsFunc(usersOf(s, image), func(in *spec.Instance) bool {
 		return len(in.NICs) > 0 && in.NICs[0].Model != ""
@@ -116,10 +122,10 @@ func lostCards(a *foreign.Appliance, s *spec.Spec, image *spec.Image) string {
 		"match nothing.", users[0].Address.Local(), phrase.List(cards, 4))
 }
 
-// leftDisks returns the indexes of the disks that are neither the root disk nor in a volume.
+// leftDisks returns the indexes of the machine's disks that are neither the root disk nor in a volume.
 func leftDisks(a *foreign.Appliance, s *spec.Spec, image *spec.Image) (left []int) {
-	for n := 1; n < len(a.Disks); n++ {
-		if !slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool {
+	for _, d := range a.Attached().Disks {
+		if n := d.Number - 1; n > 0 && !slices.Contains(left, n) && !slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool {
 			at, err := a.Find(v.Disk)
 			return v.Image == image.Address && err == nil && at == n
 		}) {

@@ -3,7 +3,9 @@ package foreign
 import (
 	"cmp"
 	"fmt"
-	"strings"
+	"slices"
+
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Fit is the hardware of QEMU on which the guest of an appliance most likely boots without new drivers.
@@ -14,8 +16,26 @@ type Fit struct {
 	Notes      []string    // sentences on what differs from the machine's own hardware
 }
 
+// Hosts has for each host of a fleet the hardware that it lacks, such as "hw_vif_model=vmxnet3".
+type Hosts [][]string
+
+// lacking returns how many hosts lack some hardware.
+func (hosts Hosts) lacking(entry string) (n int) {
+	for _, lacks := range hosts {
+		if slices.Contains(lacks, entry) {
+			n++
+		}
+	}
+	return n
+}
+
+// AllLack reports whether no host is known to be able to run a guest with some hardware.
+func (hosts Hosts) AllLack(entry string) bool {
+	return len(hosts) > 0 && hosts.lacking(entry) == len(hosts)
+}
+
 // Fit chooses the hardware for an appliance that has a disk.
-func (a *Appliance) Fit() (f Fit) {
+func (a *Appliance) Fit(hosts Hosts) (f Fit) {
 	set := func(name, value string) { f.Properties = append(f.Properties, [2]string{name, value}) }
 	if a.Windows {
 		set("os_type", "windows")
@@ -28,6 +48,9 @@ func (a *Appliance) Fit() (f Fit) {
 	}
 	var scsiModel string
 	f.Bus, scsiModel = a.chooseBus()
+	if hosts.AllLack("hw_scsi_model=" + scsiModel) {
+		f.Bus, scsiModel = "sata", ""
+	}
 	set("hw_disk_bus", f.Bus)
 	if scsiModel != "" {
 		set("hw_scsi_model", scsiModel)
@@ -39,11 +62,16 @@ func (a *Appliance) Fit() (f Fit) {
 		f.Notes = append(f.Notes, a.explainSATA(had))
 	}
 	for i, c := range a.Cards {
-		model, known := cardModels[strings.ToLower(c.Model)]
-		if !known {
+		model, why := c.chooseModel(hosts), ""
+		if model == "" {
+			why = "its model is " + phrase.Truncate(cmp.Or(c.Model, "not stated"), 40)
+		} else if hosts.AllLack("hw_vif_model=" + model) {
+			why = "no host has its model, " + model
+		}
+		if why != "" {
 			model = "e1000"
-			f.Notes = append(f.Notes, fmt.Sprintf("Card %d becomes an e1000, which most systems can drive, because "+
-				"its model is %.40s.", i+1, cmp.Or(c.Model, "not stated")))
+			f.Notes = append(f.Notes, fmt.Sprintf("Card %d becomes an e1000, which most systems can drive, because %s.",
+				i+1, why))
 		}
 		f.Models = append(f.Models, model)
 	}
@@ -51,6 +79,20 @@ func (a *Appliance) Fit() (f Fit) {
 		set("hw_vif_model", f.Models[0])
 	}
 	return f
+}
+
+// chooseModel returns the card's model that the most hosts have, or "" if QEMU has none. Among equals that is virtio,
+// or else the first.
+func (c Card) chooseModel(hosts Hosts) (best string) {
+	cost := func(model string) []int64 {
+		return []int64{lastIf(model == ""), int64(hosts.lacking("hw_vif_model=" + model)), lastIf(model != "virtio")}
+	}
+	for _, name := range c.models() {
+		if model := cardModels[name]; model != "" && slices.Compare(cost(model), cost(best)) < 0 {
+			best = model
+		}
+	}
+	return best
 }
 
 // cardModels maps the names of VMware and VirtualBox, and oVirt's numbers, to QEMU's cards.

@@ -1,11 +1,13 @@
 package foreign
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -33,11 +35,41 @@ type Machine struct {
 
 // Card is a network card of a machine.
 type Card struct {
-	Model, Network string // as the description spells them
-	MAC            string
-	Slot           int64 // the number in the card's name under Linux, such as 192 in ens192
-	SlotIsGuessed  bool
-	Disconnected   bool
+	Model         string // as the description spells it; an OVF may list several
+	Network       string // a name that only the cards on one network share
+	Alias         string // another name that the description has for the network, or for its kind
+	MAC           string
+	Slot          int64 // the number in the card's name under Linux, such as 192 in ens192
+	SlotIsGuessed bool
+	Disconnected  bool
+
+	link string // what tells apart two networks of one name
+}
+
+// unknownLink is the link of a card that may be alone on its network.
+const unknownLink = "?"
+
+// models returns the models that the guest can drive, in lower case.
+func (c Card) models() []string {
+	return strings.FieldsFunc(strings.ToLower(c.Model), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// partNetworks gives different names to the networks of cards that aren't known to share one.
+func (m *Machine) partNetworks() {
+	stated := slices.Clone(m.Cards)
+	for i, c := range stated {
+		differs := func(other Card) bool {
+			return other.Network == c.Network && (other.link != c.link || c.link == unknownLink)
+		}
+		if !slices.ContainsFunc(stated[:i], differs) && !slices.ContainsFunc(stated[i+1:], differs) {
+			continue
+		}
+		link := c.link
+		if link == unknownLink {
+			link = fmt.Sprint("card ", i+1)
+		}
+		m.Cards[i].Network, m.Cards[i].Alias = strings.TrimSpace(c.Network+" "+link), cmp.Or(c.Alias, c.Network)
+	}
 }
 
 // These are the kinds of disk controllers that have more than one spelling.
@@ -59,7 +91,7 @@ func controllerKind(bus, model string) string {
 		return virtio
 	case strings.Contains(model, "sas"): // VirtualBox lists it among the SATA controllers.
 		return lsiSAS
-	case model == "pvscsi", model == "virtualscsi":
+	case model == "pvscsi", strings.Contains(model, "virtualscsi"): // An OVF may list several.
 		return pvSCSI
 	case model == "lsilogic":
 		return "LSI Logic Parallel"
@@ -108,7 +140,7 @@ func (m *Machine) placeCards() {
 	pcie = pcie[min(m.unplacedPCIe, len(pcie)):]
 	for i := range m.Cards {
 		c, free := &m.Cards[i], &pci
-		if model := strings.ToLower(c.Model); model == "vmxnet3" || model == "e1000e" {
+		if models := c.models(); len(models) > 0 && (models[0] == "vmxnet3" || models[0] == "e1000e") {
 			free = &pcie
 		}
 		if c.Slot == 0 && len(*free) > 0 {
@@ -138,7 +170,8 @@ func (m *Machine) setSystem(names ...string) {
 
 // setUUID records the SMBIOS UUID. isSwapped says that the guest has read its first three fields in reverse.
 func (m *Machine) setUUID(text string, isSwapped bool) {
-	b, err := hex.DecodeString(strings.NewReplacer(" ", "", "-", "", "{", "", "}", "").Replace(text))
+	text = strings.Join(strings.Fields(text), "")
+	b, err := hex.DecodeString(strings.NewReplacer("-", "", "{", "", "}", "").Replace(text))
 	if err != nil || len(b) != 16 || slices.Max(b) == 0 || slices.Min(b) == 0xff {
 		return
 	}
@@ -192,7 +225,27 @@ const maxDevices = 100
 // These are the words for losses that all kinds of description can have.
 const (
 	lostReservations = "reservations and limits of CPU and memory"
+	lostDiskLimits   = "the limits of its disks' IOPS and throughput"
+	lostNesting      = "nested virtualisation"
+	lostIOMMU        = "the IOMMU"
+	lostGeneration   = "the generation ID"
+	lostVBS          = "virtualisation-based security"
+	lostCounters     = "the CPU's performance counters"
+	lost3D           = "3D graphics"
+	lostNetworkBoot  = "booting from the network first"
 	lostTPM          = "Its TPM is not imported. Before the export, suspend BitLocker or whatever else keeps keys in " +
 		`it. For a new and empty TPM, add hw_tpm_version = "2.0" to the properties.`
 	lostSharing = "The disk %.80q may be shared with other machines. The guest gets a copy that no other can use."
 )
+
+// BareDisk returns the machine of a disk that came without a description. KVM's formats get KVM's devices.
+func BareDisk(d Disk) *Appliance {
+	card := Card{Network: "default"}
+	if d.Format == "qcow2" || d.Format == "raw" {
+		d.Controller, card.Model = virtio, virtio
+	}
+	return &Appliance{Disks: []Disk{d}, Machine: Machine{Cards: []Card{card}, Notes: []string{
+		`A disk doesn't say what its machine was. If that booted by UEFI, add hw_firmware_type = "uefi" to the ` +
+			`properties, and for Windows os_type = "windows". A cloud image belongs in an image block instead.`,
+	}}}
+}

@@ -15,7 +15,7 @@ func outcome(a *Appliance, err error) string {
 	}
 	words := []string{fmt.Sprintf("name=%s size=%d/%d/%d uuid=%s cloud-init=%t",
 		a.Name, a.VCPUs, a.CoresPerSocket, a.MemoryMiB, a.UUID, a.WantsCloudInit), summary(a)}
-	fit := a.Fit()
+	fit := a.Fit(nil)
 	for _, p := range fit.Properties {
 		words = append(words, p[0]+"="+p[1])
 	}
@@ -35,13 +35,24 @@ const (
 
 // vmxSettings maps the lines that follow vmxDisk, divided by semicolons, to a part of their outcome.
 var vmxSettings = map[string]string{
-	"NUMVCPUS = 4;MemSize = \"8192\" # more;cpuid.coresPerSocket=2": "size=4/2/8192",
-	`displayName = "a |22b|22 |7C # c"`:                             `name=a "b" | # c size`,
-	".encoding = \"windows-1252\";displayName = \"B\xfcro \x80\"":   "name=Büro €",
-	`displayName = "cut`:                     "line 4 is not of the form",
-	`encryption.keySafe = "vmware:key/list"`: "is encrypted",
-	`checkpoint.vmState = "a.vmss"`:          "is suspended",
-	"guestOS = arm-debian12-64":              "is an ARM machine",
+	"NUMVCPUS = 4;MemSize = \"8192\" # more;cpuid.coresPerSocket=2":      "size=4/2/8192",
+	`displayName = "a |22b|22 |7C # c"`:                                  `name=a "b" | # c size`,
+	".encoding = \"windows-1252\";displayName = \"B\xfcro \x80\"":        "name=Büro €",
+	".encoding=GBK;displayName=\"64 \xce\xbb\"":                          "name=64 位 ",
+	".encoding=GBK;displayName=\"64 位\"":                                 "name=64 位 ",
+	"displayName=\"\x83|7C\x95\x5c\";.encoding=Shift_JIS":                "name=ポ表 ",
+	".encoding=windows-949-2000;displayName=\xc7\xd1":                    "name=한 ",
+	".encoding=windows-1251;displayName=\xd1\xea":                        "name=Ск ",
+	".encoding=windows-1252;displayName=Büro":                            "name=Büro ",
+	".encoding=EBCDIC;displayName=\xd1":                                  `encoding "EBCDIC" is unknown`,
+	strings.ReplaceAll(vmxUUID, " ", "\u00a0"):                           asIs,
+	"vhv.enable=TRUE;vvtd.enable=TRUE;vm.genid=-77;vpmc.enable=FALSE":    "nested virtualisation the generation ID the IOMMU Its",
+	"sched.scsi0:0.throughputCap=500;bios.bootOrder=cdrom,ethernet0,hdd": "network first the limits of its disks' IOPS",
+	"sched.scsi0:0.throughputCap=off;bios.bootOrder=hdd,ethernet0":       "hw_disk_bus=sata Its disks",
+	`displayName = "cut`:                                                 "line 4 is not of the form",
+	`encryption.keySafe = "vmware:key/list"`:                             "is encrypted",
+	`checkpoint.vmState = "a.vmss"`:                                      "is suspended",
+	"guestOS = arm-debian12-64":                                          "is an ARM machine",
 
 	vmxUUID + "virtualHW.version=11":                             asIs,
 	vmxUUID + "virtualHW.version=11;firmware=efi":                swapped,
@@ -83,7 +94,11 @@ var vmxSettings = map[string]string{
 func TestVMX(t *testing.T) {
 	for settings, want := range vmxSettings {
 		text := vmxDisk + strings.ReplaceAll(settings, ";", "\n")
-		for _, spelling := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", " \r\n")} {
+		bom := "\ufeff"
+		if strings.Contains(text, ".encoding") {
+			bom = ""
+		}
+		for _, spelling := range []string{text, bom + strings.ReplaceAll(text, "\n", " \r\n")} {
 			if got := outcome(ParseVMX([]byte(spelling))); !strings.Contains(got, want) {
 				t.Errorf("%q: %s, want %s", settings, got, want)
 			}
@@ -133,11 +148,84 @@ func TestMachineOfAnOVF(t *testing.T) {
 		{item(35, "ElementName", "sound") + item(1, "ResourceSubType", "vmware.vmci") + item(99, "Caption", "odd"),
 			"sound odd Its"},
 		{item(1, "ResourceSubType", "vmware.vtpm"), "Its TPM"},
+		{`<Config key="nestedHVEnabled" value="true"/><Config key="flags.vvtdEnabled" value="false"/>
+<BootOrderSection type="net"/><BootOrderSection type="disk"/>`, "sata nested virtualisation booting from the network"},
+		{`<Machine name="b"><NestedHWVirt enabled="true"/><Order position="4" device="Network"/>
+<Order position="1" device="HardDisk"/></Machine>`, "sata nested virtualisation Its"},
 		{`<Property key="user-data" value=""/><Property key="instance-id" value="id-ovf"/>`, "cloud-init=true"},
 		{`<Property key="ip" value="192.0.2.1"/>`, "properties (ip)"},
 	} {
 		if got := outcome(ParseOVF([]byte(twoDisks(c[0])))); !strings.Contains(got, c[1]) {
 			t.Errorf("%s: %s, want %s", c[0], got, c[1])
+		}
+	}
+}
+
+func TestCardsShareOnlyNetworksThatTheyAreKnownToShare(t *testing.T) {
+	networks := func(a *Appliance, err error) string {
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, c := range a.Cards {
+			names = append(names, c.Network)
+		}
+		return strings.Join(names, "|")
+	}
+	for _, c := range [][3]string{
+		{"connectionType=pvn pvnID=01", "connectionType=pvn pvnID=02", "LAN segment 01|LAN segment 02"},
+		{"connectionType=pvn", "connectionType=pvn", "pvn card 1|pvn card 2"},
+		{"connectionType=nat vnet=VMnet2", "connectionType=custom vnet=VMnet2 networkName=old", "nat|VMnet2"},
+		{"networkName=old dvs.portgroupId=pg-1", "networkName=old dvs.portgroupId=pg-2", "pg-1|pg-2"},
+		{"connectionType=bridged bsdName=en0", "connectionType=bridged bsdName=en1", "en0|en1"},
+		{"networkName=lan", "networkName=lan connectionType=bridged", "lan|lan"},
+	} {
+		var text string
+		for n, settings := range c[:2] {
+			for setting := range strings.FieldsSeq(settings + " present=true") {
+				text += fmt.Sprintf("ethernet%d.%s\n", n, setting)
+			}
+		}
+		if got := networks(ParseVMX([]byte(text))); got != c[2] {
+			t.Errorf("%s, want %s", got, c[2])
+		}
+	}
+	const dmz = `<DisabledModes><InternalNetwork name="intnet"/></DisabledModes><InternalNetwork name="dmz"/>`
+	for _, c := range [][4]string{
+		{"Internal", `<InternalNetwork name="lan"/>`, dmz, "lan|dmz"},
+		{"Internal", dmz, dmz, "dmz|dmz"},
+		{"Internal", "", "", "Internal card 1|Internal card 2"},
+		{"Bridged", `<BridgedInterface name="dmz"/>`, dmz, "dmz BridgedInterface|dmz InternalNetwork"},
+		{"NAT", "<NAT/>", "<NAT/>", "NAT card 1|NAT card 2"},
+	} {
+		hardware := strings.Repeat(item(10, "Connection", c[0]), 2) + fmt.Sprintf(
+			`<Machine name="m"><Adapter enabled="true">%s</Adapter><Adapter enabled="true">%s</Adapter></Machine>`, c[1], c[2])
+		if got := networks(ParseOVF([]byte(twoDisks(hardware)))); got != c[3] {
+			t.Errorf("%s, want %s", got, c[3])
+		}
+	}
+}
+
+func TestHardwareIsChosenFromWhatHostsHave(t *testing.T) {
+	rhel := []string{"hw_vif_model=vmxnet3", "hw_scsi_model=vmpvscsi"}
+	for _, c := range []struct {
+		models string
+		hosts  Hosts
+		want   string
+	}{
+		{"VMXNET3 virtio", nil, "scsi virtio"},
+		{"VmxNet2 VmxNet3 E1000e", nil, "scsi vmxnet3"},
+		{"VmxNet3 E1000e", Hosts{rhel, nil}, "scsi e1000e"},
+		{"VmxNet3", Hosts{rhel, nil}, "scsi vmxnet3"},
+		{"VmxNet3", Hosts{rhel}, "sata e1000"},
+	} {
+		a, err := ParseOVF([]byte(twoDisks(item(6, "InstanceID", "3", "ResourceSubType", "VirtualSCSI") +
+			drive(8, "ovf:/disk/a", 3, 0) + item(10, "ResourceSubType", c.models))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if fit := a.Fit(c.hosts); fit.Bus+" "+fit.Models[0] != c.want {
+			t.Errorf("%s on %v: %+v, want %s", c.models, c.hosts, fit, c.want)
 		}
 	}
 }
@@ -152,7 +240,7 @@ func FuzzVMX(f *testing.F) {
 		if err != nil || len(a.Disks) == 0 {
 			return
 		}
-		if fit := a.Fit(); len(fit.Models) != len(a.Cards) || a.VCPUs < 1 || a.MemoryMiB < 0 {
+		if fit := a.Fit(nil); len(fit.Models) != len(a.Cards) || a.VCPUs < 1 || a.MemoryMiB < 0 {
 			t.Errorf("%+v gets %+v", a.Machine, fit)
 		}
 		for _, c := range a.Cards {

@@ -157,7 +157,7 @@ func (ar *archive) withSoleDisk(a *Appliance) (*Appliance, error) {
 	if a != nil {
 		sole = *a
 	}
-	sole.Disks = []Disk{{Name: m.Name, Parts: []Member{m}}}
+	sole.Disks, sole.drives = []Disk{{Name: m.Name, Parts: []Member{m}}}, nil
 	sole.Disks[0].Format, sole.Disks[0].Compression = spec.FormatOfName(m.Name)
 	return &sole, nil
 }

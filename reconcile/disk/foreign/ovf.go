@@ -17,13 +17,18 @@ import (
 // Appliance is an exported machine, as its OVF or VMX file describes it; see DMTF's DSP0243.
 type Appliance struct {
 	Machine
-	Disks []Disk   // the boot disk, then the others by controller and address
+	// Disks has the disks of all configurations. Specs and pools know them by their place, so the order must never
+	// change. See [Appliance.Attached] for those that the machine has.
+	Disks []Disk
 	Media []string // the names of its ISOs
+
+	drives []attachment // in their order; nil if the description doesn't say which disks are in drives
 }
 
 // Disk is a hard disk of an appliance.
 type Disk struct {
 	ID                  string
+	Number              int    // its place in the description's Disks, from 1; only Attached sets it
 	Name                string // of its file; "" if the disk is blank
 	Format, Compression string
 	Controller          string   // its kind, in words; "" if it isn't stated
@@ -33,6 +38,7 @@ type Disk struct {
 
 	chunkSize, size int64
 	pieces          []extent // of a split vmdk, one for each of Parts
+	entry           *node    // of an OVF's DiskSection
 	rank            []int64  // The disk with the least boots.
 }
 
@@ -60,7 +66,7 @@ func ParseOVF(document []byte) (*Appliance, error) {
 			return nil, fmt.Errorf("the OVF has more than the limit of %d disks", maxDisks)
 		}
 	}
-	hw := readHardware(root)
+	hw := readHardware(root, root.all("Item", "StorageItem"))
 	for _, n := range declared {
 		d, err := readDisk(n, files)
 		if err != nil {
@@ -72,14 +78,18 @@ func ParseOVF(document []byte) (*Appliance, error) {
 			}
 			continue
 		}
-		d.rank, d.Controller = hw.rank(n), hw.controllerOf(n)
+		d.rank = append([]int64{lastIf(d.Name == "")}, hw.rank(n, hw.driveOf(n))...) // A blank disk can't boot.
+		d.Controller, d.entry = hw.controllerOf(n, hw.driveOf(n)), n
 		a.Disks = append(a.Disks, d)
 	}
 	if machines := len(root.all("VirtualSystem")); machines > 1 && len(a.Disks) > 1 {
-		return nil, fmt.Errorf("the OVF describes %d machines, and an image is one: export them one by one, "+
-			"or make a disk's own file the source", machines)
+		return nil, fmt.Errorf("the OVF describes %d machines: export them one by one, "+
+			"or take the file of each disk by itself", machines)
 	}
 	slices.SortStableFunc(a.Disks, func(x, y Disk) int { return slices.Compare(x.rank, y.rank) })
+	if err := a.addUndeclaredDisks(root, files); err != nil {
+		return nil, err
+	}
 	a.UEFI, a.SecureBoot = hw.uefi || hw.secureBoot, hw.secureBoot
 	a.readMachine(root)
 	return a, nil
@@ -172,7 +182,7 @@ func (a *Appliance) Find(which string) (int, error) {
 		if which == d.Name || which == d.ID || d.Name != "" && which == path.Base(d.Name) {
 			return i, nil
 		}
-		choices = append(choices, fmt.Sprintf("%d (%.80s)", i+1, cmp.Or(d.Name, d.ID)))
+		choices = append(choices, fmt.Sprintf("%d (%.80s)", i+1, d.label()))
 	}
 	return 0, fmt.Errorf("it has no disk %q, only %s", which, strings.Join(choices, ", "))
 }

@@ -22,11 +22,10 @@ type hardware struct {
 // last is the rank of items without a position, which sort last.
 const last = math.MaxInt64
 
-func readHardware(root *node) *hardware {
+func readHardware(root *node, items []*node) *hardware {
 	hw := &hardware{drives: map[string]*node{}, items: map[string]*node{}}
-	for _, item := range root.all("Item", "StorageItem") {
+	for _, item := range items {
 		hw.items[item.value("InstanceID", "InstanceId")] = item
-		// ovf:/disk/ID is the standard. VirtualBox writes /disk/ID, and oVirt ovf:disk/ID or GROUP/ID.
 		if resource := item.value("HostResource"); resource != "" {
 			hw.drives[path.Base(resource)] = item
 		}
@@ -60,29 +59,40 @@ func (hw *hardware) driveOf(disk *node) *node {
 	return cmp.Or(hw.drives[disk.attr("diskId")], hw.drives[path.Base(disk.attr("fileRef"))], &node{})
 }
 
-// isMedium reports whether a disk lies in a floppy, CD or DVD drive. The numbers are CIM's resource types.
+// mediaDrives are CIM's resource types of floppy, CD and DVD drives.
+var mediaDrives = []string{"14", "15", "16"}
+
 func (hw *hardware) isMedium(disk *node) bool {
-	return slices.Contains([]string{"14", "15", "16"}, hw.driveOf(disk).value("ResourceType"))
+	return slices.Contains(mediaDrives, hw.driveOf(disk).value("ResourceType"))
+}
+
+// parentOf returns the controller of a drive. That is empty if there is none.
+func (hw *hardware) parentOf(drive *node) *node {
+	if parent := drive.value("Parent"); parent != "" && hw.items[parent] != nil {
+		return hw.items[parent]
+	}
+	return &node{}
+}
+
+// placeBus returns the place of a drive's kind of controller, among those that it was asked about.
+func (hw *hardware) placeBus(drive *node) int64 {
+	if len(drive.children) == 0 {
+		return last
+	}
+	kind := busOf(hw.parentOf(drive))
+	if !slices.Contains(hw.buses, kind) {
+		hw.buses = append(hw.buses, kind)
+	}
+	return placeIn(hw.buses, kind)
 }
 
 // rank returns the key by which disks are in the order that the firmware tries them. A stated order comes first. Else
 // it is by controller and address, and the kind of controller that has the first disk of the list comes first.
-func (hw *hardware) rank(disk *node) []int64 {
-	drive := hw.driveOf(disk)
-	controller, bus := &node{}, int64(last)
-	if parent := drive.value("Parent"); parent != "" && hw.items[parent] != nil {
-		controller = hw.items[parent]
-	}
-	kind := busOf(controller)
-	if len(drive.children) > 0 {
-		if !slices.Contains(hw.buses, kind) {
-			hw.buses = append(hw.buses, kind)
-		}
-		bus = placeIn(hw.buses, kind)
-	}
+func (hw *hardware) rank(disk, drive *node) []int64 {
+	controller := hw.parentOf(drive)
+	kind, bus := busOf(controller), hw.placeBus(drive)
 	address, unit := number(controller.value("Address")), number(drive.value("AddressOnParent"))
 	return []int64{
-		lastIf(disk.attr("fileRef") == ""), // A blank disk can't boot.
 		placeIn(hw.bootItems, drive.value("InstanceID", "InstanceId")),
 		placeIn(hw.bootPlaces, fmt.Sprintf("%s%d:%d", kind, address, unit)),
 		cmp.Or(number(drive.value("BootOrder")), last), // oVirt's, like the next; 0 is no place
@@ -92,12 +102,11 @@ func (hw *hardware) rank(disk *node) []int64 {
 }
 
 // controllerOf returns the kind of a disk's controller, or "".
-func (hw *hardware) controllerOf(disk *node) string {
+func (hw *hardware) controllerOf(disk, drive *node) string {
 	if name := strings.ToLower(disk.attr("disk-interface")); name != "" { // oVirt
 		return controllerKind(name, name)
 	}
-	parent := hw.driveOf(disk).value("Parent")
-	if controller := hw.items[parent]; parent != "" && controller != nil {
+	if controller := hw.parentOf(drive); len(controller.children) > 0 {
 		return controllerKind(busOf(controller), controller.value("ResourceSubType"))
 	}
 	return ""

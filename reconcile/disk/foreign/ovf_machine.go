@@ -20,13 +20,16 @@ func (a *Appliance) readMachine(root *node) {
 	a.vmware = vbox.name == "" && (strings.HasPrefix(version, "vmx-") || section.attr("osType") != "")
 
 	hardware := first(root.all("VirtualHardwareSection"))
-	chosen := a.chooseConfiguration(root)
-	for _, item := range hardware.all("Item", "StorageItem", "EthernetPortItem") {
-		in := strings.Fields(item.attr("configuration"))
-		if (len(in) == 0 || slices.Contains(in, chosen)) && cmp.Or(item.attr("bound"), "normal") == "normal" {
-			a.readItem(item)
-		}
+	items := itemsOf(hardware, a.chooseConfiguration(root))
+	for _, item := range a.readDrives(root, hardware, items) {
+		a.readItem(item)
 	}
+	settings := vmx{}
+	for _, c := range system.all("Config", "ExtraConfig") {
+		settings[strings.ToLower(c.attr("key"))] = c.attr("value")
+	}
+	a.dropSettings(settings)
+	a.readBootOrder(system, items)
 	version, _, _ = strings.Cut(strings.TrimPrefix(version, "vmx-"), " ")
 	a.setVMwareUUID(config(system, "uuid", "uuid.bios"), number(version), config(system, "acpi.smbiosVersion2.7"))
 	if len(root.all("BiosType")) > 0 { // oVirt
@@ -36,6 +39,7 @@ func (a *Appliance) readMachine(root *node) {
 		a.readVirtualBox(vbox)
 	}
 	a.placeCards()
+	a.partNetworks()
 	a.readProperties(root)
 }
 
@@ -61,7 +65,8 @@ func config(n *node, keys ...string) string {
 func (a *Appliance) chooseConfiguration(root *node) string {
 	offered := first(root.all("DeploymentOptionSection")).all("Configuration")
 	chosen := first(offered)
-	if i := slices.IndexFunc(offered, func(n *node) bool { return n.attr("default") == "true" }); i >= 0 {
+	isDefault := func(n *node) bool { return n.attr("default") == "true" || n.attr("default") == "1" }
+	if i := slices.IndexFunc(offered, isDefault); i >= 0 {
 		chosen = offered[i]
 	}
 	if len(offered) > 1 {
@@ -70,10 +75,58 @@ func (a *Appliance) chooseConfiguration(root *node) string {
 	return chosen.attr("id")
 }
 
+// itemsOf returns the devices of one configuration. A later item for it overrides elements of the one with its ID.
+func itemsOf(hardware *node, configuration string) (items []*node) {
+	at := map[[2]string]int{}
+	for _, item := range hardware.all("Item", "StorageItem", "EthernetPortItem") {
+		in := strings.Fields(item.attr("configuration"))
+		if len(in) > 0 && !slices.Contains(in, configuration) || cmp.Or(item.attr("bound"), "normal") != "normal" {
+			continue
+		}
+		id := [2]string{item.value("InstanceID", "InstanceId"), item.value("ResourceType")}
+		if i, has := at[id]; has && id[0] != "" && len(in) > 0 && items[i].attr("configuration") == "" {
+			items[i] = &node{attrs: item.attrs, children: slices.Concat(item.children, items[i].children)}
+		} else {
+			at[id], items = len(items), append(items, item)
+		}
+	}
+	return items
+}
+
+// readBootOrder notices that a machine tries the network before its disks, as VMware, VirtualBox or oVirt state it.
+func (a *Appliance) readBootOrder(system *node, items []*node) {
+	places := map[string]int64{"net": last, "disk": last}
+	try := func(device string, place int64) {
+		device = map[string]string{
+			"net": "net", "ethernet": "net", "Network": "net", "10": "net", "disk": "disk", "HardDisk": "disk", "17": "disk",
+		}[device]
+		if place > 0 {
+			places[device] = min(places[device], place)
+		}
+	}
+	for i, n := range system.all("BootOrderSection") {
+		try(n.attr("type"), int64(i+1))
+	}
+	for _, n := range system.all("Order") {
+		try(n.attr("device"), number(n.attr("position")))
+	}
+	for _, item := range items {
+		try(item.value("ResourceType"), number(item.value("BootOrder")))
+	}
+	if places["net"] < places["disk"] {
+		a.drop(lostNetworkBoot)
+	}
+}
+
+func nameOf(item *node) string {
+	return cmp.Or(item.value("ElementName"), item.value("Caption"), item.value("Device"),
+		item.value("ResourceSubType"), "a device")
+}
+
 // readItem reads one device. The numbers are CIM's resource types.
 func (a *Appliance) readItem(item *node) {
 	subtype, slot := item.value("ResourceSubType"), number(config(item, "slotInfo.pciSlotNumber"))
-	name := cmp.Or(item.value("ElementName"), item.value("Caption"), item.value("Device"), subtype, "a device")
+	name := nameOf(item)
 	quantity, kind := number(item.value("VirtualQuantity")), item.value("ResourceType")
 	if (kind == "3" || kind == "4") && max(number(item.value("Reservation")), number(item.value("Limit"))) > 0 {
 		a.drop(lostReservations)
@@ -86,19 +139,24 @@ func (a *Appliance) readItem(item *node) {
 	case "4":
 		a.MemoryMiB = int64(min(math.Ceil(float64(quantity)*memoryUnit(item.value("AllocationUnits"))/(1<<20)), 1<<40))
 	case "5", "6", "20":
-		if item.value("Type") == "" { // oVirt has 20 for its video card.
+		if isNVDIMM(item) {
+			a.drop(name)
+		} else if item.value("Type") == "" { // oVirt has 20 for its video card.
 			a.addController(controllerKind(busOf(item), subtype), slot)
 		}
 	case "10":
-		a.addCard(Card{
+		c := Card{
 			Model: subtype, Network: item.value("Connection"), Slot: slot,
 			Disconnected: item.value("AutomaticAllocation", "Linked") == "false",
-		}, item.value("Address", "MACAddress"))
+		}
+		kinds := []string{"Null", "NAT", "Bridged", "Internal", "HostOnly", "Generic", "NATNetwork"} // VirtualBox's
+		if c.Network == "" || !a.vmware && slices.Contains(kinds, c.Network) {
+			c.link = unknownLink
+		}
+		a.addCard(c, item.value("Address", "MACAddress"))
 	case "17", "31":
 		if item.value("HostResource") == "" {
 			a.drop(name + ", which has no file")
-		} else if strings.EqualFold(config(item, "backing.sharing"), "sharingMultiWriter") {
-			a.notef(lostSharing, name)
 		}
 	case "24", "26": // Every instance has a screen.
 	default:
@@ -138,6 +196,7 @@ func (a *Appliance) readVirtualBox(machine *node) {
 		if n := len(a.Cards); n < len(listed) {
 			c.Network = listed[n].Network
 		}
+		c.readAttachment(adapter)
 		a.addCard(c, adapter.attr("MACAddress"))
 	}
 	if len(a.Cards) == 0 {
@@ -151,6 +210,25 @@ func (a *Appliance) readVirtualBox(machine *node) {
 	}
 	if slices.ContainsFunc(first(machine.all("UART")).children, isEnabled) {
 		a.drop("serial ports")
+	}
+	if isEnabled(first(machine.all("NestedHWVirt"))) {
+		a.drop(lostNesting)
+	}
+	if kind := first(machine.all("Iommu")).attr("type"); kind != "" && kind != "None" {
+		a.drop(lostIOMMU)
+	}
+	if len(machine.all("BandwidthGroup")) > 0 {
+		a.drop("the limits of its disks' and cards' throughput")
+	}
+}
+
+// readAttachment names the network of VirtualBox's adapter. Each NAT adapter has a network of its own.
+func (c *Card) readAttachment(adapter *node) {
+	c.Alias, c.link = c.Network, unknownLink
+	for _, n := range adapter.children { // The earlier attachments are further down, in DisabledModes.
+		if name := n.attr("name"); name != "" {
+			c.Network, c.link = name, n.name
+		}
 	}
 }
 

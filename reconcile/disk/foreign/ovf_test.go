@@ -122,6 +122,59 @@ func TestOVF(t *testing.T) {
 	}
 }
 
+func TestDisksAreThoseOfTheChosenDrives(t *testing.T) {
+	const sizes = `<DeploymentOptionSection><Configuration id="s"/><Configuration id="l" default="true"/>
+</DeploymentOptionSection>`
+	in := func(size, item string) string {
+		return strings.Replace(item, "<Item", `<Item configuration="`+size+`"`, 1)
+	}
+	a, b := drive(8, "ovf:/disk/a", 3, 0), drive(9, "ovf:/disk/b", 3, 1)
+	for _, c := range [][2]string{
+		{"", "1 2 3 "},
+		{sizes + in("s", a) + in("l", b), `2 It is offered in 2 configurations, and gets the default, "l". The disk "e"`},
+		{sizes + a + in("l", drive(8, "ovf:/disk/b", 3, 0)), "2 It is offered"},
+		{a + drive(7, "ovf:/disk/e", 3, 1) + drive(9, "ovf:/disk/b", 3, 2), "1 3 2 "},
+		{b + drive(7, "ovf:/disk/e", 3, 0), `1 3 The disk "a.vmdk" is in no drive, and is dropped. To keep its data, ` +
+			"add a volume with the same source and disk = 2."},
+		{a + b + drive(7, "ovf:/file/fc", 3, 2), "1 2 4 "},
+		{a + drive(9, "ovf:/file/fb", 3, 1), "1 2 The"},
+		{a + b + drive(7, "ovf:/disk/a", 3, 2), `2 1 2 Several drives use the disk "a.vmdk"`},
+		{a + b + drive(7, "ovf:/disk/gone", 3, 2), "1 2 a device, whose disk isn't in the OVF"},
+		{a + item(20, "ResourceSubType", "vmware.nvdimm.device", "HostResource", "ovf:/disk/b"),
+			`1 The disk "b.vmdk" is the content of an NVDIMM`},
+	} {
+		document := strings.NewReplacer("</ovf:References>", `<File id="fc" href="c.vmdk"/></ovf:References>`,
+			"</ovf:DiskSection>", `<Disk diskId="e" capacity="512"/></ovf:DiskSection>`).Replace(twoDisks(c[0]))
+		all, err := ParseOVF([]byte(document))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got string
+		for _, d := range all.Attached().Disks {
+			got += fmt.Sprint(d.Number, " ")
+		}
+		if got += strings.Join(append(all.Dropped, all.Notes...), " "); !strings.HasPrefix(got, c[1]) {
+			t.Errorf("%s: %s, want %s", c[0], got, c[1])
+		}
+	}
+}
+
+func TestNamesFollowTheEncodingOfTheirFile(t *testing.T) {
+	a, err := ParseOVF([]byte(strings.NewReplacer("UTF-8", "windows-1250", "a.vmdk", "\xea.vmdk").Replace(twoDisks(""))))
+	if err != nil || a.Disks[0].Name != "ę.vmdk" {
+		t.Errorf("%+v, %v", a, err)
+	}
+	for name, descriptor := range map[string]string{
+		"位.vmdk":    "#\nencoding=\"GBK\"\nRW 8 SPARSE \"\xce\xbb-s001.vmdk\"",
+		"Büro.vmdk": "#\nRW 8 SPARSE \"B\xfcro-s001.vmdk\"",
+	} {
+		_, err := SplitVMDK(name, descriptor, func(string) (Member, error) { return Member{}, nil })
+		if err != nil || !IsSplit(descriptor) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // pack returns an OVA with a description and files of four bytes.
 func pack(description string, names ...string) []byte {
 	var b bytes.Buffer

@@ -26,7 +26,7 @@ func ParentName(r *io.SectionReader) string {
 		return string(name)
 	case bytes.HasPrefix(head, []byte("KDMV")), head[0] == '#':
 		if m := parentHint().FindSubmatch(head); m != nil {
-			return string(m[1])
+			return decode(string(m[1]), encodingOf(string(head)))
 		}
 	}
 	return ""

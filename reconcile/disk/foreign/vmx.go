@@ -10,8 +10,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,8 +28,9 @@ func parseSettings(document []byte) (vmx, error) {
 		return nil, fmt.Errorf("it is larger than the limit of %d MiB", MaxDescription>>20)
 	}
 	text := string(document)
+	hasBOM := strings.HasPrefix(text, "\ufeff")
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		text = decodeText(document)
+		text, hasBOM = decodeText(document), true
 	}
 	v, number := vmx{}, 0
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
@@ -40,7 +39,7 @@ func parseSettings(document []byte) (vmx, error) {
 			continue
 		}
 		key, value, found := strings.Cut(line, "=")
-		value, quoted := strings.CutPrefix(strings.TrimSpace(value), `"`)
+		value, quoted := strings.CutPrefix(strings.TrimLeft(value, " \t\u00a0"), `"`)
 		end := "#"
 		if quoted {
 			end = `"`
@@ -49,14 +48,21 @@ func parseSettings(document []byte) (vmx, error) {
 		if !found || quoted && !ended {
 			return nil, fmt.Errorf(`line %d is not of the form key = "value"; is it a whole VMX file?`, number)
 		}
-		value = vmxEscape().ReplaceAllStringFunc(strings.TrimSpace(value), func(escape string) string {
+		value = vmxEscape().ReplaceAllStringFunc(value, func(escape string) string {
 			b, _ := hex.DecodeString(escape[1:]) // The pattern has checked it.
 			return string(b)
 		})
-		if !utf8.ValidString(value) { // Whatever .encoding says, other encodings than these two are rare.
-			value, _ = charmap.Windows1252.NewDecoder().String(value) // It decodes every byte.
-		}
 		v[strings.ToLower(strings.TrimSpace(key))] = value
+	}
+	encoding := strings.TrimSpace(v[".encoding"])
+	if hasBOM {
+		encoding = ""
+	} else if encoding != "" && findEncoding(encoding) == nil && !utf8.Valid(document) {
+		return nil, fmt.Errorf(`its encoding %.40q is unknown: convert it with iconv, and write .encoding = "UTF-8"`,
+			encoding)
+	}
+	for key, value := range v {
+		v[key] = strings.TrimSpace(decode(value, encoding))
 	}
 	return v, nil
 }
@@ -86,11 +92,7 @@ func ParseVMX(document []byte) (*Appliance, error) {
 	if v.is("cleanshutdown", "false") {
 		a.notef("VMware didn't see it shut down. If it still ran when it was copied, its disks may be damaged.")
 	}
-	for _, key := range []string{"sched.cpu.min", "sched.cpu.max", "sched.mem.min", "sched.mem.max"} {
-		if number(v[key]) > 0 {
-			a.drop(lostReservations)
-		}
-	}
+	a.dropSettings(v)
 	var properties []string
 	var devices [][]string
 	for _, key := range slices.Sorted(maps.Keys(v)) {
@@ -115,6 +117,7 @@ func ParseVMX(document []byte) (*Appliance, error) {
 	}
 	slices.SortStableFunc(a.Disks, func(x, y Disk) int { return slices.Compare(x.rank, y.rank) })
 	a.placeCards()
+	a.partNetworks()
 	a.setProperties(properties, func(key string) string { return v[key] })
 	return a, nil
 }
@@ -137,11 +140,9 @@ func (a *Appliance) readDevice(v vmx, device, kind, index, unit string) {
 		if v.is(device+".addresstype", "static") {
 			mac = v[device+".address"]
 		}
-		a.addCard(Card{
-			Model: v[device+".virtualdev"], Slot: slot, Disconnected: v.is(device+".startconnected", "false"),
-			Network: cmp.Or(v[device+".networkname"], v[device+".dvs.portgroupid"], v[device+".opaquenetwork.id"],
-				v[device+".vnet"], v[device+".connectiontype"]),
-		}, mac)
+		c := v.connectionOf(device)
+		c.Model, c.Slot, c.Disconnected = v[device+".virtualdev"], slot, v.is(device+".startconnected", "false")
+		a.addCard(c, mac)
 	case kind == "vtpm":
 		a.notef(lostTPM)
 	case slices.Contains([]string{"pcibridge", "vmci", "hpet", "svga"}, kind): // These belong to the hypervisor.
@@ -154,6 +155,64 @@ func (a *Appliance) readDevice(v vmx, device, kind, index, unit string) {
 		a.hasUSB, a.pciSlots = a.hasUSB || what == "USB", append(a.pciSlots, slot)
 		a.drop(cmp.Or(what, "the device "+device))
 	}
+}
+
+// connectionOf returns a card with its network. VMware leaves the keys of earlier connections in the file, so only
+// those count that the present kind of connection uses.
+func (v vmx) connectionOf(device string) Card {
+	of := func(key string) string { return v[device+"."+key] }
+	kind := of("connectiontype")
+	c := Card{Alias: cmp.Or(of("networkname"), of("dvs.portgroupid"), of("opaquenetwork.id"), of("vnet"), kind)}
+	switch strings.ToLower(kind) {
+	case "nat", "hostonly":
+		c.Network = kind
+	case "pvn":
+		if id := of("pvnid"); id != "" {
+			c.Network = "LAN segment " + id
+		}
+	case "custom":
+		c.Network = cmp.Or(of("vnet"), of("networkname"))
+	default: // It is bridged, as all cards of ESXi are.
+		c.Network = cmp.Or(of("dvs.portgroupid"), of("opaquenetwork.id"), of("networkname"), of("bsdname"),
+			of("vnet"), kind)
+		return c
+	}
+	if c.Network == "" {
+		c.Network, c.link = kind, unknownLink
+	}
+	return c
+}
+
+// dropSettings names the settings of VMware that an instance doesn't get. An OVF has other keys for some of them.
+func (m *Machine) dropSettings(v vmx) {
+	for _, key := range slices.Sorted(maps.Keys(v)) {
+		value := strings.ToLower(v[key])
+		isSet := !slices.Contains([]string{"", "0", "-1", "false", "off", "all", "normal", "unlimited"}, value)
+		what := lostSettings[key]
+		switch {
+		case strings.HasSuffix(key, ".throughputcap"), strings.HasSuffix(key, ".bandwidthcap"):
+			what = lostDiskLimits
+		case key == "bios.bootorder":
+			order := strings.Split(strings.ReplaceAll(value, " ", ""), ",")
+			order = slices.DeleteFunc(order, func(device string) bool { return device == "cdrom" || device == "floppy" })
+			what, isSet = lostNetworkBoot, len(order) > 0 && strings.HasPrefix(order[0], "ethernet")
+		}
+		if what != "" && isSet {
+			m.drop(what)
+		}
+	}
+}
+
+var lostSettings = map[string]string{
+	"sched.cpu.min": lostReservations, "sched.cpu.max": lostReservations,
+	"sched.mem.min": lostReservations, "sched.mem.max": lostReservations,
+	"vhv.enable": lostNesting, "nestedhvenabled": lostNesting,
+	"vvtd.enable": lostIOMMU, "flags.vvtdenabled": lostIOMMU,
+	"vm.genid": lostGeneration, "vm.genidx": lostGeneration, "vmgencounter.enable": lostGeneration,
+	"windows.vbs.enabled": lostVBS, "flags.vbsenabled": lostVBS,
+	"vpmc.enable": lostCounters, "vpmcenabled": lostCounters,
+	"mks.enable3d": lost3D, "enable3dsupport": lost3D,
+	"sched.cpu.affinity": "the pinning of its vCPUs", "sched.cpu.latencysensitivity": "its latency sensitivity",
 }
 
 func (a *Appliance) readDrive(v vmx, device, bus, index, unit string) {

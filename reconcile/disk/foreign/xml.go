@@ -9,7 +9,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf16"
-	"unicode/utf8"
+
+	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // The limits of a description. VMware's have tens of kilobytes and are six levels deep.
@@ -65,7 +66,9 @@ func parseXML(document []byte) (*node, error) {
 	}
 }
 
-// decodeText returns text in UTF-8, UTF-16 or else Latin-1 without its byte-order mark.
+var declaredEncoding = lazy.Regexp(`^<\?xml[^>]*\sencoding\s*=\s*["']([\w-]+)`)
+
+// decodeText returns a text in UTF-8 and without its byte-order mark. It knows UTF-16, and what XML declares.
 func decodeText(b []byte) string {
 	var order binary.ByteOrder
 	switch {
@@ -73,15 +76,16 @@ func decodeText(b []byte) string {
 		order = little
 	case bytes.HasPrefix(b, []byte("\xfe\xff")), bytes.HasPrefix(b, []byte("\x00<")):
 		order = big
-	case utf8.Valid(b):
-		return strings.TrimPrefix(string(b), "\ufeff")
+	default:
+		var encoding string
+		if m := declaredEncoding().FindSubmatch(b); m != nil {
+			encoding = string(m[1])
+		}
+		return decode(strings.TrimPrefix(string(b), "\ufeff"), encoding)
 	}
 	var units []uint16
-	for ; order != nil && len(b) >= 2; b = b[2:] {
+	for ; len(b) >= 2; b = b[2:] {
 		units = append(units, order.Uint16(b))
-	}
-	for i := 0; order == nil && i < len(b); i++ {
-		units = append(units, uint16(b[i]))
 	}
 	return strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff")
 }

@@ -90,7 +90,29 @@ func Look(
 	return fleet, ctx.Err()
 }
 
-func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
+// Capabilities returns the capabilities of the hosts that answer, by the names of their targets.
+func Capabilities(
+	ctx context.Context, driver hypervisor.Driver, targets []hypervisor.Target,
+) map[string]map[string]string {
+	hosts := make([]Host, len(targets))
+	loop.Parallel(len(targets), parallel, func(i int) {
+		conn, err := driver.Open(ctx, targets[i])
+		if err == nil {
+			defer conn.Close()
+			err = hosts[i].readInfo(ctx, conn)
+		}
+		hosts[i].Err = err
+	})
+	reported := map[string]map[string]string{}
+	for i := range hosts {
+		if hosts[i].Err == nil {
+			reported[targets[i].Name] = hosts[i].Info.Capabilities
+		}
+	}
+	return reported
+}
+
+func (h *Host) readInfo(ctx context.Context, conn hypervisor.Host) (err error) {
 	if remote, ok := conn.(hypervisor.Remote); ok {
 		done := remote.ShowWait(hypervisor.Connecting)
 		err = remote.Connect(ctx)
@@ -101,9 +123,14 @@ func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
 	}
 	defer hypervisor.ShowWait(conn, hypervisor.Reading)()
 	h.Info, err = conn.HostInfo(ctx)
-	if err != nil {
+	return err
+}
+
+func (h *Host) read(ctx context.Context, conn hypervisor.Host) (err error) {
+	if err := h.readInfo(ctx, conn); err != nil {
 		return err
 	}
+	defer hypervisor.ShowWait(conn, hypervisor.Reading)()
 	h.Claim, err = conn.GetClaim(ctx)
 	if isUnanswered(err) {
 		return err

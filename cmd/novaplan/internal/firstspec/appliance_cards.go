@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
@@ -24,6 +25,21 @@ func (all Appliances) networkNames() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// networksCalled returns the network of a name, or else those of which the name is an alias.
+func (all Appliances) networksCalled(name string) (names []string) {
+	if slices.Contains(all.networkNames(), name) {
+		return []string{name}
+	}
+	for _, a := range all.Machines {
+		for _, c := range a.Cards {
+			if c.Alias == name && name != "" {
+				names = append(names, c.Network)
+			}
+		}
+	}
+	return names
 }
 
 // mapNetworks returns the blocks that the user has chosen, by the names that the machines know.
@@ -41,13 +57,17 @@ func (w *writer) mapNetworks(appliances Appliances) (map[string]spec.Network, er
 			return string(n.Address) == block || string(n.Address) == "network."+block || n.Name == block
 		})
 		switch {
-		case !slices.Contains(known, name):
+		case len(appliances.networksCalled(name)) == 0:
 			problems = append(problems, fmt.Errorf("-network: no card is on %q; the cards are on %.80q", name, known))
 		case at < 0:
 			problems = append(problems, fmt.Errorf("-network: there is no network %q; the folder has %s",
 				block, cmp.Or(list(blocks), "none")))
 		default:
-			chosen[name] = w.spec.Networks[at]
+			for _, network := range appliances.networksCalled(name) {
+				if _, isNamed := appliances.Networks[network]; !isNamed || network == name {
+					chosen[network] = w.spec.Networks[at]
+				}
+			}
 		}
 	}
 	return chosen, errors.Join(problems...)
@@ -86,11 +106,18 @@ func (im *importer) networkOf(c foreign.Card, chosen map[string]spec.Network) sp
 	if n, found := chosen[c.Network]; found {
 		return n
 	}
+	// Networks that were apart, such as a LAN and a DMZ, must not be joined. Of two names that fit one block, only the
+	// block's own gets it.
 	if n, found := im.findNetwork(c.Network); found {
-		return n
+		fitsToo := func(name string) bool {
+			other, _ := im.findNetwork(name)
+			return name != c.Network && other.Address == n.Address
+		}
+		if c.Network == n.Name || !slices.ContainsFunc(im.cardNetworks, fitsToo) {
+			return n
+		}
 	}
-	// Networks that were apart, such as a LAN and a DMZ, must not be joined.
-	if len(im.spec.Networks) == 1 && !im.hasSeveralNetworks {
+	if len(im.spec.Networks) == 1 && len(im.cardNetworks) == 1 {
 		im.notef("Its network %.80q becomes %s, because the folder has no other.",
 			c.Network, im.spec.Networks[0].Address)
 		return im.spec.Networks[0]
@@ -153,7 +180,8 @@ func (im *importer) writeSlot(c foreign.Card, card string, taken []int64) bool {
 	switch {
 	case im.WantsCloudInit:
 		return false
-	case c.Slot == 0 || slices.Contains(taken, c.Slot) || im.fit.Bus == "ide": // Only q35 has numbered slots.
+	case c.Slot == 0 || slices.Contains(taken, c.Slot) || im.lacks.AllLack(compat.NICSlot),
+		im.fit.Bus == "ide": // Only q35 has numbered slots.
 		im.notef("%s may get another name in the guest, so settings for the old name may match nothing.", card)
 		return false
 	case c.SlotIsGuessed:

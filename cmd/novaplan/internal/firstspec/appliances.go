@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
@@ -25,12 +26,32 @@ type Content struct {
 	Source   string // a path from the folder
 	Location string // the absolute path
 	Disk     int    // its number in an OVA or OVF, or 0
+	Format   string // "" if the name says it
 }
 
 // Appliances holds the machines to import, and the user's choice of their networks.
 type Appliances struct {
 	Machines []Appliance
 	Networks map[string]string // names of network blocks, by the names that the machines know
+	// Reported has the capabilities of the folder's hosts that have answered, by the hosts' names.
+	Reported map[string]map[string]string
+}
+
+// lacksOfHosts returns the hardware that each host lacks, as far as it or its block says.
+func (w *writer) lacksOfHosts(appliances Appliances) (hosts foreign.Hosts) {
+	for i, h := range w.spec.Hosts {
+		reported, isKnown := appliances.Reported[h.Name]
+		if w.fleet != nil {
+			reported, isKnown = w.fleet.Hosts[i].Info.Capabilities, true
+		}
+		if lacks, isWritten := h.Capabilities[compat.CapabilityUnsupported]; isWritten || isKnown || w.spec.Simulated() {
+			if !isWritten {
+				lacks = reported[compat.CapabilityUnsupported]
+			}
+			hosts = append(hosts, strings.Split(strings.ReplaceAll(lacks, " ", ""), ","))
+		}
+	}
+	return hosts
 }
 
 // Import is an appliance that has got its blocks.
@@ -59,7 +80,7 @@ func (w *writer) writeAppliances(appliances Appliances) error {
 	if err != nil {
 		return err
 	}
-	w.hasSeveralNetworks = len(appliances.networkNames()) > 1
+	w.cardNetworks, w.lacks = appliances.networkNames(), w.lacksOfHosts(appliances)
 	for _, a := range appliances.Machines {
 		if why := w.findTwin(a); why != "" {
 			w.LeftAlone = append(w.LeftAlone, a.File+": "+why)
@@ -127,7 +148,8 @@ func (w *writer) writeAppliance(a Appliance, networks map[string]spec.Network) {
 	}
 	address := w.labels.take("instance", label)
 	w.spec.Instances = append(w.spec.Instances, spec.Instance{Address: address})
-	im := &importer{writer: w, Appliance: a, fit: a.Fit(), instance: &w.spec.Instances[len(w.spec.Instances)-1]}
+	im := &importer{writer: w, Appliance: a, instance: &w.spec.Instances[len(w.spec.Instances)-1]}
+	im.fit = a.Fit(w.lacks)
 	im.notes = slices.Clone(im.fit.Notes)
 
 	size := im.writeSize()
@@ -242,6 +264,9 @@ func (im *importer) writeVolumes(pool string) string {
 		if from.Source != "" {
 			t.linef("source = %s", quote(from.Source))
 			im.spec.Volumes = append(im.spec.Volumes, spec.Volume{Address: address, Location: from.Location})
+		}
+		if from.Format != "" {
+			t.linef("format = %s", quote(from.Format))
 		}
 		if from.Disk > 0 {
 			t.linef("disk = %d", from.Disk)

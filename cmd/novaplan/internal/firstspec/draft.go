@@ -6,6 +6,7 @@ package firstspec
 import (
 	"slices"
 
+	"github.com/novaplan/novaplan/reconcile/disk/foreign"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -51,7 +52,8 @@ type Choices struct {
 // writer is one run of New or Add.
 type writer struct {
 	Draft
-	hasSeveralNetworks bool // the cards of the appliances are not all on one network
+	cardNetworks []string // the networks that the cards of the appliances are on
+	lacks        foreign.Hosts
 
 	fleet *discover.Fleet
 	// spec is the folder's, with the blocks that were written so far. Its hosts are parallel to fleet.Hosts.

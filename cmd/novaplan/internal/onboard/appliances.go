@@ -20,8 +20,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// IsAppliance reports whether an argument names the file of an exported machine.
-func IsAppliance(name string) bool { return disk.IsMachineFile(name) }
+// IsAppliance reports whether an argument names the file of an exported machine, or a disk. Domains are at times
+// called like KVM's disks, so such a file must exist.
+func IsAppliance(name string) bool {
+	format, _ := spec.FormatOfName(name)
+	_, err := os.Stat(name)
+	return disk.IsMachineFile(name) ||
+		disk.IsDiskFile(name) && (err == nil || !slices.Contains([]string{"", "raw", "qcow2"}, format))
+}
 
 // HintAtMachines adds to an error the exported machines in the folders that the arguments name. A host or a domain may
 // be called like such a folder, so that is no mistake in itself.
@@ -30,9 +36,12 @@ func HintAtMachines(err error, args []string) error {
 		return nil
 	}
 	for _, dir := range args {
+		if disk.IsDiskFile(dir) {
+			err = fmt.Errorf("%w\n  there is no file %s either", err, render.Printable(spec.WithoutLogins(dir)))
+		}
 		entries, _ := os.ReadDir(dir) // Most arguments are no folders.
 		for _, e := range entries {
-			if !e.IsDir() && IsAppliance(e.Name()) {
+			if !e.IsDir() && disk.IsMachineFile(e.Name()) {
 				hint := dir + " is a folder; for the machine in it, run " +
 					advise.Command("adopt %s", filepath.Join(dir, e.Name()))
 				err = fmt.Errorf("%w\n  %s", err, render.Printable(hint))
@@ -42,7 +51,7 @@ func HintAtMachines(err error, args []string) error {
 	return err
 }
 
-// AdoptAppliances writes the blocks of exported machines into the current folder. It connects to no host.
+// AdoptAppliances writes the blocks of exported machines into the current folder. It works without the hosts.
 func AdoptAppliances(
 	ctx context.Context, c *cli.Context, source *planning.Source, files []string, o AdoptOptions,
 ) error {
@@ -61,6 +70,7 @@ func AdoptAppliances(
 	if folder.Spec.Tenant { // It can't name a file as a source.
 		return planning.HostStackOnlyError("adopt", folder.Spec.Stack)
 	}
+	appliances.Reported = askForCapabilities(ctx, c, folder.Spec)
 	draft, err := firstspec.AddAppliances(describeBlocks(folder), appliances)
 	switch {
 	case err != nil:
@@ -121,8 +131,8 @@ func readAppliance(dir, file string) (a firstspec.Appliance, problems []string) 
 		return a, []string{err.Error()}
 	case spec.IsURL(file):
 		return a, []string{"download it first"}
-	case !IsAppliance(file):
-		return a, []string{"want a file whose name ends with .ova, .ovf or .vmx"}
+	case !disk.IsMachineFile(file) && !disk.IsDiskFile(file):
+		return a, []string{"want an .ova, .ovf or .vmx file, or a disk such as a .vmdk or a .qcow2"}
 	}
 	a.File = file
 	a.Appliance, problems = disk.ReadMachine(location)
@@ -133,12 +143,15 @@ func readAppliance(dir, file string) (a firstspec.Appliance, problems []string) 
 		problems = append(problems, fmt.Sprintf("it has %d disks, and a guest can have %d: detach some and export "+
 			"it again, or convert it with virt-v2v", len(a.Disks), 1+spec.MaxVolumes))
 	}
-	for n, d := range a.Disks {
+	for _, d := range a.Disks {
 		var from firstspec.Content
 		if disk.IsVMX(file) {
 			from.Location = filepath.Join(filepath.Dir(location), d.Name)
 		} else if d.Name != "" {
-			from.Location, from.Disk = location, n+1
+			from.Location, from.Disk = location, d.Number
+		}
+		if named, _ := spec.FormatOfName(file); named == "" && disk.IsDiskFile(file) {
+			from.Format = d.Format
 		}
 		if from.Location != "" {
 			from.Source = pathFrom(dir, from.Location)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -27,6 +28,23 @@ func look(
 	defer b.Close()
 	c.Notef("Looking at %s...", render.Count(len(targets), "host"))
 	return discover.Look(ctx, b.Driver, targets, declared...)
+}
+
+// askForCapabilities returns what the hosts that answer soon report, by their names. With a server, this machine
+// may reach none.
+func askForCapabilities(ctx context.Context, c *cli.Context, s *spec.Spec) map[string]map[string]string {
+	if s.Simulated() {
+		return nil
+	}
+	b, err := backend.OpenReadOnly(backend.Config{Mode: state.Real}.ForCommand(c))
+	if err != nil {
+		return nil
+	}
+	defer b.Close()
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return discover.Capabilities(ctx, b.Driver, targetsOf(s))
 }
 
 func describeSilence(h *discover.Host) string {
