@@ -32,6 +32,7 @@ type Controller struct {
 	rec          Record
 	opts         Options
 	log          *slog.Logger
+	driver       hypervisor.Driver
 	hosts        *connections
 	env          *operation.Env
 	feed         *progressFeed
@@ -54,6 +55,7 @@ type Controller struct {
 	halted bool
 
 	aborts       aborts
+	downloads    sync.Map // the address of each download's temporary copy, by its subject and disk
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
 	approving   chanMutex // serialises approvals and the work that must not overlap with one
@@ -77,6 +79,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c := &Controller{
 		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
 		loop:      newLoopStatus(),
+		driver:    drv,
 		approving: make(chanMutex, 1),
 	}
 	c.hosts.unseal = c.unseal
@@ -103,7 +106,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,
 	}
 	c.sweeper.Salvage = c.env.Firmware.Salvage
-	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName}
+	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName, IsRead: c.isDownloading}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
 		Blocklist:     opts.Blocklist,

@@ -14,7 +14,7 @@ const maxBacklog = 256
 type progressFeed struct {
 	mu        sync.Mutex
 	followers map[*follower]struct{}
-	transfers map[string]*transfer // by operation ID
+	transfers map[string]*transferWatch // by operation ID
 }
 
 type follower struct {
@@ -23,7 +23,7 @@ type follower struct {
 }
 
 func newProgressFeed() *progressFeed {
-	return &progressFeed{followers: map[*follower]struct{}{}, transfers: map[string]*transfer{}}
+	return &progressFeed{followers: map[*follower]struct{}{}, transfers: map[string]*transferWatch{}}
 }
 
 // send queues p for all followers without blocking. A follower with a full backlog misses p, unless p is the end of an

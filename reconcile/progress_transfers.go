@@ -11,8 +11,8 @@ import (
 // transferInterval is the least time between two published reports of one copy. A stream reports each of its packets.
 const transferInterval = 200 * time.Millisecond
 
-// transfer is the copy that an operation is making.
-type transfer struct {
+// transferWatch follows the copy that an operation is making.
+type transferWatch struct {
 	meter  throughput.Meter
 	latest planner.Progress
 	stall  stallWatch
@@ -29,7 +29,7 @@ func (f *progressFeed) measure(p *planner.Progress) bool {
 		}
 		return true
 	case t == nil || p.Step != t.latest.Step:
-		t = &transfer{}
+		t = &transferWatch{}
 		f.transfers[p.Operation.ID] = t
 	case p.At.Sub(t.latest.At) < transferInterval && p.Done != p.Total && p.Message == "":
 		return false

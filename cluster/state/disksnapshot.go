@@ -42,18 +42,24 @@ type DiskSnapshot struct {
 	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty
 	UUID     string         `json:"uuid,omitempty"`   // of that instance or volume
 	Parts    []SnapshotPart `json:"parts,omitempty"`
-	// Temporary is set if the snapshot only serves to clone its volume, and is discarded once that has ended.
+	// Temporary is set if the snapshot only serves a clone or a download, and is discarded once that has ended.
 	Temporary bool `json:"temporary,omitempty"`
 	// Guest describes Instance at that time. It needs LevelRealSize.
 	Guest *BackupGuest `json:"guest,omitempty"`
 	// Trash is set if the snapshot only describes disks in the trash, and is their Trash.Name. It needs LevelFailover.
 	Trash string `json:"trash,omitempty"`
+	// Download names the only disk of a Temporary snapshot that a download reads. Such a snapshot goes straight to the
+	// trash, and has expired there, so that it can't outlast a reader that dies. It needs LevelFailover.
+	Download string `json:"download,omitempty"`
 }
 
 // needsBlock reports whether only a block can have asked for the snapshot, which may be nil.
 func (s *DiskSnapshot) needsBlock() bool {
 	return s != nil && !s.Asked && s.BackupOf == "" && !s.Temporary
 }
+
+// IsForDownload reports whether the snapshot, which may be nil, only serves a download.
+func (s *DiskSnapshot) IsForDownload() bool { return s != nil && s.Download != "" }
 
 // Image returns the snapshot as an image that instances can be built from.
 func (s *DiskSnapshot) Image() *spec.Image {
@@ -107,6 +113,10 @@ func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 	t.addAskedProperties(s)
 	t.discardSnapshot(s.Address, snapshotRetention)
 	t.Snapshots = t.Snapshots.With(string(s.Address), s)
+	if op.Snapshot.IsForDownload() {
+		t.discardSnapshot(s.Address, 0)
+		return
+	}
 	t.rotateBackups(op, s)
 	t.rotateSeries(s)
 }

@@ -104,7 +104,8 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			ops[i].OntoReplica {
 			level = max(level, LevelDrift)
 		}
-		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" || ops[i].Named {
+		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" || ops[i].Named ||
+			ops[i].Snapshot.IsForDownload() {
 			level = max(level, LevelFailover)
 		}
 		if ops[i].Recovery != nil {

@@ -102,7 +102,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 		newShow(c), newStart(c), newStop(c), newDrain(c), newRebalance(c), newRoll(c), newFence(c), newUnfence(c))
 	add("fleet", newExport(c), newSite(c))
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
-		newSnapshot(c), newBackup(c), newRestore(c), newResolve(c), newTrash(c), newCancel(c))
+		newSnapshot(c), newBackup(c), newRestore(c), newDownload(c), newResolve(c), newTrash(c), newCancel(c))
 	add("look", newStatus(c), newExplain(c), newSSH(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c),
 		newEvents(c), newOutput(c), newInventory(c), newCapacity(c), newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), newTLS(c), newToken(c),

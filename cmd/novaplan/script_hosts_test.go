@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"path"
 	"regexp"
 	"strings"
@@ -40,7 +41,7 @@ func doOnHosts(dir, line string) error {
 }
 
 // behind does something on a simulated host behind novaplan's back:
-// behind HOST destroy|pause|undefine|age|deaf|write ADDRESS
+// behind HOST destroy|pause|undefine|age|deaf|write|write=N ADDRESS
 func behind(ts *testscript.TestScript, _ bool, args []string) {
 	w, err := sim.Open(ts.MkAbs(folderHosts), sim.Options{})
 	ts.Check(err)
@@ -53,6 +54,12 @@ func behind(ts *testscript.TestScript, _ bool, args []string) {
 		if d.Stamp != nil && d.Stamp.Address == args[2] {
 			if args[1] == "write" {
 				w.StallGuests(args[0])
+				return
+			}
+			var value uint32
+			if _, err := fmt.Sscanf(args[1], "write=%d", &value); err == nil { // to its first disk
+				_, err := w.WriteDisk(args[0], d.UUID, 0, value)
+				ts.Check(err)
 				return
 			}
 			if args[1] == "deaf" {

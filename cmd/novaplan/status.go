@@ -14,6 +14,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/spec"
 )
 
 const statusHelp = `Status shows the fleet as it is now. It begins with the problems that need attention, each with the
@@ -110,6 +112,10 @@ func (x *statusCommand) show(s *wire.Status, files names.Source) error {
 	x.filter.Narrow(s)
 	err = showStatus(x.c, s, x.format)
 	if !x.filter.IsZero() && (x.format == "table" || x.format == "wide") {
+		if len(s.Instances) == 1 && s.Instances[0].RootDisk != "" {
+			x.c.Notef("\nIts root disk is %s on %s; %s copies it into a file.", s.Instances[0].RootDisk,
+				s.Instances[0].HostName, advise.Command("download %s FILE", spec.Address(s.Instances[0].Address)))
+		}
 		x.c.Notef("\nSelected %d of %s.", len(s.Instances), render.Count(total, "instance"))
 	}
 	return err

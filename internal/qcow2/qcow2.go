@@ -1,5 +1,5 @@
 // Package qcow2 parses and encodes the header of a qcow2 file, as docs/interop/qcow2 in QEMU describes it. Begin at
-// [Parse].
+// [Parse]. A [Writer] makes a whole file.
 //
 // A header may come from a guest or a tenant. No input makes this package read outside the bytes that it is given, but
 // the values are returned as they are: each caller must check those that it relies on.

@@ -140,6 +140,8 @@ type Ask struct {
 	ByFleet bool `json:",omitempty"`
 	// Replica makes a restore start an instance of a fenced host on its replica, instead of taking a backup.
 	Replica bool `json:",omitempty"`
+	// Download makes a snapshot the temporary copy of Disk; see state.DiskSnapshot.
+	Download bool `json:",omitempty"`
 }
 
 // AskAction is the kind of a one-off command.

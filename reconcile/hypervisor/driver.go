@@ -34,6 +34,9 @@ type Driver interface {
 	// its calls fail with ErrUnreachable while the driver keeps redialling in the background. It
 	// fails only when the target itself is wrong (bad URI, unknown scheme).
 	Open(ctx context.Context, target Target) (Host, error)
+	// MergeCopies passes the data of a disk to write, in no particular order, each byte at most once, and without long
+	// runs of zeros. copies are qcow2 files that the driver's hosts have written, as in a LoadRequest. It calls no host.
+	MergeCopies(ctx context.Context, bytes int64, copies []StoredCopy, write func(p []byte, offset int64) error) error
 }
 
 // Host is one hypervisor host.
@@ -207,7 +210,7 @@ type Storage interface {
 	// UploadCompared is UploadVolume for data that will have no other copy. It reads the whole volume back, and fails
 	// unless the content equals the bytes sent and r has no more data.
 	UploadCompared(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
-	// DownloadVolume copies a volume's file to w over a dedicated connection.
+	// DownloadVolume copies a volume's file, or an instant snapshot, to w over a dedicated connection.
 	DownloadVolume(ctx context.Context, pool Pool, name string, w io.Writer, progress func(int64)) error
 	// ResizeVolume grows a volume that no running domain uses. An attempt to shrink it returns ErrRefused.
 	ResizeVolume(ctx context.Context, pool Pool, name string, bytes int64) error

@@ -15,6 +15,9 @@ func labelSnapshot(ctx context.Context, r *Runner) error {
 	if r.op.Snapshot == nil || r.snapshot == nil {
 		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
+	if r.op.Snapshot.IsForDownload() { // A rebuilt record must not take it for a snapshot to keep.
+		return nil
+	}
 	return r.writeLabel(ctx, disk.HostPool(r.snapshot.Pool),
 		SnapshotLabel(r.env.Record.State(), r.op.Took(r.snapshot, time.Now())))
 }

@@ -136,6 +136,33 @@ func filesOf(chain []*state.Backup, d state.BackupDisk) (all []backupFile, err e
 	return nil, fmt.Errorf("%w: no full copy of it is in the chain of %s", ErrInvalid, chain[0].ID)
 }
 
+// StoredFiles returns the files that make up a disk of the first backup of a chain, the newest first. open returns the
+// store of each.
+func StoredFiles(
+	chain []*state.Backup, of state.BackupDisk, open func(*state.Backup) (backup.Store, error),
+) (stored []transfer.StoredFile, _ error) {
+	files, err := filesOf(chain, of)
+	for _, f := range files {
+		store, err := open(f.Backup)
+		if err != nil {
+			return nil, err
+		}
+		stored = append(stored, f.in(store))
+	}
+	return stored, err
+}
+
+// in returns the file as it is read from a store.
+func (f backupFile) in(store backup.Store) transfer.StoredFile {
+	d := f.Disks[f.n]
+	return transfer.StoredFile{
+		Bytes: d.Bytes, FileBytes: d.FileBytes, Compressed: d.IsPlain(),
+		Read: func(ctx context.Context, use func(io.Reader) error) error {
+			return f.blame(backup.LoadDisk(ctx, store, backup.FileOf(f.Backup, f.n), d, use))
+		},
+	}
+}
+
 // backupSource returns a disk of the first backup of a chain, which is to be restored into a volume.
 func (r *Runner) backupSource(
 	ctx context.Context, chain []*state.Backup, of state.BackupDisk, into disk.Ref,
@@ -157,13 +184,7 @@ func (r *Runner) backupSource(
 			return from, f.blame(err)
 		}
 		stores[i] = opened[where]
-		d := f.Disks[f.n]
-		from.Stored = append(from.Stored, transfer.StoredFile{
-			Bytes: d.Bytes, FileBytes: d.FileBytes, Compressed: d.IsPlain(),
-			Read: func(ctx context.Context, use func(io.Reader) error) error {
-				return f.blame(backup.LoadDisk(ctx, stores[i], backup.FileOf(f.Backup, f.n), d, use))
-			},
-		})
+		from.Stored = append(from.Stored, f.in(stores[i]))
 	}
 	from.Verify = func(ctx context.Context) error {
 		for i, f := range files {

@@ -39,7 +39,7 @@ func takeParts(ctx context.Context, r *Runner) error {
 		return err
 	}
 	parts, err := r.beginParts(ctx)
-	if err == nil {
+	if err == nil && !r.op.Snapshot.IsForDownload() {
 		err = r.firmware().SaveForSnapshot(ctx, disk.NameOf(parts[0].To.Path()))
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // Download writes a whole volume to w, and returns its length. It fails if less has arrived.
@@ -62,6 +63,30 @@ func ReadAsImage(ctx context.Context, h disk.Host, f File, progress disk.Progres
 	read, err := ReadSHA256(ctx, h, f.At, progress)
 	f.FileBytes = read.FileBytes
 	return AsImage(h, f, read.Digest), err
+}
+
+// AsStored returns a volume as a copy that the controller reads. digest may be empty. If the file has another, the
+// reading fails at its end, with ErrChanged.
+func AsStored(h disk.Host, at disk.Ref, digest string) hypervisor.StoredCopy {
+	return func(ctx context.Context, use func(io.Reader) error) error {
+		d := startDownload(ctx, h, at)
+		defer d.Close()
+		if digest == "" {
+			return use(d)
+		}
+		whole, pieces := sha256.New(), hypervisor.NewSummer()
+		var sum io.Writer = whole
+		if AlgorithmOf(digest) == Pieces {
+			sum = pieces
+		}
+		if err := use(io.TeeReader(d, sum)); err != nil {
+			return err
+		}
+		if digest != fmt.Sprintf("%s%x", SHA256, whole.Sum(nil)) && digest != string(Pieces)+pieces.Finish().Sum {
+			return fmt.Errorf("%s: %w than when it was made", at.Name, ErrChanged)
+		}
+		return nil
+	}
 }
 
 // download streams the content of a volume. The reader must call Close.

@@ -198,6 +198,7 @@ type Instance struct {
 	Metadata   map[string]string `json:"metadata,omitempty"` // as in the spec
 
 	BootName string `json:"boot_name,omitempty" doc:"the name that it was given at its first boot, if that was another"`
+	RootDisk string `json:"root_disk,omitempty" doc:"the path of its root disk or boot volume, on its host"`
 
 	Hardware *Hardware `json:"hardware,omitempty"`
 

@@ -59,6 +59,7 @@ type Handler struct {
 	viewers  presenceTracker
 
 	rollWatch attention.RollWatch
+	downloads sync.RWMutex // read-locked by each download
 
 	// stackUploads runs two at a time, so that one stack's slow folders make nobody else wait.
 	stackUploads *budget.Queue
@@ -129,6 +130,7 @@ func (h *Handler) registerRoutes() {
 	h.registerTrashRoutes()
 	h.registerStackRoutes()
 	h.registerExportRoutes()
+	h.registerDownloadRoute()
 }
 
 // in is a request with a JSON body.

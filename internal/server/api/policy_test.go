@@ -59,7 +59,8 @@ var policies = map[string]string{
 	"POST /v1/uploads/lookup": "viewer", "PUT /v1/uploads/{id}": "operator", "POST /v1/uploads/{id}/keep": "operator",
 
 	"GET /v1/stacks": "viewer", "GET /v1/catalog": "viewer", "POST /v1/stacks/resume": "operator",
-	"POST /v1/export": "operator", "POST /v1/export/hand-over": "operator", "POST /v1/trash/undelete": "operator",
+	"POST /v1/download": "operator",
+	"POST /v1/export":   "operator", "POST /v1/export/hand-over": "operator", "POST /v1/trash/undelete": "operator",
 
 	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",
 	"GET /v1/login": "anyone", "POST /v1/login/begin": "anyone", "POST /v1/login": "anyone",

@@ -165,6 +165,11 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 		"POST /v1/links": {
 			post(link("instance.vm[0]"), 200), post(link(theirs), 404), post(link(hosts), 404),
 		},
+		"POST /v1/download": {
+			post(wire.DownloadRequest{Address: theirs}, 404), post(wire.DownloadRequest{Address: hosts}, 404),
+			post(wire.DownloadRequest{Address: "canary/volume.data"}, 404),
+			post(wire.DownloadRequest{Address: "instance.vm[0]", Disk: "nosuch"}, 400),
+		},
 		"POST /v1/export": {{status: 409}, {"?stack=canary", nil, 403}},
 		"POST /v1/export/hand-over": {post(wire.HandOverRequest{Version: "x"}, 409),
 			post(wire.HandOverRequest{Version: "x", Spec: other}, 403)},

@@ -21,7 +21,7 @@ var layers = []string{
 	"cmd/novaplan/internal/connect",
 	"cmd/novaplan/internal/daemon/fleetconfig",
 	"cmd/novaplan/internal/{backend,daemon/config}",
-	"cmd/novaplan/internal/{archive,console,images,login,names,progress,pushhook,secrets,daemon/notify,specdir}",
+	"cmd/novaplan/internal/{archive,console,diskfile,images,login,names,progress,pushhook,secrets,daemon/notify,specdir}",
 	"cmd/novaplan/internal/cli",
 	"cmd/novaplan/internal/{render,tuning}",
 

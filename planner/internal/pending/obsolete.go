@@ -229,7 +229,7 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		if op.Kind == state.Elsewhere {
 			return want == nil || want.Backup == nil
 		}
-		if op.Snapshot.Temporary {
+		if op.Snapshot.Temporary && !op.Snapshot.Asked {
 			reader := given.State.ReaderOf(op.Snapshot.Address)
 			return reader == nil || isVolumeOperationObsolete(given, reader)
 		}

@@ -29,8 +29,19 @@ func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, a
 		guard.ReportWrongPower(out, inst, "be copied", "there")
 		return
 	}
-	planSnapshot(given, out, inst.Address(), inst.Have,
-		&state.DiskSnapshot{Address: address, Asked: true, AllDisks: ask.AllDisks}, draft.AskReason(ask))
+	planSnapshot(given, out, inst.Address(), inst.Have, askedSnapshot(address, ask), draft.AskReason(ask))
+}
+
+// askedSnapshot describes the snapshot that a one-off command requests.
+func askedSnapshot(address spec.Address, ask *plan.Ask) *state.DiskSnapshot {
+	s := &state.DiskSnapshot{Address: address, Asked: true, AllDisks: ask.AllDisks}
+	if ask.Instance.Kind() == "volume" {
+		s.Volume = ask.Instance
+	}
+	if ask.Download {
+		s.Temporary, s.Download, s.AllDisks = true, ask.Disk, s.Volume == ""
+	}
+	return s
 }
 
 // chooseAddress returns the address of a requested snapshot, or adds an error. Without a name it numbers the stem.

@@ -120,7 +120,7 @@ func (c *volumeCopier) answer(ask *plan.Ask) {
 	} else if ask.AllDisks {
 		err = errors.New("-all-disks goes with an instance")
 	} else if address, ok := chooseAddress(c.given, c.out, ask.Instance.Tenant(), ask.Name, ask.Instance.Label()); ok {
-		err = c.take(&state.DiskSnapshot{Address: address, Volume: ask.Instance, Asked: true}, draft.AskReason(ask))
+		err = c.take(askedSnapshot(address, ask), draft.AskReason(ask))
 	}
 	if err != nil {
 		c.out.Fail(plan.Message{Code: plan.CodeVolume, Address: ask.Instance, Blocks: true,

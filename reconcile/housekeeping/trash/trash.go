@@ -27,6 +27,8 @@ type Bin struct {
 	*reach.Fleet
 	// DoubtName notes that a deletion of a path got no answer, and may still take effect.
 	DoubtName func(host spec.Address, path string)
+	// IsRead reports whether a download needs an entry, which then outlasts its time.
+	IsRead func(*state.Trash) bool
 }
 
 // List lists the entries of the trash, with the allocated size of their files where a host reports it.
@@ -200,6 +202,11 @@ func (p *purge) isReadyFor(confirmed []*state.Trash) bool {
 
 // PurgeDue deletes the trash that has expired or whose deletion a user has confirmed.
 func (b *Bin) PurgeDue(ctx context.Context) error {
+	return b.PurgeDueAmong(ctx, func(*state.Trash) bool { return true })
+}
+
+// PurgeDueAmong is PurgeDue for some of the entries.
+func (b *Bin) PurgeDueAmong(ctx context.Context, isMeant func(*state.Trash) bool) error {
 	// Expiry is measured by the record's clock. An empty purge advances that clock, and is refused while purges are
 	// suspended after a clock jump.
 	err := commit.One(ctx, b.Record, state.Command{Purge: &state.Purge{}})
@@ -213,8 +220,8 @@ func (b *Bin) PurgeDue(ctx context.Context) error {
 	st := b.Record.State()
 	var due []*state.Trash
 	for _, trash := range st.Trash.All() {
-		isOver := trash.Over(st.Time) && !st.IsHeld(trash.Instance.Tenant())
-		if trash.Purged != nil || refused == nil && isOver && !st.AwaitsHost(trash) {
+		isOver := trash.Over(st.Time) && !st.IsHeld(trash.Instance.Tenant()) && !b.IsRead(trash)
+		if isMeant(trash) && (trash.Purged != nil || refused == nil && isOver && !st.AwaitsHost(trash)) {
 			due = append(due, trash)
 		}
 	}

@@ -73,6 +73,14 @@ type loading struct {
 	copyErr  atomic.Pointer[error] // of a copy, for which the host is not to blame
 }
 
+// MergeCopies implements hypervisor.Driver.
+func (*Driver) MergeCopies(
+	ctx context.Context, bytes int64, copies []hypervisor.StoredCopy, write func([]byte, int64) error,
+) error {
+	_, err := (&loading{LoadRequest: hypervisor.LoadRequest{Copies: copies}}).decode(ctx, bytes, write)
+	return err
+}
+
 // decode passes the data of the copies to write.
 func (l *loading) decode(ctx context.Context, size int64, write func([]byte, int64) error) (*flatten.Disk, error) {
 	var writeErr error

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"strings"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -27,6 +28,8 @@ type transferred struct {
 	path   string
 	ref    golibvirt.StorageVol // zero for Ceph, which has no streams
 	length int64                // before the transfer, or unmeasured
+
+	isSnapshot bool // of Ceph; length is then that of its volume, which may have grown since
 }
 
 const unmeasured = -1
@@ -120,8 +123,10 @@ func (h *host) DownloadVolume(
 	from := transferred{path: path.Join(pool.Path, name)}
 	if isCeph(pool) {
 		var volume hypervisor.Volume
+		var holder string
+		holder, _, from.isSnapshot = strings.Cut(name, "@")
 		volume, err = readCeph(ctx, h, pool, func(v cephView, ctx context.Context) (hypervisor.Volume, error) {
-			return v.find(ctx, name)
+			return v.find(ctx, holder)
 		})
 		from.length = volume.Bytes
 	} else {

@@ -178,6 +178,9 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 		read chan error
 	}
 	return by.open(func(from volumeBytes) error {
+		if served, ok := from.(interface{ Size() int64 }); ok {
+			length = min(length, served.Size())
+		}
 		var queue []chunk
 		var unused []byte
 		for at := int64(0); at < length || len(queue) > 0; queue = queue[1:] {

@@ -129,7 +129,7 @@ func (h *host) serveBytes(
 		limits := exportLimits{request: h.opts.TransferIdle, flush: h.opts.MeasureTimeout} // See flushedBytes.
 		err := h.withExportWithin(ctx, limits, id, socket, storagexml.Export, nil, func(c *nbd.Client) error {
 			defer begin()()
-			if isOpened = true; d == reading && c.Size() != (v.length+511)/512*512 {
+			if isOpened = true; d == reading && !v.isSnapshot && c.Size() != (v.length+511)/512*512 {
 				return fmt.Errorf("%w: its length has just changed", hypervisor.ErrAborted)
 			}
 			return fn(c)

@@ -38,7 +38,10 @@ func (p Part) Volumes() []disk.Ref {
 // Parts returns the disks that a snapshot of a guest or a volume includes, with the names and sizes of an attempt.
 func (j Journal) Parts(token string) (all []Part) {
 	disks := slices.DeleteFunc(j.Instance.BackedUpDisks(), func(d state.NamedDisk) bool {
-		return j.Op.Volume != nil && d.Volume.UUID != j.Op.Volume.UUID
+		if j.Op.Volume != nil {
+			return d.Volume.UUID != j.Op.Volume.UUID
+		}
+		return j.Op.Snapshot.IsForDownload() && d.Name != j.Op.Snapshot.Download
 	})
 	var sizes []int64
 	for _, text := range j.StepsWith(StepSizes + token + " ") {

@@ -229,6 +229,11 @@ func (b *apiBackend) ReadSnapshot(ctx context.Context, s *state.DiskSnapshot, w 
 	return b.callLeader(ctx, func(ctx context.Context, c *activeController) error { return c.ReadSnapshot(ctx, s, w) })
 }
 
+// ReadDisk implements api.Disks.
+func (b *apiBackend) ReadDisk(ctx context.Context, d disk.Readout) error {
+	return b.callLeader(ctx, func(ctx context.Context, c *activeController) error { return c.ReadDisk(ctx, d) })
+}
+
 // FetchImage implements cloud.ImageReader.
 func (b *apiBackend) FetchImage(ctx context.Context, image spec.Image) (file disk.File, err error) {
 	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) (err error) {

@@ -26,6 +26,10 @@ const previousRelease = "8f62e9a8"
 var sinceRelease = map[string]string{
 	"Provenance.variables":                  "it is sent only from level 13 on",
 	"POST /v1/stacks/resume":                "only a new command uses it",
+	"POST /v1/download":                     "only a new command uses it",
+	"DownloadRequest.address":               "only a new command uses it",
+	"DownloadRequest.disk":                  "only a new command uses it",
+	"DownloadRequest.by":                    "only a new command uses it",
 	"GET /v1/tasks":                         "only a new command uses it",
 	"GET /v1/config":                        "only a new command uses it",
 	"DELETE /v1/config/{id}":                "only a new command uses it",

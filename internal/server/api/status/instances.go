@@ -83,6 +83,11 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if len(have.Disks) > 0 {
 		out.BootVolume = string(have.BootVolume())
 	}
+	for i := range have.Disks {
+		if d := &have.Disks[i]; d.Role == "root" || d.IsVolume() && d.Volume.Boot {
+			out.RootDisk = d.Path
+		}
+	}
 	out.Outdated, out.RebuildObjection = v.findOutdated(have)
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
