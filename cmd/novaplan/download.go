@@ -164,7 +164,7 @@ func (d *downloadCommand) open(ctx context.Context, address spec.Address) (*conn
 	session, err := connect.OpenShared(ctx, at, reconcile.Options{Parallelism: defaultParallelism})
 	if err == nil && session.Local != nil && session.Local.State().OpenOperations() > 0 { // They would resume unasked.
 		return nil, errors.Join(&wire.Error{Code: wire.CodeRefused, Message: "an earlier command has left work unfinished",
-			Detail: []string{"`novaplan apply` finishes it, and `novaplan cancel -all` withdraws it."}}, session.Close())
+			Detail: []string{"`novaplan apply` finishes it, and `novaplan cancel` withdraws it."}}, session.Close())
 	}
 	return session, err
 }

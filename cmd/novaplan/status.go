@@ -114,7 +114,7 @@ func (x *statusCommand) show(s *wire.Status, files names.Source) error {
 	if !x.filter.IsZero() && (x.format == "table" || x.format == "wide") {
 		if len(s.Instances) == 1 && s.Instances[0].RootDisk != "" {
 			x.c.Notef("\nIts root disk is %s on %s; %s copies it into a file.", s.Instances[0].RootDisk,
-				s.Instances[0].HostName, advise.Command("download %s FILE", spec.Address(s.Instances[0].Address)))
+				s.Instances[0].HostName, advise.Command("download %s disk.qcow2", spec.Address(s.Instances[0].Address)))
 		}
 		x.c.Notef("\nSelected %d of %s.", len(s.Instances), render.Count(total, "instance"))
 	}

@@ -120,9 +120,8 @@ func findDisk(
 	_, isShelved := st.Shelved.Get(string(d.Of))
 	switch {
 	case !sc.Owns(d.Of), names == nil && !isShelved:
-		return d, about, &wire.Error{Code: CodeNotFound, Message: "there is no disk of " + string(d.Of), Detail: []string{
-			"`novaplan status`, `novaplan snapshot list` and `novaplan backup list` show what there is.",
-		}}
+		return d, about, &wire.Error{Code: CodeNotFound, Message: "there is no " + string(d.Of) + " with disks",
+			Detail: []string{"`novaplan status`, `novaplan snapshot list` and `novaplan backup list` show what there is."}}
 	case names == nil:
 		return d, about, &wire.Error{Code: CodeRefused, Message: string(d.Of) + " is shelved",
 			Detail: []string{`Apply state = "stopped" for it first, or download one of its backups.`}}
