@@ -61,7 +61,7 @@ type Instance struct {
 
 	Flavor  Address `json:"flavor"`
 	Image   Address `json:"image"`
-	Pool    Address `json:"pool,omitempty"` // "": the only pool, or the default directory of the host
+	Pool    Address `json:"pool,omitempty"` // "": the default pool, or the one that it is in
 	Zone    Address `json:"zone,omitempty"`
 	Host    Address `json:"host,omitempty"` // pinned to this host
 	Group   Address `json:"group,omitempty"`

@@ -11,7 +11,7 @@ type Volume struct {
 	Name           string        `json:"name"`
 	Source         Source        `json:"source,omitzero"`
 	Size           MiB           `json:"size"`
-	Pool           Address       `json:"pool,omitempty"` // "": the only pool, or the default directory of the host
+	Pool           Address       `json:"pool,omitempty"` // "": the default pool, or the one that it is in
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
 	Lifecycle      Lifecycle     `json:"lifecycle,omitzero"`
 	// Image fills the volume when it is created; "" leaves it empty.

@@ -176,7 +176,6 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 		ev.warnSharedSMBIOSUUIDs(s)
 	}
 	all := ev.withCatalog(s)
-	ev.checkPools(all)
 	ev.checkVolumes(all)
 	ev.checkReplicas(all)
 	ev.checkSecurity(all)

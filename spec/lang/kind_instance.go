@@ -114,7 +114,7 @@ var instanceTable = (&table[spec.Instance]{
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
 			withDefaultDoc("an empty root disk, or none with a boot volume").withDoc("what its root disk is made from"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").
+			withDefaultDoc("see [Storage](../hosts/storage.md#the-default-pool)").
 			withDoc("pool for the instance's disks"),
 		refField("zone", "zone", func(i *spec.Instance) *spec.Address { return &i.Zone }).
 			withDefaultDoc("any").withDoc("the availability zone"),

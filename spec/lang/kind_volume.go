@@ -25,7 +25,7 @@ var volumeTable = (&table[spec.Volume]{
 		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).
 			mandatory().withDoc("its size; it can grow, also in use, and never shrinks"),
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").
+			withDefaultDoc("see [Storage](../hosts/storage.md#the-default-pool)").
 			withDoc("pool that stores the volume"),
 		urlField("source", func(v *spec.Volume) *string { return &v.Location }).withDefaultDoc("none; it is empty").
 			withDoc("a file or URL, as for an image, that fills the new volume and isn't needed afterwards").
@@ -108,8 +108,7 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 	a.failed = true
 }
 
-// checkVolumes refuses a volume that is attached to two instances, which would corrupt it, and a volume without a pool
-// if there are several pools.
+// checkVolumes refuses a volume that is attached to two instances, which would corrupt it.
 func (ev *evaluator) checkVolumes(s *spec.Spec) {
 	ev.checkVolumeImages(s)
 	has := map[spec.Address]spec.Address{}
@@ -126,17 +125,6 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 		}
 	}
 	ev.resolveVolumeBackups(s, has)
-	if len(s.Pools) < 2 {
-		return
-	}
-	names, first, before := describePools(s)
-	for i := range s.Volumes {
-		if v := &s.Volumes[i]; v.Pool == "" {
-			ev.errorOnce(ev.attrRange(v.Address, "pool"), "Missing pool",
-				fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
-					v.Address.Block(), names, first, before))
-		}
-	}
 }
 
 // resolveVolumeBackups gives the folder's backup block to the volumes that are in no instance's backups. holders has

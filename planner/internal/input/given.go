@@ -52,6 +52,7 @@ type cache struct {
 	baseNetworks  map[spec.Address]spec.Address // likewise, of networks
 	rules         map[string][]string           // by the list of security groups
 	imageContents map[spec.Address]string
+	defaultPool   spec.Address
 	snapshotNames map[string][]string              // instances, by the snapshot name that is requested for them
 	heads         map[string]uint64                // see state.State.Heads
 	halts         map[spec.Address]*state.Instance // by update scope

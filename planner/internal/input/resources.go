@@ -12,20 +12,99 @@ import (
 // SizeOf returns the resources that an instance of the spec needs.
 func (g *Given) SizeOf(in *spec.Instance) state.Size { return g.Desired.SizeOf(in) }
 
-// PoolOf returns the pool for an instance's disks: the named one, else the only one in the spec, else the zero Pool,
-// which is the host's default directory.
+// PoolOf returns the pool for an instance's disks: the named one, else that of its boot volume, else as for
+// unnamedPool. The zero Pool is the host's default directory.
 func (g *Given) PoolOf(in *spec.Instance) state.Pool {
-	p := g.Index.Pools[in.Pool]
-	if boot := in.BootVolume(); boot != "" && in.Pool == "" && g.Index.Volumes[boot] != nil {
-		p = g.Index.Pools[g.Index.Volumes[boot].Pool]
+	if in.Pool != "" {
+		return g.poolAt(in.Pool)
 	}
-	if p == nil && in.Pool == "" && len(g.Spec.Pools) == 1 {
-		p = &g.Spec.Pools[0]
-	}
-	if p == nil {
+	boot := g.Index.Volumes[in.BootVolume()]
+	switch {
+	case boot != nil && boot.Pool != "":
+		return g.poolAt(boot.Pool)
+	case len(g.Spec.Pools) < 2:
+		return g.poolAt(g.Spec.DefaultPool())
+	case in.Adopt != nil:
 		return state.Pool{}
 	}
-	return state.NewPool(*p)
+	if have, ok := g.State.Instances.Get(string(in.Address)); ok {
+		return g.unnamedPool(in.Address, have.Pool)
+	}
+	if s, ok := g.State.Shelved.Get(string(in.Address)); ok {
+		return g.unnamedPool(in.Address, s.Instance.Pool)
+	}
+	if boot != nil {
+		return g.PoolOfVolume(boot)
+	}
+	return g.poolAt(g.defaultPool(in.Address))
+}
+
+// PoolOfVolume is PoolOf for a volume.
+func (g *Given) PoolOfVolume(v *spec.Volume) state.Pool {
+	if v.Pool != "" || len(g.Spec.Pools) < 2 {
+		return g.poolAt(cmp.Or(v.Pool, g.Spec.DefaultPool()))
+	}
+	if have, ok := g.State.Volumes.Get(string(v.Address)); ok {
+		return g.unnamedPool(v.Address, have.Pool)
+	}
+	return g.poolAt(g.defaultPool(v.Address))
+}
+
+func (g *Given) poolAt(a spec.Address) state.Pool {
+	if p := g.Index.Pools[a]; p != nil {
+		return state.NewPool(*p)
+	}
+	return state.Pool{}
+}
+
+// unnamedPool returns the pool of existing disks whose block names none of several. They stay with the block of the
+// pool that they are in, also when that gets another path.
+func (g *Given) unnamedPool(of spec.Address, have state.Pool) state.Pool {
+	at := g.PoolAddress(have)
+	for _, was := range g.Base().Spec.Pools {
+		if at == "" && spec.CanonicalPath(was.Path) == spec.CanonicalPath(have.Dir()) {
+			at = was.Address
+		}
+	}
+	if g.Index.Pools[at] == nil {
+		at = g.defaultPool(of)
+	}
+	return g.poolAt(at)
+}
+
+// defaultPool returns which of several pools gets the new disks of a block that names none. Unless one is called
+// "default", that is the one with the most such blocks, so that a further pool changes nothing. A tenant gets the pool
+// that every tenant may use.
+func (g *Given) defaultPool(of spec.Address) spec.Address {
+	best := g.Spec.DefaultPool()
+	if of.Tenant() != "" || g.Index.Pools[best].Name == "default" {
+		return best
+	}
+	if g.cache.defaultPool != "" {
+		return g.cache.defaultPool
+	}
+	uses := map[string]int{}
+	before := g.Base().Index
+	for _, in := range g.State.Instances.All() {
+		if want := cmp.Or(before.Instances[in.Address], g.Index.Instances[in.Address]); want != nil &&
+			want.Pool == "" && in.Found == nil && !in.IsVolumeBacked() && in.Address.Tenant() == "" {
+			uses[spec.CanonicalPath(in.Pool.Dir())]++
+		}
+	}
+	for _, v := range g.State.Volumes.All() {
+		if want := cmp.Or(before.Volumes[v.Address], g.Index.Volumes[v.Address]); want != nil && want.Pool == "" &&
+			v.Address.Tenant() == "" {
+			uses[spec.CanonicalPath(v.Pool.Dir())]++
+		}
+	}
+	usesOf := func(p *spec.Pool) int { return uses[spec.CanonicalPath(p.Path)] }
+	for i := range g.Spec.Pools {
+		if p := &g.Spec.Pools[i]; usesOf(p) > usesOf(g.Index.Pools[best]) {
+			best = p.Address
+		}
+	}
+	g.cache.defaultPool = best
+	return best
 }
 
 // PoolAddress returns the address of the block that declares a recorded pool, or "".

@@ -148,7 +148,7 @@ func choosePools(
 	for _, d := range in.AttachedVolumes() {
 		pool := found.Pool // A dropped volume needs an empty file until it is detached.
 		if v := given.Index.Volumes[d.Volume.Address]; v != nil {
-			if pool = given.PoolOf(&spec.Instance{Pool: v.Pool}); given.KeepsDefaultPool(v.Pool, d.Volume.Pool) {
+			if pool = given.PoolOfVolume(v); given.KeepsDefaultPool(v.Pool, d.Volume.Pool) {
 				continue
 			}
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func (l *Ledger) declaredPool(v *spec.Volume) state.Pool {
-	return l.given.PoolOf(&spec.Instance{Pool: v.Pool})
+	return l.given.PoolOfVolume(v)
 }
 
 // wantedPool returns the pool that a volume of the spec belongs in.

@@ -82,7 +82,7 @@ func describeSharing(f *discover.Folder) string {
 }
 
 // writeMissingPools writes the shared folders that the guests use and the folder lacks. It writes none if the folder
-// leaves the pool of some disks unsaid, because one more pool would change where they go, or be an error.
+// leaves the pool of some disks unsaid, because one more pool could change where they go.
 func (w *writer) writeMissingPools(guests []*discover.Guest) {
 	s := &w.spec
 	if len(s.Pools) < 2 && (len(s.Volumes) > 0 || slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
