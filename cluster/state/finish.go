@@ -94,7 +94,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	in.keepAssignments(old)
 	in.CreatedAt, in.StaleDrive, in.FirstBoot = old.CreatedAt, old.StaleDrive, old.FirstBoot
 	in.Setback, in.HardwareVersion = old.Setback, old.HardwareVersion
-	in.PCI, in.Layers = old.PCI, old.Layers
+	in.PCI, in.Layers, in.NetworkEdited = old.PCI, old.Layers, old.NetworkEdited
 	t.setInstance(&in)
 }
 
@@ -235,6 +235,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 func (t *transition) recordSuccess(op *Operation) {
 	t.recordPlacement(op)
 	t.noteStaleDrive(op, Done)
+	t.noteFreshDrive(op)
 	switch op.Action {
 	case Create:
 		t.setPhase(op.Instance, Active)

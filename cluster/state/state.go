@@ -275,6 +275,9 @@ type Instance struct {
 	// addresses that the instance never got. A PutBack that fails may have left it empty. Each start rewrites it, until
 	// a rewire succeeds. It needs LevelTeams.
 	StaleDrive bool `json:"stale_drive,omitempty"`
+	// NetworkEdited is the revision that edited one of its networks, until its config drive has been written anew. It
+	// needs LevelFailover.
+	NetworkEdited uint64 `json:"network_edited,omitempty"`
 	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host. It needs LevelTeams.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
 	// FirstBoot is nil if it is unknown, as for adopted guests. It needs LevelRealSize.

@@ -7,10 +7,8 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -43,7 +41,7 @@ func Networks(given *input.Given, out *draft.Draft) {
 				return !given.Owns(in.Address)
 			})
 		}
-		showNetwork(given, out, n, diffs, first, guests)
+		showNetwork(out, n, diffs, first, guests)
 		refuseTakenGateway(given, out, n, on[n.Address])
 		refuseTakenGateway(given, out, n.IPv6(), on[n.Address])
 	}
@@ -161,7 +159,7 @@ func formatIPs(addresses ...string) string {
 }
 
 func showNetwork(
-	given *input.Given, out *draft.Draft, n *spec.Network, diffs []plan.AttributeChange, first []string,
+	out *draft.Draft, n *spec.Network, diffs []plan.AttributeChange, first []string,
 	guests []*state.Instance,
 ) {
 	ch := &plan.Change{Address: n.Address, Name: n.Name, Action: plan.ActUpdate, Attributes: diffs,
@@ -179,23 +177,35 @@ func showNetwork(
 		if n.DHCP == spec.DHCPDnsmasq {
 			ch.Details = append(ch.Details, "guests that use DHCP hear of it when they renew their leases")
 		}
-		m := plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source,
-			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
-				n.Address, strings.Join(first, ", ")),
-			Detail: []string{
-				fmt.Sprintf("%s: as before, until somebody changes it in the guest.", listGuests(guests)),
-			}}
-		canBeRebuilt := func(in *state.Instance) bool {
-			inst := guard.Recorded(given, in)
-			return inst.Want != nil && guard.RebuildObjection(given.State, inst) == ""
-		}
-		if at := slices.IndexFunc(guests, canBeRebuilt); at >= 0 {
-			m.Detail = append(m.Detail, fmt.Sprintf("%s makes a config drive anew, and the root disk with it.",
-				advise.Command("rebuild %s", guests[at].Address)))
-		}
-		out.Warn(m)
+		warnFirstBoot(out, n, first, guests)
 	}
 	warnOutsideCIDR(out, n, guests)
+}
+
+// warnFirstBoot says how edits that a guest reads at its first boot reach those that exist.
+func warnFirstBoot(out *draft.Draft, n *spec.Network, first []string, guests []*state.Instance) {
+	var rewritten, others []*state.Instance
+	for _, in := range guests {
+		if slices.ContainsFunc(out.JobsOf(in.Address), func(j *draft.Job) bool {
+			return j.Op.Action == state.Rewire || j.Op.Action == state.Rebuild
+		}) && in.Found == nil {
+			rewritten = append(rewritten, in)
+		} else {
+			others = append(others, in)
+		}
+	}
+	m := plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source, Summary: fmt.Sprintf(
+		"%s: %s changed, which a guest reads at its first boot only", n.Address, strings.Join(first, ", "))}
+	if len(rewritten) > 0 {
+		m.Detail = []string{
+			listGuests(rewritten) + ": the config drive is rewritten. cloud-init applies that at the next boot if",
+			"the guest has `updates: {network: {when: [boot]}}`. Otherwise make the change in the guest.",
+		}
+	}
+	if len(others) > 0 {
+		m.Detail = append(m.Detail, listGuests(others)+": as before, until somebody changes it in the guest.")
+	}
+	out.Warn(m)
 }
 
 func listGuests(guests []*state.Instance) string {

@@ -29,7 +29,8 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	if port.RefuseUnfiltered(u.given, u.draft, inst.Want, inst.Have) {
 		return true
 	}
-	if port.IsWired(u.given, inst.Want, inst.Have) {
+	isWired := port.IsWired(u.given, inst.Want, inst.Have)
+	if isWired && !u.canRefreshDrive(inst) {
 		return false
 	}
 	if inst.Domain == nil {
@@ -43,7 +44,7 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	}
 	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of its NICs") ||
 		guard.RefuseRescued(u.draft, inst, changeNICs) || guard.RefuseUnconfirmed(u.draft, inst, changeNICs) ||
-		u.refuseUnfitHost(inst) || u.refuseSlots(inst) {
+		!isWired && u.refuseUnfitHost(inst) || u.refuseSlots(inst) {
 		return false
 	}
 	build := u.ports.Rewire(inst.Want, inst.Have, from)
@@ -58,6 +59,13 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	j := u.draft.Act(inst, state.Rewire, plan.ActUpdate,
 		state.Reason{Code: plan.ReasonNetwork, Message: "its NICs changed" + draft.At(inst.Source())})
 	j.Op.Build, j.Change.Attributes = build, diffNICs(inst.Have, build, from)
+	if isWired {
+		plugs, _ := u.plugChanges(inst)
+		j.Change.Attributes = append(j.Change.Attributes, plugs...)
+		j.Op.Reason.Message = "its network changed"
+		j.Change.Reason, j.Change.Details = j.Op.Reason, []string{"no interruption; its config drive is rewritten"}
+		return true
+	}
 	j.AfterStop = inst.Want.State == spec.Stopped // The guest needn't release anything then.
 	losses := findLosses(inst.Have, build, from)
 	if !inst.Domain.Power.Active() || j.AfterStop {
@@ -70,6 +78,25 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	}
 	u.warnUnconfigured(inst, build, from, losses)
 	return true
+}
+
+// canRefreshDrive reports whether a guest's config drive lacks an edit of a network, and can get it now. That is no
+// reason to refuse a plan, so it waits for a later one while the guest can't be rewired.
+func (u *Updater) canRefreshDrive(inst *fleet.Instance) bool {
+	have, want := inst.Have, inst.Want
+	if have.NetworkEdited == 0 || inst.Rebuilt || inst.Domain == nil || inst.Domain.Power == observed.PowerSaved ||
+		have.Rescued() || want.State == spec.Rescued || have.Kept != nil || want.Locked != "" || want.Ignores("nic") {
+		return false
+	}
+	h := u.future.Hosts[inst.Host.Ordinal]
+	// With an address outside its network, the new drive would cut the guest off.
+	isAstray := func(nic state.NIC) bool {
+		n := u.given.Index.Networks[nic.Network]
+		return n == nil || nic.IP != "" && !n.Contains(nic.IP)
+	}
+	tellsNetwork := func(d state.Disk) bool { return d.Role == "config" && d.Layout != spec.Ignition }
+	return slices.ContainsFunc(have.Disks, tellsNetwork) && !slices.ContainsFunc(have.NICs, isAstray) &&
+		!slices.ContainsFunc(u.picker.Request(want).Networks, func(n *spec.Network) bool { return h.Lacks(n) != "" })
 }
 
 // refuseDoubt refuses to guess which of several equal NICs is to go: the other would lose its MAC and address.
