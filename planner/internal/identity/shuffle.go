@@ -160,7 +160,7 @@ func (m *match) condense(renames []rename) []rename {
 	known := map[spec.Moved]bool{} // Each test reads all elements, and those of one block share its answer.
 	suffices := func(whole spec.Moved) bool {
 		if _, ok := known[whole]; !ok {
-			known[whole] = m.blockMoveSuffices(whole, moves)
+			known[whole] = m.blockMoveSuffices(whole, moves) && m.isOnlyMove(whole)
 		}
 		return known[whole]
 	}
@@ -189,7 +189,24 @@ func (m *match) blockMoveSuffices(whole spec.Moved, moves map[spec.Address]spec.
 			return false
 		}
 		_, taken := m.freshAt[to]
-		return moves[e.address] != to && (moves[e.address] != "" || taken)
+		_, stays := m.freshAt[e.address]
+		return moves[e.address] != to && (moves[e.address] != "" || taken || stays)
+	})
+}
+
+// isOnlyMove reports whether no other block is moved to the same one, now or by an earlier moved block. The language
+// refuses two such moves of whole blocks.
+func (m *match) isOnlyMove(whole spec.Moved) bool {
+	for j, i := range m.oldOf {
+		if i == none || m.fresh[j].address.Block() != whole.To {
+			continue
+		}
+		if from := m.old[i].address.Block(); from != whole.From && from != whole.To {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(m.edit.next.Moved, func(other spec.Moved) bool {
+		return (other.To == whole.To) != (other.From == whole.From)
 	})
 }
 
