@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,7 +27,9 @@ waits for a guest that is still booting. If the guest is on a libvirt network of
 can't be reached directly, ssh jumps through the guest's host.
 
 The user is the one that the image or the user data makes. Write USER@ADDRESS for another. The guest's
-host key is remembered at the first login and checked from then on, until the guest is rebuilt.` + nameHelp
+host key is remembered at the first login and checked from then on, until the guest is rebuilt.
+
+These flags of ssh work too: -4 -6 -A -a -b -C -c -D -F -f -g -K -k -m -N -n -R -s -T -v -W -X -x -Y.` + nameHelp
 
 // sshCommand is one run of ssh.
 type sshCommand struct {
@@ -66,7 +69,25 @@ func newSSH(c *cli.Context) *cobra.Command {
 	passOn("identity", "i", "log in with the private key in `FILE`")
 	passOn("forward", "L", "forward a local port, given as `PORT:HOST:PORT`; repeatable")
 	passOn("option", "o", "give ssh an option, as `NAME=VALUE`; repeatable")
-	flags.BoolP("tty", "t", false, "give the command a terminal")
+	passSwitch := func(name, letter, usage string) {
+		flags.BoolFuncP(name, letter, usage, func(value string) error {
+			isOn, err := strconv.ParseBool(value)
+			if isOn {
+				x.Options = append(x.Options, "-"+letter)
+			}
+			return err
+		})
+	}
+	passSwitch("tty", "t", "give the command a terminal")
+	flags.BoolVarP(&x.Quiet, "quiet", "q", false, "print none of ssh's messages, and none about the wait")
+	for _, letter := range strings.Split("46ACKNTXYafgknsvxDFRWbcm", "") {
+		if name := "ssh-" + letter; strings.Contains("DFRWbcm", letter) {
+			passOn(name, letter, "")
+		} else {
+			passSwitch(name, letter, "")
+		}
+		flags.ShorthandLookup(letter).Hidden = true
+	}
 	addLoaderFlags(cmd, &x.source.Loader)
 	addSimulationFlag(flags, &x.source.Simulate)
 	return cmd
@@ -76,9 +97,6 @@ func (x *sshCommand) run(cmd *cobra.Command, args []string) (err error) {
 	word := args[0]
 	if user, rest, found := strings.Cut(word, "@"); found && !strings.Contains(user, "[") { // A key may have an @.
 		x.User, word = user, rest
-	}
-	if tty, _ := cmd.Flags().GetBool("tty"); tty {
-		x.Options = append(x.Options, "-t")
 	}
 	x.address, err = findGuest(x.c, cmd, &x.source, ".", word)
 	if err != nil {

@@ -239,6 +239,7 @@ type NIC struct {
 	VLAN    int    `json:"vlan,omitempty"`
 	// ExtraIPs has the NIC's further addresses, separated by spaces.
 	ExtraIPs string `json:"extra_ips,omitempty"`
+	Untold   bool   `json:"untold,omitempty" doc:"ip and ipv6 are only reserved, and nothing has told the guest of them"`
 }
 
 // Pending is an approved operation that is not finished.

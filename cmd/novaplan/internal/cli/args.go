@@ -59,8 +59,12 @@ func takesValue(cmd *cobra.Command, arg string) bool {
 	var flag *pflag.Flag
 	if name, long := strings.CutPrefix(arg, "--"); long {
 		flag = cmd.Flag(name)
-	} else if len(arg) == 2 && arg[0] == '-' {
-		flag = cmd.Flags().ShorthandLookup(arg[1:])
+	} else if strings.HasPrefix(arg, "-") {
+		for i := 1; i < len(arg); i++ { // In a group such as -NL, the last may take one.
+			if flag = cmd.Flags().ShorthandLookup(arg[i : i+1]); flag == nil || flag.NoOptDefVal == "" {
+				return flag != nil && i == len(arg)-1
+			}
+		}
 	}
 	return flag != nil && flag.NoOptDefVal == ""
 }

@@ -13,6 +13,7 @@ func TestLongFlagsMayHaveOneDash(t *testing.T) {
 	root, apply := &cobra.Command{Use: "novaplan"}, &cobra.Command{Use: "apply"}
 	ssh := &cobra.Command{Use: "ssh", Annotations: map[string]string{cli.TakesCommand: "true"}}
 	ssh.Flags().StringP("port", "p", "", "")
+	ssh.Flags().BoolP("tty", "t", false, "")
 	root.AddCommand(apply, ssh)
 	root.PersistentFlags().String("stack", "", "")
 	apply.Flags().StringP("message", "m", "", "")
@@ -26,6 +27,7 @@ func TestLongFlagsMayHaveOneDash(t *testing.T) {
 		"ssh a -stack b find -name -stack":    "ssh a --stack b -- find -name -stack",
 		"-stack b ssh a -- -x y":              "--stack b ssh a -- -x y",
 		"ssh -p22 -port 22 -odd a":            "ssh -p22 --port 22 --odd a",
+		"ssh -ttp 22 a ls -l":                 "ssh -ttp 22 a -- ls -l",
 		"unknown -json":                       "unknown --json",
 	} {
 		if got := strings.Join(cli.NormalizeFlags(root, strings.Fields(given)), " "); got != want {

@@ -1,7 +1,6 @@
 package login
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -32,23 +31,13 @@ func NICsOn(in *wire.Instance, network string) []wire.NIC {
 	})
 }
 
-// FirstAddress returns the first of a guest's NICs that has a known address, and that address. An assigned address
-// goes before one that was observed.
+// FirstAddress returns the likeliest address of a guest on some of its NICs, and the NIC that has it.
 func FirstAddress(in *wire.Instance, nics []wire.NIC) (_ wire.NIC, ip string) {
-	for _, n := range nics {
-		if assigned := cmp.Or(n.IP, n.IPv6); assigned != "" {
-			return n, assigned
-		}
+	all := in.AddressesOn(nics)
+	if len(all) == 0 {
+		return wire.NIC{}, ""
 	}
-	for _, n := range nics {
-		for _, a := range in.GuestAddresses { // Guests may report anything.
-			seen, err := netip.ParseAddr(a.IP)
-			if err == nil && seen.IsGlobalUnicast() && seen.Zone() == "" && strings.EqualFold(a.MAC, n.MAC) {
-				return n, seen.String()
-			}
-		}
-	}
-	return wire.NIC{}, ""
+	return nics[slices.IndexFunc(nics, func(n wire.NIC) bool { return n.MAC == all[0].MAC })], all[0].IP
 }
 
 // refusal returns an error if waiting won't make the guest answer.

@@ -22,6 +22,7 @@ type SSH struct {
 	Options []string      // further arguments of ssh, which go before novaplan's own settings
 	Command []string      // none for a shell
 	Wait    time.Duration // for the guest to answer
+	Quiet   bool          // as for ssh -q, which ssh itself doesn't get, because its messages are needed
 
 	// Find returns the guest as it was last seen, or with fresh after asking its host.
 	Find func(ctx context.Context, fresh bool) (*Guest, error)
@@ -67,16 +68,22 @@ func (s *SSH) Run(ctx context.Context, c *cli.Context) (err error) {
 		case !time.Now().Before(s.deadline):
 			return s.giveUp(g, why)
 		}
-		c.NoteOnce(fmt.Sprintf("Waiting for %s to answer...", g.Address))
-		if time.Until(s.deadline) < s.Wait-usualBoot {
-			c.NoteOnce(fmt.Sprintf("Still waiting: %v", why))
-		}
-		for _, line := range s.describeClosed() {
-			c.NoteOnce(line)
+		if !s.Quiet {
+			s.noteWait(c, g, why)
 		}
 		if err := loop.Sleep(ctx, time.Duration(min(round, 3))*time.Second); err != nil {
 			return err
 		}
+	}
+}
+
+func (s *SSH) noteWait(c *cli.Context, g *Guest, why error) {
+	c.NoteOnce(fmt.Sprintf("Waiting for %s to answer...", g.Address))
+	if time.Until(s.deadline) < s.Wait-usualBoot {
+		c.NoteOnce(fmt.Sprintf("Still waiting: %v", why))
+	}
+	for _, line := range s.describeClosed() {
+		c.NoteOnce(line)
 	}
 }
 

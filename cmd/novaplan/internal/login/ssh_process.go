@@ -65,7 +65,14 @@ func (s *SSH) try(ctx context.Context, c *cli.Context, g *Guest, jump string, ti
 	cmd := exec.CommandContext(ctx, "ssh", args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.In, escape.Raw(c.Out), escape.Raw(c.Err)
 	cmd.Cancel = func() error { return platform.Terminate(cmd.Process) } // It restores the terminal.
-	err = own.follow(cmd)
+	messages := cmd.Stderr
+	if s.Quiet {
+		messages = io.Discard
+	}
+	err = own.follow(cmd, messages)
+	if slices.Contains(s.Options, "-v") { // Then the attempts that fail are of interest too.
+		own.copyTo(messages)
+	}
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
@@ -77,7 +84,7 @@ func (s *SSH) try(ctx context.Context, c *cli.Context, g *Guest, jump string, ti
 			return why
 		}
 	}
-	own.copyTo(cmd.Stderr)
+	own.copyTo(messages)
 	if !ended {
 		return err
 	}
@@ -107,7 +114,7 @@ func findSilence(ip, log, jumpLog string) error {
 // adviseAfter says what novaplan knows about a login that the guest or ssh has refused.
 func (s *SSH) adviseAfter(c *cli.Context, g *Guest, log string) {
 	switch {
-	case loggedIn().MatchString(log):
+	case s.Quiet, loggedIn().MatchString(log):
 	case keyChanged().MatchString(log):
 		c.Notef("%s has another host key than before. If you know why, as after a reinstallation or a restore, "+
 			"run: ssh-keygen -R %s", g.Address, g.keyAlias())
@@ -139,14 +146,22 @@ func (s *SSH) settings(ctx context.Context, g *Guest) []string {
 				value = home + rest
 			}
 			if _, err := os.Stat(value); err == nil {
-				args = append(args, "-i", value)
+				args = append(args, identityArguments(value)...)
 			}
 		}
 	}
 	if noKey == nil {
-		args = append(args, "-i", KeyPath())
+		args = append(args, identityArguments(KeyPath())...)
 	}
 	return args
+}
+
+// identityArguments offers a key. ssh expands each % in its path, and -i refuses the path in which that is escaped.
+func identityArguments(path string) []string {
+	if !strings.Contains(path, "%") {
+		return []string{"-i", path}
+	}
+	return []string{"-o", `IdentityFile="` + strings.NewReplacer("%", "%%", `"`, `\"`, `\`, `\\`).Replace(path) + `"`}
 }
 
 // proxyArguments does what ssh -J does, but keeps the messages of the last jump host's ssh in a file.
@@ -183,8 +198,8 @@ func (l *sshLog) read() string {
 	return string(text)
 }
 
-// follow runs cmd. Once ssh has logged in, its messages go to the command's standard error as they come.
-func (l *sshLog) follow(cmd *exec.Cmd) error {
+// follow runs cmd. Once ssh has logged in, its messages go to w as they come.
+func (l *sshLog) follow(cmd *exec.Cmd, w io.Writer) error {
 	ended := make(chan error)
 	go func() { ended <- cmd.Run() }()
 	for tick := time.Tick(200 * time.Millisecond); ; {
@@ -193,7 +208,7 @@ func (l *sshLog) follow(cmd *exec.Cmd) error {
 			return err
 		case <-tick:
 			if l.copied > 0 || loggedIn().MatchString(l.read()) {
-				l.copyTo(cmd.Stderr)
+				l.copyTo(w)
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package login
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -77,5 +79,15 @@ func TestACommandReplacesTheConfiguredOne(t *testing.T) {
 		if slices.Contains(got, "RemoteCommand=none") != (command != nil) {
 			t.Errorf("%q: %q", command, got)
 		}
+	}
+}
+
+func TestSSHFindsAKeyWhosePathHasAPercentSign(t *testing.T) {
+	tooltest.Need(t, "ssh")
+	key := filepath.Join(t.TempDir(), "100% ada", "key")
+	// ssh names its keys once it has started the proxy, which connects to nothing.
+	args := append(identityArguments(key), "-v", "-F", os.DevNull, "-o", "ProxyCommand=true", "guest")
+	if out, _ := exec.Command("ssh", args...).CombinedOutput(); !strings.Contains(string(out), "identity file "+key) {
+		t.Errorf("%s", out)
 	}
 }

@@ -8,7 +8,6 @@ package inventory
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -71,23 +70,13 @@ func replaceOthers(text, allowed string, by rune) string {
 	}, text)
 }
 
-// addressesOf returns a guest's addresses on the selected networks: the assigned ones in the order of its NICs, then
-// those that it was seen to have.
+// addressesOf returns a guest's addresses on the selected networks, the likeliest first.
 func addressesOf(in *wire.Instance, networks []string) (all []string) {
 	nics := slices.DeleteFunc(slices.Clone(in.NICs), func(n wire.NIC) bool {
 		return !passes(networks, func(p string) bool { return isBlock(p, n.Network) })
 	})
-	for _, n := range nics {
-		all = append(all, strings.Fields(n.IP+" "+n.IPv6+" "+n.ExtraIPs)...)
-	}
-	for _, n := range nics {
-		for _, seen := range in.GuestAddresses {
-			ip, err := netip.ParseAddr(seen.IP)
-			if err == nil && ip.IsGlobalUnicast() && ip.Zone() == "" && strings.EqualFold(seen.MAC, n.MAC) &&
-				!slices.Contains(all, ip.String()) {
-				all = append(all, ip.String())
-			}
-		}
+	for _, a := range in.AddressesOn(nics) {
+		all = append(all, a.IP)
 	}
 	return all
 }

@@ -96,7 +96,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	for _, nic := range have.NICs {
 		out.NICs = append(out.NICs, wire.NIC{
 			Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP, IPv6: nic.IPv6, VLAN: nic.Tag(),
-			ExtraIPs: nic.Extra,
+			ExtraIPs: nic.Extra, Untold: v.isUntold(want, have, nic),
 		})
 		out.Addresses = slices.AppendSeq(out.Addresses, nic.IPs)
 	}
@@ -293,7 +293,8 @@ func (v *fleetView) findOutdated(have *state.Instance) (attributes []string, obj
 	if d == nil || d.Index.Instances[have.Address] == nil {
 		return nil, ""
 	}
-	if attributes = v.outdated.Attributes(have, d.Index.Instances[have.Address]); len(attributes) > 0 {
+	want := d.Index.Instances[have.Address]
+	if attributes = slices.DeleteFunc(v.outdated.Attributes(have, want), want.Ignores); len(attributes) > 0 {
 		objection = planner.Objection(v.st, have, planner.AskRebuild)
 	}
 	return attributes, objection
