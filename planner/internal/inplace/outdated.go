@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
-// ListOutdated returns the guests that will still have other user data, keys or images than their blocks. It leaves out
-// what the plan warns about: its own edits, and an image that is not ignored.
+// ListOutdated returns the guests that will still have other user data or keys than their blocks. It leaves out what
+// a block ignores, and the plan's own edits, about which it warns.
 func (u *Updater) ListOutdated(kept []*fleet.Instance) (all []plan.Outdated) {
 	if len(u.given.Options.Asks) > 0 {
 		return nil
@@ -21,10 +21,7 @@ func (u *Updater) ListOutdated(kept []*fleet.Instance) (all []plan.Outdated) {
 		if inst.Want == nil || !u.given.Owns(inst.Address()) {
 			continue
 		}
-		names := u.outdated.BootData(inst.Have, inst.Want)
-		if inst.Want.Ignores("image") {
-			names = u.outdated.Attributes(inst.Have, inst.Want)
-		}
+		names := slices.DeleteFunc(u.outdated.BootData(inst.Have, inst.Want), inst.Want.Ignores)
 		if len(names) == 0 || slices.ContainsFunc(u.draft.JobsOf(inst.Address()), isRebuild) {
 			continue
 		}
