@@ -17,7 +17,6 @@ func (st State) Propose(sp *spec.Spec) State {
 	t.preserveRemovedImages(whole)
 	t.Desired = NewDesired(whole)
 	t.noteFirstEdits(sp.TenantName())
-	t.noteNetworkEdits(sp)
 	t.applyTransfers(st.Transfers(sp))
 	for _, m := range sp.Moved {
 		if m.Shift == "" {
@@ -38,6 +37,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	}
 	t.followEditedImages()
 	t.syncWithSpec()
+	t.noteNetworkEdits(st)
 	t.dropPastSetbacks()
 	t.endAgreedStops()
 	t.renewAwaitingTrash(st)

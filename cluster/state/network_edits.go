@@ -1,35 +1,36 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
 
-// noteNetworkEdits sets NetworkEdited of the guests whose config drives the new spec outdates. It must precede the
-// moves. The servers of API clients keep their drives, as in Nova.
-func (t *transition) noteNetworkEdits(sp *spec.Spec) {
-	if t.Level < LevelFailover || t.previousSpec == nil {
+// noteNetworkEdits sets NetworkEdited of the guests whose config drives the new spec outdates. It compares NIC by NIC
+// with the record before, because guests and networks may have new addresses. The servers of API clients keep their
+// drives, as in Nova.
+func (t *transition) noteNetworkEdits(before State) {
+	if t.Level < LevelFailover || before.Desired == nil {
 		return
 	}
-	renames, edited := NetworkNames(t.previousSpec.Spec, t.Desired.Spec), map[spec.Address]bool{}
-	for i := range t.previousSpec.Spec.Networks {
-		was := &t.previousSpec.Spec.Networks[i]
-		now := cmp.Or(renames[was.Address], was.Address)
-		for _, m := range sp.Moved {
-			now = m.Now(now)
-		}
-		if is := t.Desired.Index.Networks[now]; is != nil && !tellsTheSame(was, is) {
-			edited[was.Address] = true
-		}
-	}
-	if len(edited) == 0 {
+	old, now := before.Desired.Index.Networks, t.Desired.Index.Networks
+	if !slices.ContainsFunc(before.Desired.Spec.Networks, func(n spec.Network) bool {
+		return now[n.Address] == nil || !tellsTheSame(&n, now[n.Address])
+	}) {
 		return
+	}
+	told := map[[2]string]*spec.Network{} // by UUID and MAC
+	for _, in := range before.Instances.All() {
+		for _, n := range in.NICs {
+			told[[2]string{in.UUID, n.MAC}] = old[n.Network]
+		}
 	}
 	for address, in := range t.Instances.All() {
-		_, isObject := t.Objects.Get(address)
-		if !isObject && in.Found == nil && slices.ContainsFunc(in.NICs, func(n NIC) bool { return edited[n.Network] }) {
+		isEdited := func(n NIC) bool {
+			was, is := told[[2]string{in.UUID, n.MAC}], now[n.Network]
+			return was != nil && is != nil && !tellsTheSame(was, is)
+		}
+		if _, isObject := t.Objects.Get(address); !isObject && in.Found == nil && slices.ContainsFunc(in.NICs, isEdited) {
 			next := *in
 			next.NetworkEdited = max(1, t.Revision)
 			t.setInstance(&next)
@@ -53,7 +54,9 @@ func (t *transition) noteFreshDrive(op *Operation) {
 	if op.Action != Rewire && op.Action != Create && op.Action != Rebuild {
 		return
 	}
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.NetworkEdited != 0 && in.NetworkEdited <= op.Revision {
+	in, ok := t.Instances.Get(string(op.Instance))
+	// A revision beyond the record's is that of a lost one.
+	if ok && in.NetworkEdited != 0 && (in.NetworkEdited <= op.Revision || in.NetworkEdited > t.Revision) {
 		next := *in
 		next.NetworkEdited = 0
 		t.setInstance(&next)

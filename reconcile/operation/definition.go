@@ -21,9 +21,9 @@ func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Sta
 		inst = new(*inst)
 		inst.Found = &state.Found{Digest: inst.Found.Digest}
 	}
-	if inst.Setback != nil || inst.RecordedStop != nil || inst.Layers != nil || inst.PCI != nil {
-		inst = new(*inst) // Nothing would take the first three out again, and the domain has the last.
-		inst.Setback, inst.RecordedStop, inst.Layers, inst.PCI = nil, nil, nil, nil
+	if inst.Setback != nil || inst.RecordedStop != nil || inst.Layers != nil || inst.PCI != nil || inst.NetworkEdited != 0 {
+		inst = new(*inst) // The domain has PCI, and nothing would take the others out again.
+		inst.Setback, inst.RecordedStop, inst.Layers, inst.PCI, inst.NetworkEdited = nil, nil, nil, nil, 0
 	}
 	record, err := json.Marshal(inst)
 	if s := inst.Security; len(record) > roomyStamp && s != nil && len(s.MemberRules) > 0 {
