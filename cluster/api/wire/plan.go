@@ -27,7 +27,7 @@ type Plan struct {
 
 	LeftOut []LeftOut `json:"left_out,omitempty" doc:"hosts that couldn't be read; nothing is decided about them"`
 
-	Outdated []Outdated `json:"outdated,omitempty" doc:"guests that earlier or ignored edits have not reached"`
+	Outdated []Outdated `json:"outdated,omitempty" doc:"guests that earlier edits have not reached"`
 	Rollouts []Rollout  `json:"rollouts,omitempty" doc:"the waves in which guests that share an update limit restart"`
 
 	ExternalAnswers []ExternalAnswer `json:"external_answers,omitempty" doc:"what the external scheduler said"`
