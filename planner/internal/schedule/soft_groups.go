@@ -24,6 +24,9 @@ func (pk *Picker) WarnSoftGroups(out *draft.Draft) {
 		if named && multiplier <= 0 {
 			continue
 		}
+		if !named && pk.given.Spec.Scheduler.Preset != placement.PresetNova {
+			multiplier = placement.DecisiveMultiplier
+		}
 		groups, lines := pk.findSlighted(out.Jobs, policy)
 		if len(groups) == 0 {
 			continue

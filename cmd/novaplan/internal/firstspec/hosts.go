@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -63,7 +62,6 @@ func (w *writer) writeHosts(zones map[string]string) {
 		}
 		writeHost(t, h, &spec.Host{Address: address, Zone: addresses[zones[h.Target.Name]]}, ratios[i])
 	}
-	writeScheduler(t)
 }
 
 func writeHost(t *text, h *discover.Host, block *spec.Host, ratio diskRatio) {
@@ -90,17 +88,6 @@ func writeHost(t *text, h *discover.Host, block *spec.Host, ratio diskRatio) {
 	}
 	writeMemoryLimits(t, h)
 	ratio.write(t)
-	t.linef("}")
-}
-
-// writeScheduler gives soft server groups the weight that most people expect of them.
-func writeScheduler(t *text) {
-	t.linef("")
-	t.comment("Soft server groups come first. With Nova's multiplier of 1, an empty host may get all members of one.")
-	t.linef("scheduler {")
-	for _, name := range []string{"soft_anti_affinity", "soft_affinity"} {
-		t.linef("weigher %s { multiplier = %d }", quote(name), placement.DecisiveMultiplier)
-	}
 	t.linef("}")
 }
 
