@@ -57,6 +57,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	if (name == "f" || name == "file" || name == "filename") && strings.Contains(cmd.Use, "[DIR") {
 		return cli.UsageError(cmd, text+"; a spec is a folder, and an argument by itself: novaplan "+cmd.Name()+" DIR")
 	}
+	if name == "replace" {
+		return cli.UsageError(cmd, text+"; `novaplan rebuild GUEST` gives a guest a new root disk")
+	}
 	if best != "" {
 		text += "; did you mean -" + best + "?"
 	}

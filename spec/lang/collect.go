@@ -40,6 +40,7 @@ var foreignBlocks = map[string]string{
 	"resource":  `There are no resource blocks here: write instance "web" { ... }, network "lan" { ... } and so on.`,
 	"provider":  "There are no providers here: hosts are reached by the uri in their host blocks. Remove the block.",
 	"terraform": "There is no terraform block here: fleet and required_version are written in a novaplan block.",
+	"notify":    "A notify block belongs into the server's own file, server.hcl: only a server sends notifications.",
 	"fence":     "A fence block belongs into its host block. The settings for all hosts are in a fencing block.",
 }
 

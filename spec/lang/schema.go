@@ -89,7 +89,28 @@ func (s *schema) names() []string {
 }
 
 // suggest is suggestFrom for the names of s.
-func (s *schema) suggest(name string) string { return suggestFrom(name, s.names()) }
+func (s *schema) suggest(name string) string {
+	if instead := hardwareArguments[name]; instead != "" && (s.title == "instance" || s.title == "flavor") {
+		return " " + instead
+	}
+	return suggestFrom(name, s.names())
+}
+
+const (
+	firmwareAdvice = `Write properties = { hw_firmware_type = "uefi" } in the instance or its image.`
+	cpuAdvice      = `The kind of CPU is extra_specs = { "hw:cpu_mode" = "host-passthrough" } in a flavor, ` +
+		"and the number is vcpus."
+	machineAdvice = `Write properties = { hw_machine_type = "q35" } in the instance or its image.`
+)
+
+// hardwareArguments has the advice for arguments of other tools that are properties or extra specs here.
+var hardwareArguments = map[string]string{
+	"firmware": firmwareAdvice, "bios": firmwareAdvice, "uefi": firmwareAdvice, "efi": firmwareAdvice,
+	"cpu": cpuAdvice, "cpu_mode": cpuAdvice, "cpu_model": cpuAdvice, "cpu_type": cpuAdvice,
+	"machine": machineAdvice, "machine_type": machineAdvice,
+	"secure_boot": `Write properties = { os_secure_boot = "required" } in the instance or its image.`,
+	"tpm":         `Write properties = { hw_tpm_version = "2.0" } in the instance or its image.`,
+}
 
 // suggestFrom is didYouMean that also translates attribute names of Nova, Terraform and libvirt.
 func suggestFrom(name string, names []string) string {
@@ -188,6 +209,8 @@ var attributeSynonyms = map[string][]string{
 	"description":            {"metadata", "labels"},
 	"tags":                   {"labels", "metadata"},
 	"cloudinit":              {"user_data"},
+	"cloud_init":             {"user_data"},
+	"cloud_config":           {"user_data"},
 	"hypervisor_hostname":    {"host"},
 	"pin":                    {"host"},
 	"address":                {"uri", "fixed_ip"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Status writes the hosts with their usage, the instances, and all pending work.
@@ -278,8 +279,9 @@ func (p Palette) health(good bool) func(string) string {
 func instanceTable(s *wire.Status, o Options) string {
 	t := o.ProseTable()
 	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", textIf(o.Wide, "FLAVOR"), textIf(o.Wide, "SIZE"),
-		textIf(o.Wide, "MAC"),
-		textIf(o.Wide, "UUID"), textIf(o.Wide, "DOMAIN"), "NAME", "NOTE")
+		"NAME", "NOTE")
+	identities := o.Table()
+	identities.Row("INSTANCE", "MAC", "UUID", "DOMAIN")
 	name := nameColumn(s.Instances)
 	for i := range s.Instances {
 		in := &s.Instances[i]
@@ -288,11 +290,15 @@ func instanceTable(s *wire.Status, o Options) string {
 			Cell{Text: in.Address}, Cell{Text: cmp.Or(in.HostName, "-")},
 			Cell{in.State + textIf(in.Locked != "", ", locked"), o.Palette.health(isAsWanted(in))},
 			Cell{Text: addressesText(in)},
-			Cell{Text: textIf(o.Wide, in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
-			Cell{Text: textIf(o.Wide, macs(in))},
-			Cell{Text: textIf(o.Wide, in.UUID)}, Cell{Text: textIf(o.Wide, in.Domain)},
+			Cell{Text: textIf(o.Wide && !spec.Address(in.Flavor).IsDerived(), in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
 			Cell{Text: name(in)}, Cell{Text: instanceNote(in)},
 		)
+		if o.Wide && in.UUID != "" {
+			identities.Row(in.Address, macs(in), in.UUID, in.Domain)
+		}
+	}
+	if o.Wide && slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" }) {
+		return t.String() + "\n" + identities.String()
 	}
 	return t.String()
 }
@@ -390,9 +396,11 @@ func trashSection(s *wire.Status, o Options) string {
 	if !o.Wide {
 		fate := "kept until purged"
 		if i := slices.IndexFunc(s.Trash, func(t wire.Trash) bool { return !t.Held }); i >= 0 {
-			fate = "deleted " + s.Trash[i].Expires.Local().Format("2006-01-02 15:04") + " or later"
+			fate = "until " + s.Trash[i].Expires.Local().Format("2006-01-02 15:04")
 			if slices.ContainsFunc(s.Trash, func(t wire.Trash) bool { return t.Held }) {
 				fate = "some kept until purged, and the others " + fate
+			} else {
+				fate = "kept " + fate
 			}
 		}
 		return fmt.Sprintf("\nTrash: %s, %s. `novaplan trash list` says how to bring them back.\n", trashOwners(s), fate)
@@ -401,7 +409,12 @@ func trashSection(s *wire.Status, o Options) string {
 	t.Row("TRASH", "HOST", "EXPIRES", "DISKS")
 	for i := range s.Trash {
 		d := &s.Trash[i]
-		t.Row(d.Instance, d.Host, keptUntil(d.Expires, d.Held), strings.Join(d.Disks, " "))
+		for _, disk := range d.Disks {
+			t.Row(d.Instance, d.Host, keptUntil(d.Expires, d.Held), disk)
+		}
+		if len(d.Disks) == 0 {
+			t.Row(d.Instance, d.Host, keptUntil(d.Expires, d.Held))
+		}
 	}
 	return "\n" + t.String()
 }
