@@ -55,6 +55,7 @@ func findGuest(c *cli.Context, cmd *cobra.Command, source *planning.Source, dir,
 	}
 	a, err := m.Recorded()
 	c.NoteAddress(string(a))
+	c.Guests = []string{string(a)}
 	return string(a), err
 }
 
@@ -71,6 +72,9 @@ func setAsks(c *cli.Context, cmd *cobra.Command, flags *apply.Options, words []s
 		}
 	}
 	flags.Asks, flags.Modules = asksFor(cmd.Name(), all), modules
+	for _, a := range all {
+		c.Guests = append(c.Guests, string(a))
+	}
 	return err
 }
 

@@ -45,6 +45,7 @@ what it would choose now.` + nameHelp,
 			}
 			found := m.Planned // The plan that is explained is that of the files.
 			c.NoteAddress(string(found))
+			c.Guests = []string{string(found)}
 			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args[1:]), &flags, "explain")
 			if err != nil {
 				return err

@@ -73,6 +73,7 @@ func (x *statusCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	c.Guests = x.filter.Guests
 	s, err := x.fetch(ctx, dir)
 	at := x.flags.Locate(c, dir, "status")
 	var refused cli.ExitCode

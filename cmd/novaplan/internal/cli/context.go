@@ -39,6 +39,9 @@ type Context struct {
 	Stack        string // the value of -stack
 	AddressStack string // the prefix of an address among the arguments
 	AllStacks    bool   // -all asks for the whole fleet
+	// Guests has the addresses or names of the guests that the command is about, if it isn't about all. Warnings about
+	// others are left out.
+	Guests []string
 	// These are set when a session is opened.
 	Confined bool   // the credential is of one stack
 	Selected string // the stack that the command is about; "" for the whole fleet
@@ -68,13 +71,19 @@ func (c *Context) Notef(format string, args ...any) {
 
 // NoteOnce writes a line to Err, unless it has done so before.
 func (c *Context) NoteOnce(line string) {
-	type note struct {
-		c    *Context
-		line string
-	}
-	if _, said := noted.LoadOrStore(note{c, line}, true); !said {
+	if c.IsNews(line) {
 		c.Notef("%s", line)
 	}
+}
+
+// IsNews reports whether this command asks about a text for the first time.
+func (c *Context) IsNews(text string) bool {
+	type note struct {
+		c    *Context
+		text string
+	}
+	_, said := noted.LoadOrStore(note{c, text}, true)
+	return !said
 }
 
 var noted sync.Map

@@ -3,17 +3,24 @@ package cli
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
 // PrintDiagnostics prints diagnostics with their source snippets. It returns an ExitCode if they contain an error.
 func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) error {
+	if len(c.Guests) > 0 && folder != nil { // Such a command may read the folder several times.
+		diags = slices.DeleteFunc(slices.Clone(diags), func(d *hcl.Diagnostic) bool {
+			return d.Severity == hcl.DiagWarning && (c.isAboutOthers(folder, d) || !c.IsNews(d.Summary+d.Detail))
+		})
+	}
 	if len(diags) == 0 {
 		return nil
 	}
@@ -34,6 +41,21 @@ func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) e
 		return ExitCode(ExitFailure)
 	}
 	return nil
+}
+
+// isAboutOthers reports whether a diagnostic is in the block of an instance that is not among c.Guests.
+func (c *Context) isAboutOthers(folder *lang.Folder, d *hcl.Diagnostic) bool {
+	if d.Subject == nil || folder.Files[d.Subject.Filename] == nil {
+		return false
+	}
+	b := folder.Files[d.Subject.Filename].OutermostBlockAtPos(d.Subject.Start)
+	return b != nil && b.Type == "instance" && len(b.Labels) > 0 &&
+		!slices.ContainsFunc(c.Guests, func(guest string) bool {
+			if a := spec.Address(guest); a.Kind() == "instance" {
+				return a.Label() == b.Labels[0]
+			}
+			return strings.HasPrefix(guest, b.Labels[0])
+		})
 }
 
 // LocalDiagnostics returns the diagnostics of a tenant's folder with addresses as that folder writes them.

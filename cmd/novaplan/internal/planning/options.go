@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -39,6 +40,7 @@ type Options struct {
 	RestoreAll      *wire.RestoreAll
 	EmptyFor        string
 	Awaited         []string
+	Said            *render.Said // as in render.Options
 
 	comment *comment // set during WithComment
 }

@@ -233,7 +233,8 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 	if opts.comment != nil {
 		return opts.comment.write(c, p, text)
 	}
-	return render.Plan(c.Out, render.LocalPlan(c.Tenant, p.Shown()), text)
+	text.Said = opts.Said
+	return render.Plan(c.Out, render.LocalPlan(c.Tenant, render.About(c.Guests, p.Shown())), text)
 }
 
 // ApplyRequest returns a request, with a new ID, that approves the plan. The message and commit go into the history.

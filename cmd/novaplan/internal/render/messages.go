@@ -15,11 +15,12 @@ import (
 )
 
 func (t *planText) writeWarnings() {
-	t.writeMessages(t.o.Palette.Warn("Warning:"), t.p.Warnings, t.causeOf)
+	warnings, outdated := t.o.Said.news(t.p)
+	t.writeMessages(t.o.Palette.Warn("Warning:"), warnings, t.causeOf)
 	if t.p.ReadOnly != "" {
 		t.line("%s this plan can't be applied from here: %s", t.o.Palette.Warn("Warning:"), t.p.ReadOnly)
 	}
-	t.b.WriteString(outdatedLines(t.p.Outdated))
+	t.b.WriteString(outdated)
 	if t.b.Len() > 0 {
 		t.b.WriteByte('\n')
 	}

@@ -24,6 +24,7 @@ type Options struct {
 	Parallel int    // concurrent migrations, for the summary; 0 if unknown
 	Stack    string // the stack that a status is limited to, if any
 	Confined bool   // the reader was told only the names of hosts
+	Said     *Said  // if set, the warnings of the plan before this one aren't repeated
 }
 
 // Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.

@@ -281,7 +281,7 @@ func sameSpec(a, b *planning.Proposal) bool {
 
 func (w *watcher) showPlan(p *planning.Proposal) {
 	w.rememberShown(p.Plan)
-	if err := p.Show(w.c, &planning.Options{}); err != nil {
+	if err := p.Show(w.c, &planning.Options{Said: &w.said}); err != nil {
 		w.c.PrintError(err)
 	}
 	if n := len(p.Plan.Cancel); n > 0 {

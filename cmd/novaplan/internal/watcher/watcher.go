@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
@@ -48,6 +49,8 @@ func (o *Options) policy() planner.Policy {
 
 // watcher makes a fleet follow the spec in a folder. Only the goroutine of loop changes it.
 type watcher struct {
+	said render.Said
+
 	c           *cli.Context
 	dir         string // absolute
 	specDir     string // dir, or the folder with the files of the followed branch
@@ -111,8 +114,16 @@ func newWatcher(c *cli.Context, dir string, opts *Options) *watcher {
 		Evaluate: func(ctx context.Context) (*specdir.Result, *spec.Spec, error) {
 			return opts.EvaluateInChild(ctx, &own, w.specDir)
 		},
-		Logf:   own.Notef,
-		Report: func(result *specdir.Result) { result.Print(own.Err) },
+		Logf: own.Notef,
+		Report: func(result *specdir.Result) {
+			isNews := result.Diagnostics.ErrorCount > 0
+			for _, d := range result.Diagnostics.Diagnostics {
+				isNews = own.IsNews(d.Summary+d.Detail) || isNews
+			}
+			if isNews {
+				result.Print(own.Err)
+			}
+		},
 	}
 	w.openSession = func(ctx context.Context, loc connect.Location) (*connect.Session, error) {
 		return connect.OpenWriter(ctx, loc, cluster.Options{Fleet: loc.Fleet},
