@@ -284,3 +284,7 @@ func TestMemoryIsOvercommittedOnlyWhereItIsAlready(t *testing.T) {
 		}
 	}
 }
+
+func (driver) MergeCopies(context.Context, int64, []hypervisor.StoredCopy, func([]byte, int64) error) error {
+	return hypervisor.ErrUnsupported
+}
