@@ -154,6 +154,10 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	if b.IsVolumeBacked() {
 		d = append(d, "boots from "+string(b.BootVolume()))
 	}
+	if pool := c.given.PoolAddress(b.Pool); in.Pool == "" && !b.IsVolumeBacked() && len(c.given.Spec.Pools) > 1 &&
+		pool != "" {
+		d = append(d, "in "+string(pool))
+	}
 	if b.ComputerName != "" {
 		d = append(d, "computer name "+b.ComputerName)
 	}

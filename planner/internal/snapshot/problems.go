@@ -156,7 +156,8 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 		detail += " while their guest is off"
 	}
 	isFull := func(d *state.Desired, in *spec.Instance) bool {
-		return wantsRawIncrements(d, in) && (!tracksRunning || in.State == spec.Stopped || in.State == spec.Suspended)
+		return wantsRawIncrements(given, d, in) &&
+			(!tracksRunning || in.State == spec.Stopped || in.State == spec.Suspended)
 	}
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
@@ -174,16 +175,17 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 }
 
 // wantsRawIncrements reports whether an instance of d, which may be nil, asks for incremental backups of a raw disk.
-func wantsRawIncrements(d *state.Desired, in *spec.Instance) bool {
+func wantsRawIncrements(given *input.Given, d *state.Desired, in *spec.Instance) bool {
 	if in == nil || !in.Backup.Elsewhere() || in.Backup.FullEvery == 1 {
 		return false
 	}
-	isRaw := func(a spec.Address) bool {
-		p := d.Index.Pools[cmp.Or(a, d.Spec.DefaultPool())]
+	isRaw := func(named spec.Address, otherwise state.Pool) bool {
+		p := d.Index.Pools[cmp.Or(named, given.PoolAddress(otherwise))]
 		return p != nil && p.Traits().Format == "raw"
 	}
-	return (in.Adopt == nil || in.Pool != "") && isRaw(in.Pool) || slices.ContainsFunc(in.Attach, func(a spec.Attach) bool {
-		v := d.Index.Volumes[a.Volume]
-		return v != nil && isRaw(v.Pool)
-	})
+	return (in.Adopt == nil || in.Pool != "") && isRaw(in.Pool, given.PoolOf(in)) ||
+		slices.ContainsFunc(in.Attach, func(a spec.Attach) bool {
+			v := d.Index.Volumes[a.Volume]
+			return v != nil && isRaw(v.Pool, given.PoolOfVolume(v))
+		})
 }

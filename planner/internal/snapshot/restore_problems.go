@@ -19,6 +19,8 @@ type restoreCheck struct {
 	st   state.State
 	spec *spec.Spec
 	seen *observed.Fleet
+
+	poolOf func(*spec.Instance) state.Pool // for a guest that doesn't exist yet
 }
 
 // poolNeed is the room that restored disks take in a pool.
@@ -30,7 +32,9 @@ type poolNeed struct {
 // RestoreProblems returns the known reasons why backups of s could not be restored, in spec order.
 func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []Problem {
 	always := func(*spec.Instance) bool { return true }
-	return (&restoreCheck{st: st, spec: s, seen: seen}).run(always, always)
+	c := &restoreCheck{st: st, spec: s, seen: seen}
+	c.poolOf = func(in *spec.Instance) state.Pool { return c.poolAt(cmp.Or(in.Pool, s.DefaultPool())) }
+	return c.run(always, always)
 }
 
 // run checks some instances, and for some of those also the place of their backups.
@@ -42,7 +46,7 @@ func (c *restoreCheck) run(checks, checksPlace func(*spec.Instance) bool) (all [
 		}
 		var host spec.Address
 		var whys []string
-		disks := []state.Pool{c.poolAt(cmp.Or(in.Pool, c.spec.DefaultPool()))}
+		disks := []state.Pool{c.poolOf(in)}
 		if have, placed := c.st.Instances.Get(string(in.Address)); placed {
 			needs := c.measureNeeds(have)
 			host, disks, whys = have.Host, nil, []string{c.checkRoom(have.Host, needs), c.checkRefuge(in, have, needs)}
@@ -201,7 +205,8 @@ func WarnRestoreProblems(given *input.Given, out *draft.Draft) {
 	}
 	var causes []string
 	instances := map[string][]spec.Address{}
-	for _, p := range (&restoreCheck{st: given.State, spec: given.Spec, seen: given.Observed}).run(checks, choosesPlace) {
+	c := &restoreCheck{st: given.State, spec: given.Spec, seen: given.Observed, poolOf: given.PoolOf}
+	for _, p := range c.run(checks, choosesPlace) {
 		if instances[p.Why] == nil {
 			causes = append(causes, p.Why)
 		}
