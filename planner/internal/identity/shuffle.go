@@ -194,14 +194,11 @@ func (m *match) blockMoveSuffices(whole spec.Moved, moves map[spec.Address]spec.
 	})
 }
 
-// isOnlyMove reports whether no other block is moved to the same one, now or by an earlier moved block. The language
-// refuses two such moves of whole blocks.
+// isOnlyMove reports whether the target has no elements from elsewhere, and no earlier moved block names it. The
+// language refuses two moves of whole blocks to one.
 func (m *match) isOnlyMove(whole spec.Moved) bool {
 	for j, i := range m.oldOf {
-		if i == none || m.fresh[j].address.Block() != whole.To {
-			continue
-		}
-		if from := m.old[i].address.Block(); from != whole.From && from != whole.To {
+		if i != none && m.fresh[j].address.Block() == whole.To && m.old[i].address.Block() != whole.From {
 			return false
 		}
 	}
