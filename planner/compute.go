@@ -135,6 +135,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
 	diff.WarnOfProtections(given, out)
+	diff.RefuseAutostart(given, out)
 	replica.Place(given, holds, hosts, picker, future, out)
 	dropUnneededClaims(given, out)
 

@@ -16,4 +16,7 @@ type FenceRequest struct {
 	IfSilent bool
 	// ByHand means that the operator has switched the host off or on, so no device is used. It implies IfSilent.
 	ByHand bool
+	// NoAutostart is the operator's word that the host can't start its guests again, so that those with libvirt's
+	// autostart may run elsewhere. For a host that is fenced already, the request does nothing else.
+	NoAutostart bool
 }

@@ -12,6 +12,8 @@ type HandEdit = observed.HandEdit
 // The codes about definitions that were edited by hand. Package [plan] describes each.
 const (
 	ReasonFoundAutostart = plan.ReasonFoundAutostart
+	ReasonAutostart      = plan.ReasonAutostart
+	CodeAutostart        = plan.CodeAutostart
 	CodeHandEdit         = plan.CodeHandEdit
 	DetailDropsEdits     = plan.DetailDropsEdits
 )
@@ -20,4 +22,9 @@ const (
 func UndoesEdits(op *state.Operation) bool { return plan.UndoesEdits(op) }
 
 // OnlyEndsAutostart reports whether a redefinition has nothing to do but to switch off libvirt's autostart.
-func OnlyEndsAutostart(op *state.Operation) bool { return plan.OnlyEndsAutostart(op) }
+func OnlyEndsAutostart(op *state.Operation) bool {
+	return op.Reason.Code == ReasonFoundAutostart && plan.KeepsDefinition(op)
+}
+
+// KeepsDefinition reports whether a redefinition has nothing to do but to switch libvirt's autostart.
+func KeepsDefinition(op *state.Operation) bool { return plan.KeepsDefinition(op) }

@@ -80,6 +80,9 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		if now := c.instanceOf(op); now != nil && outcome.End == operation.Complete {
 			c.fencer.LearnAddress(ctx, now)
 		}
+		if kind == endFinal && !again {
+			c.settleAutostart(ctx, op, outcome)
+		}
 		if !again {
 			return workerResult{it, kind, err}
 		}

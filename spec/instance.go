@@ -67,6 +67,8 @@ type Instance struct {
 	Group   Address `json:"group,omitempty"`
 	Keypair Address `json:"keypair,omitempty"`
 	State   Power   `json:"state"`
+	// Autostart has libvirt start the guest with its host, while it is meant to run there.
+	Autostart bool `json:"autostart,omitempty"`
 	// Adopt takes the place of Image.
 	Adopt *Adopt `json:"adopt,omitempty"`
 	// RescueImage is the image that the instance boots while it is rescued; "" means Image.

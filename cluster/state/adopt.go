@@ -188,8 +188,8 @@ type Refresh struct {
 	Disks      []Disk `json:"disks,omitempty"`
 	Machine    string `json:"machine,omitempty"`
 	CPU        string `json:"cpu,omitempty"`
-	// Autostart, if set, makes the command one for a guest that novaplan built, of which it records nothing else. It
-	// needs LevelDrift.
+	// Autostart, if set, makes the command one for a guest that novaplan built or that has AskedAutostart, of which it
+	// records nothing else. It needs LevelDrift.
 	Autostart *bool `json:"autostart,omitempty"`
 }
 

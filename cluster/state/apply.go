@@ -113,6 +113,8 @@ func (t *transition) applyNoteCommand(c Command) *Refusal {
 		return t.notePoolIdentity(c.NotePoolIdentity)
 	case c.NotePCI != nil:
 		return t.notePCI(c.NotePCI)
+	case c.RuleOutAutostart != nil:
+		return t.ruleOutAutostart(c.RuleOutAutostart)
 	case c.NoteCommit != nil:
 		return t.noteCommit(c.NoteCommit)
 	}

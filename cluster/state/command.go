@@ -95,7 +95,9 @@ type Command struct {
 	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
 	NoteLayer      *NoteLayer      `json:"note_layer,omitempty"`
 
-	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"` // since LevelFailover
+	// Since LevelFailover:
+	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"`
+	RuleOutAutostart *RuleOutAutostart `json:"rule_out_autostart,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -110,6 +110,9 @@ func (t *transition) setFencing(c *SetFencing) *Refusal {
 		h.FenceChecks = withLeaseUnchecked(h.FenceChecks)
 	}
 	t.Hosts = t.Hosts.With(string(c.Host), h)
+	if h.NoAutostart {
+		t.expireNoAutostart()
+	}
 	if text := strings.Trim(c.Evidence+"; "+c.Waits, "; "); text != "" {
 		t.addEvent(Event{Kind: EventFencing, Address: c.Host, By: c.By, Message: string(c.Stage) + ": " + text})
 	}

@@ -234,6 +234,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 
 func (t *transition) recordSuccess(op *Operation) {
 	t.recordPlacement(op)
+	t.noteAskedAutostart(op.Instance)
 	t.noteStaleDrive(op, Done)
 	t.noteFreshDrive(op)
 	switch op.Action {

@@ -23,6 +23,7 @@ func (t *transition) syncWithSpec() {
 	for _, in := range changed {
 		t.setInstance(in)
 	}
+	t.expireNoAutostart()
 	t.syncVolumes()
 	t.syncShelvedAndTrash()
 	var ops []*Operation
@@ -115,7 +116,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 	}
 	if image == in.imageRef() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) && disks == nil &&
 		in.TrashRetention == retention && in.ShutdownTimeout == timeout &&
-		slices.Equal(in.MovesDespite, want.MovesDespite()) &&
+		slices.Equal(in.MovesDespite, want.MovesDespite()) && (in.AskedAutostart || !want.Autostart) &&
 		in.Flavor == flavor && in.Pool.Shared == shared && in.Reverted == reverted {
 		return nil, false
 	}
@@ -125,6 +126,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 		next.Disks = disks
 	}
 	next.TakenBack, next.NICs, next.MovesDespite = takenBack, nics, want.MovesDespite()
+	next.AskedAutostart = in.AskedAutostart || want.Autostart
 	next.TrashRetention, next.ShutdownTimeout, next.Flavor, next.Pool.Shared, next.Reverted = retention, timeout,
 		flavor, shared, reverted
 	return &next, true
@@ -154,13 +156,16 @@ type specSettings struct {
 	flavor             spec.Address
 	shared             bool
 	movesDespite       []string
+	askedAutostart     bool
 }
 
 func (in *Instance) specSettings() specSettings {
-	return specSettings{in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared, in.MovesDespite}
+	return specSettings{
+		in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared, in.MovesDespite, in.AskedAutostart,
+	}
 }
 
 func (in *Instance) setSpecSettings(s specSettings) {
 	in.TrashRetention, in.ShutdownTimeout, in.Flavor, in.Pool.Shared = s.retention, s.timeout, s.flavor, s.shared
-	in.MovesDespite = s.movesDespite
+	in.MovesDespite, in.AskedAutostart = s.movesDespite, s.askedAutostart
 }

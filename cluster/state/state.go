@@ -140,6 +140,9 @@ type Host struct {
 	AnsweredAt string `json:"answered_at,omitempty"`
 	// Boot is the ID of the boot in which the host was last seen, or "" if that is unknown. It needs LevelFailover.
 	Boot string `json:"boot,omitempty"`
+	// NoAutostart is set if an operator has stated that the fenced host can't start its guests again. It ends with the
+	// fencing, and needs LevelFailover.
+	NoAutostart bool `json:"no_autostart,omitempty"`
 	// Deleting lists the paths of files whose deletion may still arrive at the host; see Deletion.
 	Deleting []string `json:"deleting,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.
@@ -271,6 +274,9 @@ type Instance struct {
 	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.
 	// From LevelDrift on, it is also set while a guest that novaplan built is known to have that.
 	Autostart bool `json:"autostart,omitempty"`
+	// AskedAutostart is set once its block has autostart, until the block lacks that and the domain was seen without
+	// it. It needs LevelFailover.
+	AskedAutostart bool `json:"asked_autostart,omitempty"`
 	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
 	// addresses that the instance never got. A PutBack that fails may have left it empty. Each start rewrites it, until
 	// a rewire succeeds. It needs LevelTeams.

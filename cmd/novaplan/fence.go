@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func newFence(c *cli.Context) *cobra.Command {
@@ -34,6 +35,10 @@ evacuate them.
 Use -by-hand if you have switched the host off yourself. Be sure of it: if the host has only lost its
 network, its guests will run twice and can ruin their disks.
 
+A guest with libvirt's autostart waits for its host, which would start it a second time. Use -no-autostart
+if the host never boots again, or only once the links in its /etc/libvirt/qemu/autostart are gone. That
+also works for a host that is fenced already.
+
 Fence needs the role admin. It uses the spec that was applied last, and edits no file.`,
 		Example: "  novaplan fence kvm2\n  novaplan fence kvm2 -by-hand    # you have pulled its plugs",
 		Args:    cli.OneArg("the name of a host"),
@@ -41,6 +46,8 @@ Fence needs the role admin. It uses the spec that was applied last, and edits no
 	}
 	x.addFlags(cmd, "confirm that you have switched the host off; refused if it shows a sign of life")
 	cmd.Flags().BoolVar(&x.request.IfSilent, "if-silent", false, "fence the host only if it shows no sign of life")
+	cmd.Flags().BoolVar(&x.request.NoAutostart, "no-autostart", false,
+		"confirm that the host can't start its guests again, so that those with autostart may run elsewhere")
 	return cmd
 }
 
@@ -93,7 +100,14 @@ func (x *hostSwitch) stage() state.FenceStage { return state.FenceStage(x.host.F
 
 func (x *hostSwitch) fence(ctx context.Context) error {
 	guests := slices.DeleteFunc(x.status.Instances, func(in wire.Instance) bool { return in.Host != x.host.Address })
-	if err := x.confirmFence(ctx, guests); err != nil {
+	isFenced := x.stage() == state.HostFenced || x.host.Mode == string(spec.ModeFenced)
+	isOnlyWord := x.request.NoAutostart && isFenced && !x.request.ByHand
+	if !isOnlyWord {
+		if err := x.confirmFence(ctx, guests); err != nil {
+			return err
+		}
+	}
+	if err := x.confirmNoAutostart(ctx); err != nil {
 		return err
 	}
 	if err := x.send(ctx, x.session.Fence); err != nil {
@@ -101,7 +115,7 @@ func (x *hostSwitch) fence(ctx context.Context) error {
 	}
 	fmt.Fprint(x.c.Out, render.Fencing(x.host))
 	switch {
-	case x.stage() != state.HostFenced:
+	case x.stage() != state.HostFenced && !isOnlyWord:
 		return fmt.Errorf("%s is %s again", x.host.Name, x.stage())
 	case len(guests) == 0:
 	case x.status.AutoFencing:
@@ -111,8 +125,21 @@ func (x *hostSwitch) fence(ctx context.Context) error {
 	default:
 		x.c.Notef("Next, `novaplan apply` evacuates the guests that can come back.")
 	}
-	x.c.Notef("Once the host is repaired: %s", advise.Command("unfence %s", x.host.Name))
+	if x.request.NoAutostart {
+		x.c.Notef("Before libvirt starts on %s again, remove the links in its /etc/libvirt/qemu/autostart.", x.host.Name)
+	}
+	if x.stage() == state.HostFenced {
+		x.c.Notef("Once the host is repaired: %s", advise.Command("unfence %s", x.host.Name))
+	}
 	return nil
+}
+
+func (x *hostSwitch) confirmNoAutostart(ctx context.Context) error {
+	if !x.request.NoAutostart || x.approve {
+		return nil
+	}
+	return x.c.Confirm(ctx, "Have you made sure that %s can't start its guests again, even if its power returns? "+
+		"Those with autostart may then come back elsewhere, and would run twice.", x.host.Name)
 }
 
 func (x *hostSwitch) confirmFence(ctx context.Context, guests []wire.Instance) error {

@@ -30,6 +30,7 @@ var table = []row{
 		withLines(line{"", describeReplica})},
 	{"state", 4, Planned, keepByName, value(func(b *block) *spec.Power { return &b.State }).
 		withLevelIf(func(b *block) bool { return b.State == spec.Rescued || b.State == spec.Shelved })},
+	{"autostart", 14, Planned, keepWithAll, value(func(b *block) *bool { return &b.Autostart })},
 	// These two need no level of their own, because the blocks that they refer to have one.
 	{"attach", 1, Planned, checkByName, list(func(b *block) *[]spec.Attach { return &b.Attach })},
 	{"security_groups", 1, Planned, checkByName, list(func(b *block) *[]spec.Address { return &b.SecurityGroups })},

@@ -165,7 +165,7 @@ func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
 	if d.Name != in.Domain {
 		f.add(Renamed, in.Address, "", fmt.Sprintf("its domain is called %s, not %s", d.Name, in.Domain))
 	}
-	if d.Autostart && in.Found == nil {
+	if d.Autostart && f.State.ControlsAutostart(in) && !f.State.AsksAutostart(in.Address) {
 		f.add(AutostartOn, in.Address, "",
 			"libvirt's autostart is on, which could start a second copy after an evacuation")
 	}

@@ -10,6 +10,12 @@ import (
 // ReasonFoundAutostart is drift: libvirt would start a guest that novaplan built whenever its host boots.
 const ReasonFoundAutostart = "found-autostart"
 
+// ReasonAutostart is the reason for giving a guest the autostart that its block asks for, or for taking that back.
+const ReasonAutostart = "autostart"
+
+// CodeAutostart refuses autostart for a guest that could be started on another host unasked.
+const CodeAutostart = "autostart"
+
 // CodeHandEdit warns of a guest's definition that was edited by hand, and says how to keep the edits.
 const CodeHandEdit = "hand-edit"
 
@@ -26,7 +32,8 @@ func UndoesEdits(op *state.Operation) bool {
 	return op.Action == state.Redefine && op.Reason.Code == ReasonFoundChanged
 }
 
-// OnlyEndsAutostart reports whether a Redefine has nothing to do but to switch off libvirt's autostart.
-func OnlyEndsAutostart(op *state.Operation) bool {
-	return op.Reason.Code == ReasonFoundAutostart && op.Build == nil && op.Setup == nil
+// KeepsDefinition reports whether a Redefine has nothing to do but to switch libvirt's autostart.
+func KeepsDefinition(op *state.Operation) bool {
+	return (op.Reason.Code == ReasonFoundAutostart || op.Reason.Code == ReasonAutostart) &&
+		op.Build == nil && op.Setup == nil
 }

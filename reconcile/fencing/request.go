@@ -10,6 +10,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // requestListen is how long a request listens for a host, which nobody may have been listening to before.
@@ -17,6 +19,18 @@ const requestListen = 5 * time.Second
 
 // Fence fences a host at an operator's request, whether or not the spec enables fencing.
 func (f *Fencer) Fence(ctx context.Context, r planner.FenceRequest) error {
+	if !r.NoAutostart || r.ByHand || f.state().HostMode(r.Host) != spec.ModeFenced {
+		if err := f.switchOff(ctx, r); err != nil || !r.NoAutostart {
+			return err
+		}
+	}
+	return f.serve(ctx, r, func(t *turn) error {
+		word := &state.RuleOutAutostart{Host: r.Host, URI: t.host.URI, By: t.by}
+		return commit.One(ctx, f.env.Record, state.Command{RuleOutAutostart: word})
+	})
+}
+
+func (f *Fencer) switchOff(ctx context.Context, r planner.FenceRequest) error {
 	return f.serve(ctx, r, func(t *turn) error {
 		claim, err := f.ping(ctx, t.host, requestListen)
 		answers := err == nil
@@ -74,6 +88,11 @@ func (f *Fencer) Unfence(ctx context.Context, r planner.FenceRequest) error {
 	return f.serve(ctx, r, func(t *turn) error {
 		if state.IsDeclaredFenced(t.host) {
 			return refuse(`%s has mode = "fenced" in the spec: apply another mode first`, t.host.Name)
+		}
+		if h, ok := f.state().Hosts.Get(string(r.Host)); ok && h.NoAutostart && !r.ByHand {
+			return refuse("%s is not switched on, because it would start guests that may run elsewhere by now: "+
+				"remove the links in its /etc/libvirt/qemu/autostart before libvirt starts there, then use -by-hand",
+				t.host.Name)
 		}
 		if t.now.Stage != state.HostUp && t.now.Stage != state.HostReturning { // The proof ends before the power is on.
 			if err := t.enter(ctx, state.HostReturning, "requested"); err != nil {

@@ -21,6 +21,7 @@ func coldSteps() []Step {
 		separateStorageStep(),
 		sameStorageStep(),
 		checkFoundStep(),
+		stayOffStep(),
 		wasOnStep(),
 		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},

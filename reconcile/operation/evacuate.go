@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -64,6 +65,9 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	r.sourceAnswers = err == nil
 	switch {
+	case err != nil && isSilent(err) && r.op.Kind.FromDead() && r.mayAutostartTwice():
+		return fmt.Errorf("%w: %s has libvirt's autostart on %s, which doesn't answer; see %s", ErrInvalid,
+			r.inst.Address, r.hostName(r.op.From), advise.Command("fence %s -no-autostart", r.hostName(r.op.From)))
 	case err != nil && isSilent(err):
 		return r.shutOut(ctx, r.op.From) // A host that is off doesn't answer, but nor does one that is cut off.
 	case err != nil:
@@ -73,6 +77,13 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 			ErrInvalid, r.hostName(r.op.From), d.Name)
 	}
 	return nil
+}
+
+// mayAutostartTwice asks the record, because an operator's word may be newer or older than the operation.
+func (r *Runner) mayAutostartTwice() bool {
+	st := r.env.Record.State()
+	in, ok := st.Instances.Get(string(r.addressIn(st)))
+	return ok && in.Host == r.op.From && st.MayAutostartTwice(in)
 }
 
 func areDisksVisibleAtDest(ctx context.Context, r *Runner) (bool, error) {

@@ -93,7 +93,7 @@ func autostartStep() Step {
 	return Step{
 		Name: "autostart", Does: "Switch off autostart, if the guest has that. A failed move switches it on again.",
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
-			if r.inst.Found == nil && !r.seen.Autostart || r.isCommitted(state.StepMoved) {
+			if r.inst.Found == nil && !r.inst.AskedAutostart && !r.seen.Autostart || r.isCommitted(state.StepMoved) {
 				return true, nil
 			}
 			d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
@@ -114,6 +114,22 @@ func autostartStep() Step {
 			}
 			return nil
 		},
+	}
+}
+
+// stayOffStep comes before a guest is shut down for long, so that a boot of its host doesn't start it. The controller
+// gives the autostart back after the operation, if the guest is still meant to run.
+func stayOffStep() Step {
+	return Step{
+		Name: "stay-off", Does: "Switch off the autostart that the guest's block has asked for.",
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			if !r.inst.AskedAutostart || r.isCommitted(state.StepMoved) {
+				return true, nil
+			}
+			d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+			return err == nil && (d == nil || !d.Autostart), err
+		},
+		Do: func(ctx context.Context, r *Runner) error { return r.setAutostart(ctx, r.inst.Host, false) },
 	}
 }
 

@@ -51,10 +51,12 @@ func defineForBoot(ctx context.Context, r *Runner) error {
 	return err
 }
 
-// redefine is defineDomain, unless the operation only switches off autostart. That leaves all edits as they are.
+// redefine is defineDomain, unless the operation only switches autostart. That leaves all edits as they are.
 func redefine(ctx context.Context, r *Runner) error {
-	if planner.OnlyEndsAutostart(&r.op) {
-		return r.setAutostart(ctx, r.inst.Host, false)
+	if !planner.KeepsDefinition(&r.op) {
+		return defineDomain(ctx, r)
 	}
-	return defineDomain(ctx, r)
+	st := r.env.Record.State()
+	in, ok := st.Instances.Get(string(r.addressIn(st)))
+	return r.setAutostart(ctx, r.inst.Host, ok && st.WantsAutostart(in))
 }

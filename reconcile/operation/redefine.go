@@ -24,11 +24,11 @@ func redefineSteps() []Step {
 	}
 }
 
-// unlessOnlyAutostart skips a step if the operation only switches off autostart, which leaves all edits as they are.
+// unlessOnlyAutostart skips a step if the operation only switches autostart, which leaves all edits as they are.
 func unlessOnlyAutostart(s Step) Step {
 	is := s.Is
 	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
-		if planner.OnlyEndsAutostart(&r.op) {
+		if planner.KeepsDefinition(&r.op) {
 			return true, nil
 		}
 		return is(ctx, r)

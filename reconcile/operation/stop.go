@@ -10,6 +10,7 @@ import (
 func stopSteps() []Step {
 	return []Step{
 		stampRequestStep(),
+		stayOffStep(),
 		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 	}

@@ -128,6 +128,8 @@ var instanceTable = (&table[spec.Instance]{
 			[]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Rescued, spec.Shelved}, nil,
 			func(i *spec.Instance) *spec.Power { return &i.State }).
 			withDefaultDoc(`"running"`).withDoc("desired state"),
+		boolField("autostart", func(i *spec.Instance) *bool { return &i.Autostart }).withDefaultDoc("false").
+			withDoc("libvirt starts the guest when its host boots, even if no novaplan runs"),
 		refField("rescue_image", "image", func(i *spec.Instance) *spec.Address { return &i.RescueImage }).
 			withDefaultDoc("the image that it was built from").withDoc("image to boot while rescued"),
 		enumField("display", []spec.Display{spec.DisplayVNC, spec.DisplaySPICE}, nil,

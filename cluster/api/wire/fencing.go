@@ -7,6 +7,8 @@ type FenceRequest struct {
 	Address  string `json:"address" maxLength:"1024" doc:"of the host"`
 	ByHand   bool   `json:"by_hand,omitempty" doc:"the caller has switched the host, so no device is used"`
 	IfSilent bool   `json:"if_silent,omitempty" doc:"don't fence a host that gives a sign of life; by_hand implies it"`
+	// NoAutostart is for fence alone.
+	NoAutostart bool `json:"no_autostart,omitempty" doc:"the host can't start its guests again, so those with autostart may run elsewhere"`
 	// By names the user. It is accepted only from an in-process command; other callers are recorded as authenticated.
 	By string `json:"by,omitempty" maxLength:"256"`
 }

@@ -36,7 +36,11 @@ func (h *Handler) switchHost(
 	if !ok {
 		return nil, h.readOnlyError()
 	}
-	if err := h.requireLevel(ctx, state.LevelTeams); err != nil {
+	level := state.LevelTeams
+	if req.NoAutostart {
+		level = state.LevelFailover
+	}
+	if err := h.requireLevel(ctx, level); err != nil {
 		return nil, err
 	}
 	st, address := h.Planner.State(), spec.Address(req.Address)
@@ -50,6 +54,7 @@ func (h *Handler) switchHost(
 	// A client that hangs up must not leave a host switched off without the proof that frees its guests.
 	err := act(fencer, context.WithoutCancel(ctx), planner.FenceRequest{
 		Host: address, By: callOf(ctx).actor(req.By), IfSilent: req.IfSilent, ByHand: req.ByHand,
+		NoAutostart: req.NoAutostart,
 	})
 	if err != nil {
 		return nil, err

@@ -177,6 +177,9 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 			d = append(d, "address "+ip)
 		}
 	}
+	if in.Autostart {
+		d = append(d, "autostart")
+	}
 	if in.State != spec.Running && in.State != "" {
 		d = append(d, "state "+string(in.State))
 	}

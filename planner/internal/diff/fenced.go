@@ -76,6 +76,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		refuse(plan.CodeAdopted, "it needs more of "+inst.Host.Name()+" than its disks",
 			"A new instance can have its data: restore a backup under another address. "+
 				advise.Command("backup list %s", inst.Address())+" has their IDs.")
+	case mayAutostartTwice(c.given, inst):
+		refuse(plan.CodeFenced, hasAutostart, adviseNoAutostart(inst))
 	case writerRisk(c.given, inst) != "":
 		refuse(plan.CodeFenced, writerRisk(c.given, inst),
 			"To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
@@ -128,9 +130,6 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	switch tie := tieOf(inst); {
 	case tie != nil:
 		return state.Reason{Code: plan.WaitsTied, Message: tie.Why}
-	case have.HasAutostart() && (given.IsEvacuation() || !inst.Host.IsDeclaredFenced()):
-		return state.Reason{Code: plan.WaitsAutostart,
-			Message: "it has libvirt's autostart, so its host would start it a second time when it returns"}
 	case have.IsVolumeBacked() && !slices.ContainsFunc(have.BackedUpDisks(), isLocal): // All its data is shared.
 	case loss == spec.LossRestore && have.NeedsCopy():
 		if why := oneoff.RestoreNewest(given, inst); why.Code != "" {
@@ -152,6 +151,9 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		guard.FindSavedFirmware(given, have).LacksTPM {
 		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
+	if mayAutostartTwice(given, inst) {
+		return state.Reason{Code: plan.WaitsAutostart, Message: hasAutostart}
+	}
 	if why := writerRisk(given, inst); why != "" {
 		return state.Reason{Code: plan.WaitsPower, Message: why}
 	}
@@ -167,8 +169,7 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsLocal:
 		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
 	case plan.WaitsAutostart:
-		c.warnStays(inst, waits.Message, advice,
-			`To evacuate it anyway, apply mode = "fenced", and remove its autostart before libvirt starts there again.`)
+		c.warnStays(inst, waits.Message, advice, adviseNoAutostart(inst))
 	case plan.WaitsPower:
 		c.warnStays(inst, waits.Message, "To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case plan.WaitsBackup:

@@ -141,21 +141,6 @@ func formatPatch(e spec.XMLEdit) []string {
 	}
 }
 
-// switchOffAutostart plans to switch off libvirt's autostart of a guest that novaplan built. After an evacuation, its
-// old host would start a second copy.
-func (u *Updater) switchOffAutostart(inst *fleet.Instance) {
-	if inst.Domain == nil || !inst.Domain.Autostart || inst.Have.Found != nil ||
-		u.given.LeavesAt(inst.Address(), plan.ReasonFoundAutostart) {
-		return
-	}
-	j := u.redefinition(inst, state.Reason{Code: plan.ReasonFoundAutostart,
-		Message: "libvirt's autostart was switched on, and could start a second copy after an evacuation"})
-	j.Change.Attributes = append(j.Change.Attributes, plan.AttributeChange{Name: "autostart", Old: "on", New: "off"})
-	if len(j.Change.Details) == 0 {
-		j.Change.Details = []string{"no interruption; a server or the next apply starts it after its host reboots"}
-	}
-}
-
 // AnnounceEdits says on the line of each job what becomes of its guest's edits, unless the plan undoes them anyway.
 func AnnounceEdits(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	st, want := given.State, given.Index.Instances
@@ -210,7 +195,8 @@ func announce(st state.State, j *draft.Job, d *observed.Domain, have *state.Inst
 		j.Op.Reason.Code != plan.ReasonMoved {
 		add("defined as recorded again: " + strings.Join(diffs, ", "))
 	}
-	if d.Autostart && j.Op.Action != state.Redefine && (definesAnew(&j.Op) || j.Op.Action == state.Migrate) {
+	if d.Autostart && !st.AsksAutostart(have.Address) && j.Op.Action != state.Redefine &&
+		(definesAnew(&j.Op) || j.Op.Action == state.Migrate) {
 		add("libvirt's autostart is off from then on")
 	}
 }
@@ -223,7 +209,7 @@ func definesAnew(op *state.Operation) bool {
 		state.Detach, state.Shelve:
 		return true
 	case state.Redefine:
-		return !plan.OnlyEndsAutostart(op)
+		return !plan.KeepsDefinition(op)
 	}
 	return op.Action == state.Migrate && op.Kind != state.Live
 }

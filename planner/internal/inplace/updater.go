@@ -73,7 +73,7 @@ func (u *Updater) Update(inst *fleet.Instance) {
 	u.updateSetup(inst)
 	u.updateBuses(inst)
 	u.confine(inst)
-	u.switchOffAutostart(inst)
+	u.updateAutostart(inst)
 	u.volumes.DetachUnwanted(inst)
 }
 

@@ -32,11 +32,15 @@ func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh)
 	return st, news
 }
 
-// autostartNews returns the commands for the guests that novaplan built whose autostart isn't as recorded. The record
-// must know of it once their host is dead.
+// autostartNews returns the commands for the guests whose autostart novaplan controls, if that isn't as recorded. The
+// record must know of it once their host is dead.
 func autostartNews(st state.State, obs *observed.Fleet) (all []state.Refresh) {
 	compare := func(in *state.Instance, d *observed.Domain) {
-		if in.Found == nil && in.UUID == d.UUID && in.Autostart != d.Autostart {
+		isNews := in.Found == nil && in.Autostart != d.Autostart
+		if in.AskedAutostart {
+			isNews = !d.Autostart && !st.AsksAutostart(in.Address)
+		}
+		if isNews && in.UUID == d.UUID {
 			all = append(all, state.Refresh{
 				Instance: in.Address, UUID: in.UUID, Generation: in.Generation, Autostart: new(d.Autostart),
 			})
@@ -46,7 +50,7 @@ func autostartNews(st state.State, obs *observed.Fleet) (all []state.Refresh) {
 	marked := map[spec.Address]bool{}
 	if len(obs.Hosts) > 1 {
 		for _, in := range st.Instances.All() {
-			if in.Autostart {
+			if in.Autostart || in.AskedAutostart {
 				marked[in.Host] = true
 			}
 		}

@@ -92,14 +92,17 @@ func (r *relocator) describeEvacuation(m *move) string {
 	case inst.Have.Stopped:
 		detail = "off, with its own disks"
 	}
-	if inst.Have.Found != nil { // Its autostart can't be switched off on a dead host.
+	if inst.Have.Found != nil {
 		detail += ", as it was last seen, without display passwords"
 		if m.kind != state.RestoreElsewhere && r.given.State.FirmwareOf(inst.Have.UUID) == nil {
 			detail += " and UEFI variables"
 		}
-		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
-	} else if inst.Have.HasAutostart() {
+	}
+	switch { // Autostart can't be switched off on a dead host.
+	case inst.Have.HasAutostart() && !inst.Host.Reachable:
 		detail += fmt.Sprintf("; it has autostart on %s: remove that before libvirt starts there", inst.Host.Name())
+	case inst.Have.Found != nil:
+		detail += fmt.Sprintf("; if it has autostart on %s, remove that before libvirt starts there", inst.Host.Name())
 	}
 	if inst.Want.PatchesTPM() && r.given.State.TPMVersion(inst.Have) == "" {
 		detail += "; it loses the keys in its TPM"

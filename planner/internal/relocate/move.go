@@ -224,7 +224,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 func (r *relocator) describeAutostart(m *move) []string {
 	found, level := m.inst.Have.Found, r.given.State.Level
 	switch {
-	case found == nil || !found.Autostart && (m.inst.Domain == nil || !m.inst.Domain.Autostart):
+	case found == nil || m.inst.Want.Autostart || !found.Autostart && (m.inst.Domain == nil || !m.inst.Domain.Autostart):
 		return nil
 	case level > 0 && level < state.LevelIdentity:
 		return []string{`its autostart is off from then on; on_poweroff = "restart" has novaplan start it instead`}

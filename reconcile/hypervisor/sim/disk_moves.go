@@ -133,7 +133,7 @@ func (c *conn) ExportDomain(
 	})
 }
 
-// SetAutostart sets what GetDomain reports. A simulated host starts no guests when it boots.
+// SetAutostart sets whether the host starts the domain when it comes up after Down.
 func (c *conn) SetAutostart(ctx context.Context, uuid string, on bool) error {
 	return c.updateDomain(ctx, "SetAutostart", uuid, func(_ *txn, d *domain) error {
 		d.Autostart = on

@@ -159,12 +159,16 @@ func (t *txn) setCondition(h *host, c Condition) {
 			h.Outlets[plug] = true
 		}
 	}
+	boots := h.Condition == Down
 	h.Condition, h.since = c, t.now
 	if c == Down {
 		h.Boots++
 		h.Marked = false
 	}
 	t.updateLease(h)
+	if boots {
+		t.runAs(Cause{ByHand: true}, h.startWithHost)
+	}
 	switch c {
 	case Down:
 		h.queue, h.parked, h.copies, h.merges = nil, nil, nil, nil

@@ -24,37 +24,44 @@ type lockOwner struct{ host, uuid string }
 // StartDomain boots a defined domain, or restores a saved one.
 func (c *conn) StartDomain(ctx context.Context, uuid string) error {
 	return c.updateDomain(ctx, "StartDomain", uuid, func(t *txn, d *domain) error {
-		if d.Power.Active() {
-			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
-		}
-		def := cmp.Or(d.Live, &d.Def)
-		if err := cmp.Or(c.host.requireLease(), c.host.reachDisks(def)); err != nil {
-			return err
-		}
-		if err := t.w.checkBootable(t, c.host, def, true); err != nil {
-			return err
-		}
-		if err := t.w.lockDisks(t, c.host, def); err != nil {
-			return err
-		}
-		if err := t.ensureNVRAM(c.host, def); err != nil {
+		if err := c.host.start(t, uuid, d); err != nil {
 			return err
 		}
 		t.replyDelay = t.w.scaled(t.w.opts.Start)
-		if d.Power != hypervisor.PowerSaved {
-			d.Starts++
-			d.Ports, d.Edits = 0, d.savedEdits()
-			t.beginBoot(c.host, d)
-			d.BootedAt = t.now.Add(t.w.memoryTime(d.Def.MemoryMiB) + t.w.scaled(t.w.opts.Boot))
-			t.w.growOverlays(t, c.host, &d.Def)
-		}
-		t.useTPM(c.host, def)
-		t.markWritten(c.host, def)
-		d.Power, d.Reason = hypervisor.PowerRunning, ""
-		t.markRunning(c.host, uuid)
-		t.beginTransition(c.host, uuid, d, pausedByStart)
 		return nil
 	})
+}
+
+func (h *host) start(t *txn, uuid string, d *domain) error {
+	if d.Power.Active() {
+		return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
+	}
+	def := cmp.Or(d.Live, &d.Def)
+	if err := cmp.Or(h.requireLease(), h.reachDisks(def)); err != nil {
+		return err
+	}
+	if err := t.w.checkBootable(t, h, def, true); err != nil {
+		return err
+	}
+	if err := t.w.lockDisks(t, h, def); err != nil {
+		return err
+	}
+	if err := t.ensureNVRAM(h, def); err != nil {
+		return err
+	}
+	if d.Power != hypervisor.PowerSaved {
+		d.Starts++
+		d.Ports, d.Edits = 0, d.savedEdits()
+		t.beginBoot(h, d)
+		d.BootedAt = t.now.Add(t.w.memoryTime(d.Def.MemoryMiB) + t.w.scaled(t.w.opts.Boot))
+		t.w.growOverlays(t, h, &d.Def)
+	}
+	t.useTPM(h, def)
+	t.markWritten(h, def)
+	d.Power, d.Reason = hypervisor.PowerRunning, ""
+	t.markRunning(h, uuid)
+	t.beginTransition(h, uuid, d, pausedByStart)
+	return nil
 }
 
 // checkBootable makes the checks that QEMU would: files, their formats, the CPU and the networks. Unless the

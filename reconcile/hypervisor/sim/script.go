@@ -38,6 +38,7 @@ watchdog HOST off|on                its guests would outlive its lease; wouldn't
 ceph POOL hang|resume               a Ceph pool, such as rbd:vms, hangs; answers again
 ceph HOST cut|back                  the host is cut off from Ceph; reaches it again
 edit HOST SORT                      all guests there are edited by hand: cache, title (live), usb, slots, autostart
+unlink HOST                         its guests lose their autostart, even while it is down
 reinstall|wipe|replace HOST         it loses its claim and domains; its local files; its UUID
 clear [HOST]                        no more faults in calls
 HOST and METHOD may be *; METHOD event loses events (drop). Faults of calls may end with xN (N times), p=0.N (chance) and
@@ -95,6 +96,8 @@ func (w *World) doToHost(verb string, args []string) error {
 	case "down", "cut", "hang", "up":
 		conditions := map[string]Condition{"down": Down, "cut": Cut, "hang": Hung, "up": Up}
 		w.SetCondition(args[0], conditions[verb])
+	case "unlink":
+		w.RemoveAutostart(args[0])
 	case "reinstall":
 		w.Reinstall(args[0])
 	case "wipe":

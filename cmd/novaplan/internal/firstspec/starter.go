@@ -75,6 +75,7 @@ func (w *writer) starterBlocks(address, image spec.Address, choices Choices, has
 		t.linef("pool = %s", w.usualPool())
 	}
 	t.linef("%s", keypair)
+	t.linef("autostart = true%s", remark("starts whenever its host boots"))
 	if networks := w.spec.Networks; len(networks) > 0 {
 		// libvirt's networks have a DHCP server, which a bridge may lack.
 		i := slices.IndexFunc(networks, func(n spec.Network) bool { return n.LibvirtNetwork != "" })
