@@ -134,8 +134,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	snapshot.WarnRestoreProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
-	diff.WarnOfProtections(given, out)
-	diff.RefuseAutostart(given, out)
+	reviewTies(given, hosts, out)
 	replica.Place(given, holds, hosts, picker, future, out)
 	dropUnneededClaims(given, out)
 
@@ -178,6 +177,13 @@ func reviewAlterations(given *input.Given, holds input.Holds, hosts *fleet.Hosts
 	survey.WarnLostStorage(given, hosts, out)
 	survey.WarnAltered(given, hosts, out)
 	survey.PutBackFiles(given, holds, hosts, out)
+}
+
+// reviewTies checks what keeps guests on their hosts, once new guests have one.
+func reviewTies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	diff.WarnOfProtections(given, out)
+	diff.RefuseAutostart(given, out)
+	guard.RefuseDevices(given, hosts, out)
 }
 
 // reviewImages adds the lines about their blocks, and the messages about guests that don't match them.

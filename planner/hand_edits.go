@@ -13,6 +13,7 @@ type HandEdit = observed.HandEdit
 const (
 	ReasonFoundAutostart = plan.ReasonFoundAutostart
 	ReasonAutostart      = plan.ReasonAutostart
+	ReasonKeypair        = plan.ReasonKeypair
 	CodeAutostart        = plan.CodeAutostart
 	CodeHandEdit         = plan.CodeHandEdit
 	DetailDropsEdits     = plan.DetailDropsEdits

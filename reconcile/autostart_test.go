@@ -92,6 +92,11 @@ func TestAutostartOutlivesAnEvacuation(t *testing.T) {
 		l.adoptWithAutostart()
 		l.killHost(1)
 		l.apply()
+		if in := l.instanceOf(stranger(1)); in.Host != "host.kvm1" || l.instanceOf(stranger(2)).Host != "host.kvm2" {
+			t.Fatalf("without the operator's word\n%s", l.dump())
+		}
+		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann", NoAutostart: true}))
+		l.apply()
 		l.rebootHost("kvm2")
 		l.apply()
 		if in := l.instanceOf(stranger(1)); in.Host != "host.kvm2" || l.runningByHost()["kvm2"] != 1 {
@@ -114,5 +119,48 @@ func TestMoveStartsNoGuestThatWasOff(t *testing.T) {
 		l.rebootHost("kvm2")
 		l.apply()
 		l.checkPower("after a reboot", hypervisor.PowerRunning)
+	})
+}
+
+// The block takes an adopted guest's autostart over: it follows the guest, and ends with the attribute.
+func TestAdoptedGuestKeepsAutostartOfItsBlock(t *testing.T) {
+	inSharedLab(t, func(l *lab) {
+		l.adoptWithAutostart()
+		l.spec.Instances[0].Autostart, l.spec.Instances[1].Autostart = true, true
+		l.apply()
+		drainFirst(l)
+		l.apply()
+		l.rebootHost("kvm2")
+		l.checkPower("after a move and a reboot", hypervisor.PowerRunning, hypervisor.PowerRunning)
+		l.spec.Instances[1].Autostart = false
+		l.apply()
+		l.rebootHost("kvm2")
+		l.checkPower("without the attribute", hypervisor.PowerRunning, hypervisor.PowerOff)
+		if l.instanceOf(stranger(2)).AskedAutostart {
+			t.Error("the record still expects autostart")
+		}
+	})
+}
+
+// A server gives autostart back, and takes it from a guest that was off already when its block said so.
+func TestServerMendsAutostart(t *testing.T) {
+	inSharedLab(t, func(l *lab) {
+		l.wantInstances(1)
+		l.spec.Instances[0].Autostart = true
+		l.apply()
+		d := l.world.Truth().Domains[0]
+		l.world.RemoveAutostart(d.Host)
+		stop := l.startDriftController(driftcontrol.Options{})
+		time.Sleep(time.Hour)
+		stop()
+		if !l.world.Truth().Domains[0].Autostart {
+			t.Errorf("autostart stays off\n%s", l.dump())
+		}
+		l.must(l.world.OpenDirect(d.Host).DestroyDomain(t.Context(), d.UUID))
+		l.setPower(spec.Stopped)
+		l.apply()
+		if l.world.Truth().Domains[0].Autostart {
+			t.Errorf("autostart stays on\n%s", l.dump())
+		}
 	})
 }

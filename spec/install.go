@@ -56,7 +56,8 @@ func (in *Instance) HasInstaller() bool {
 
 // HasSetup reports whether the block asks for virtual hardware beyond what its flavor, image and NICs decide.
 func (in *Instance) HasSetup() bool {
-	return len(in.CDROMs)+len(in.BootOrder)+len(in.Properties)+len(in.XMLPatch) > 0 || in.SMBIOSUUID != ""
+	return len(in.CDROMs)+len(in.BootOrder)+len(in.Properties)+len(in.XMLPatch)+len(in.Devices) > 0 ||
+		in.SMBIOSUUID != ""
 }
 
 // HasInstallations reports whether the spec has an ISO, or an instance with a setup of its own.

@@ -69,6 +69,9 @@ type Instance struct {
 	State   Power   `json:"state"`
 	// Autostart has libvirt start the guest with its host, while it is meant to run there.
 	Autostart bool `json:"autostart,omitempty"`
+	// KeypairUser is the user to whom the guest's agent gives Keypair, also after an edit. With "", a guest gets its
+	// key at its first boot only.
+	KeypairUser string `json:"keypair_user,omitempty"`
 	// Adopt takes the place of Image.
 	Adopt *Adopt `json:"adopt,omitempty"`
 	// RescueImage is the image that the instance boots while it is rescued; "" means Image.
@@ -81,6 +84,7 @@ type Instance struct {
 	// Properties are image properties that take precedence over those of Image.
 	Properties map[string]string `json:"properties,omitempty"`
 	XMLPatch   []XMLEdit         `json:"xml_patch,omitempty"` // made in order, whenever the domain is defined
+	Devices    []Device          `json:"device,omitempty"`    // of its host, which it therefore stays on
 	// SMBIOSUUID is what the guest reads as its machine's UUID, in lower case; "" is the instance's own.
 	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
 

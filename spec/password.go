@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
+	"unicode"
 )
 
 // AdminPassKey is the key of an instance's metadata that cloudbase-init takes for the administrator's password.
@@ -61,4 +63,10 @@ func (s *Spec) InlinePasswords() {
 		}
 		return plain
 	})
+}
+
+// IsUserName reports whether a guest's agent can be given a name, in which no separator of its user database may stand.
+func IsUserName(name string) bool {
+	return name != "" && len(name) <= 256 && name[0] != '-' && name == strings.TrimSpace(name) &&
+		!strings.ContainsFunc(name, func(r rune) bool { return r == ':' || unicode.IsControl(r) })
 }

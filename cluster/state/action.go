@@ -60,6 +60,9 @@ const (
 	// image, its config drive and its swap.
 	PutBack Action = "put-back"
 
+	// DeliverKey gives a running guest Operation.Key through its agent, and removes the keys that it was given before.
+	DeliverKey Action = "deliver-key"
+
 	// CheckReady waits until a guest is ready. It changes nothing on a host, so other operations may run beside it.
 	CheckReady Action = "check-ready"
 
@@ -137,6 +140,7 @@ var actionTable = []actionTraits{
 	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
 	{PlaceReplica, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	{PutBack, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
+	{DeliverKey, LevelFailover, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	{CheckReady, LevelRealSize, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
 	// levelOfFeatures raises the level of this one.
 	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},

@@ -79,10 +79,13 @@ func (o Obstacle) String() string {
 	return text
 }
 
-// Lacks returns the first obstacle to an ability, or nil. Only adopted guests and those with a patch have any.
+// Lacks returns the first obstacle to an ability, or nil. Only adopted guests and those with a patch or devices have
+// any.
 func (in *Instance) Lacks(ability Ability) *Obstacle {
-	if in.Found == nil && ability == CanMove {
-		return in.PatchObstacle()
+	if ability == CanMove {
+		if o := in.PatchObstacle(); o != nil {
+			return o
+		}
 	}
 	if in.Found != nil {
 		for i, o := range in.Found.Obstacles {

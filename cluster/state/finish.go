@@ -94,7 +94,7 @@ func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	in.keepAssignments(old)
 	in.CreatedAt, in.StaleDrive, in.FirstBoot = old.CreatedAt, old.StaleDrive, old.FirstBoot
 	in.Setback, in.HardwareVersion = old.Setback, old.HardwareVersion
-	in.PCI, in.Layers, in.NetworkEdited = old.PCI, old.Layers, old.NetworkEdited
+	in.PCI, in.Layers, in.NetworkEdited, in.DeliveredKey = old.PCI, old.Layers, old.NetworkEdited, old.DeliveredKey
 	t.setInstance(&in)
 }
 
@@ -221,6 +221,8 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.demoteImages(op)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
+	case DeliverKey:
+		t.recordKey(op, phase)
 	case Resize:
 		t.recordPartialResize(op)
 	case Rebuild, Rescue, Revert:
@@ -235,6 +237,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 func (t *transition) recordSuccess(op *Operation) {
 	t.recordPlacement(op)
 	t.noteAskedAutostart(op.Instance)
+	t.doubtKey(op)
 	t.noteStaleDrive(op, Done)
 	t.noteFreshDrive(op)
 	switch op.Action {
@@ -265,6 +268,8 @@ func (t *transition) recordSuccess(op *Operation) {
 		}
 	case PlaceReplica:
 		t.recordPlacedReplica(op)
+	case DeliverKey:
+		t.recordKey(op, Done)
 	case ClaimHost:
 		t.recordClaim(op.To)
 	case Unclaim:

@@ -93,7 +93,11 @@ func (f *OutdatedFinder) BootData(in *Instance, want *spec.Instance) (names []st
 		key = f.st.Desired.keyFingerprint(want.Keypair)
 		f.keys[want.Keypair] = key
 	}
-	if in.FirstBoot.Key != key {
+	has := in.FirstBoot.Key
+	if in.DeliveredKey != nil && !in.DeliveredKey.Unsure {
+		has = in.DeliveredKey.Key
+	}
+	if has != key {
 		names = append(names, "keypair")
 	}
 	return names

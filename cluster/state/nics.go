@@ -71,10 +71,11 @@ func (t *transition) prepareRewire(op *Operation) *Refusal {
 }
 
 // noteStaleDrive sets Instance.StaleDrive after a rewire that has ended without its undo, and clears it after a success.
-// It also sets it after a PutBack that has made a file anew, and may not have filled it.
+// It also sets it after a PutBack that has made a file anew, and may not have filled it, and likewise after a Rescue.
 func (t *transition) noteStaleDrive(op *Operation, end Phase) {
 	isBlank := op.Action == PutBack && end != Done && !op.hasStep("files") &&
-		slices.ContainsFunc(op.Steps, func(step string) bool { return strings.HasPrefix(step, "blanking ") })
+		slices.ContainsFunc(op.Steps, func(step string) bool { return strings.HasPrefix(step, "blanking ") }) ||
+		op.Action == Rescue && end != Done && op.hasStep(StepRewriting) && !op.hasStep(StepRewritten)
 	if !isBlank && (op.Action != Rewire || len(op.Steps) == 0 || t.Level < LevelTeams) {
 		return
 	}

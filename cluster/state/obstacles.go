@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/xmlpatch"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Any guest may lack these abilities, because of the content of its disk files.
@@ -48,9 +49,18 @@ func AbilitiesFor(action Action, kind Kind, running bool) []Ability {
 	return nil
 }
 
-// PatchObstacle returns the obstacle to a move that the instance's xml_patch is, or nil. Another host may have another
-// device under the same name. The patch of an adopted guest is judged with the rest of its domain.
+// ObstacleOf returns the obstacle to a move that a device block is.
+func ObstacleOf(d spec.Device) *Obstacle {
+	return &Obstacle{Prevents: CanMove, Subject: d.Name, Why: "it has " + d.String() + " of its host",
+		Cure: `to have its host off, write state = "stopped"; to move it, first apply its block without the device`}
+}
+
+// PatchObstacle returns the obstacle to a move that the instance's devices or its xml_patch are, or nil. Another host
+// may have another device under the same name. The patch of an adopted guest is judged with the rest of its domain.
 func (in *Instance) PatchObstacle() *Obstacle {
+	if in.Setup != nil && len(in.Setup.Devices) > 0 {
+		return ObstacleOf(in.Setup.Devices[0])
+	}
 	if in.Found != nil || in.Setup == nil {
 		return nil
 	}

@@ -158,6 +158,8 @@ type Operation struct {
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
+	// Key is the key of a DeliverKey, without Former.
+	Key *DeliveredKey `json:"key,omitempty"`
 	// Cargo is set when the operation starts.
 	Cargo []PoolReservation `json:"cargo,omitempty"`
 	// Image is the image that a CacheImage precaches.

@@ -21,6 +21,8 @@ type Setup struct {
 	Security spec.BootSecurity `json:"security,omitzero"`
 	// SMBIOSUUID is that of its block. It needs LevelDrift.
 	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
+	// Devices are those of its block. They need LevelFailover.
+	Devices []spec.Device `json:"devices,omitempty"`
 }
 
 // Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
@@ -61,7 +63,8 @@ func (s *Setup) Equal(other *Setup) bool {
 	a, b := s.OrNone(), other.OrNone()
 	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
 		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO &&
-		a.Tuning == b.Tuning && a.Security == b.Security && a.SMBIOSUUID == b.SMBIOSUUID
+		a.Tuning == b.Tuning && a.Security == b.Security && a.SMBIOSUUID == b.SMBIOSUUID &&
+		slices.Equal(a.Devices, b.Devices)
 }
 
 // WithSetup returns a copy of the instance that has s as its setup.

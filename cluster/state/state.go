@@ -288,6 +288,8 @@ type Instance struct {
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
 	// FirstBoot is nil if it is unknown, as for adopted guests. It needs LevelRealSize.
 	FirstBoot *FirstBoot `json:"first_boot,omitempty"`
+	// DeliveredKey is nil until a DeliverKey has run. It needs LevelFailover.
+	DeliveredKey *DeliveredKey `json:"delivered_key,omitempty"`
 	// Setback is set if the guest didn't get ready. It needs LevelRealSize.
 	Setback *Setback `json:"setback,omitempty"`
 	// HardwareVersion never changes. It needs LevelRealSize.

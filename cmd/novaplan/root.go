@@ -101,7 +101,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c),
 		newShow(c), newStart(c), newStop(c), newDrain(c), newRebalance(c), newRoll(c), newFence(c), newUnfence(c))
 	add("fleet", newExport(c), newSite(c))
-	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
+	add("event", newReboot(c), newPasswd(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newBackup(c), newRestore(c), newDownload(c), newResolve(c), newTrash(c), newCancel(c))
 	add("look", newStatus(c), newExplain(c), newSSH(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c),
 		newEvents(c), newOutput(c), newInventory(c), newCapacity(c), newStacks(c), newWeb(c))

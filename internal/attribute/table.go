@@ -42,6 +42,7 @@ var table = []row{
 	{"properties", 8, Planned | Hardware, keepByName,
 		textMap(func(b *block) *map[string]string { return &b.Properties })},
 	{"xml_patch", 8, Planned | Hardware, keepByName, list(func(b *block) *[]spec.XMLEdit { return &b.XMLPatch })},
+	{"device", 14, Planned | Hardware, keepByName, list(func(b *block) *[]spec.Device { return &b.Devices })},
 	{"smbios_uuid", 13, Planned | Hardware, keepByName, value(func(b *block) *string { return &b.SMBIOSUUID })},
 
 	{"user_data", 1, FirstBoot, checkByName, compared(func(b *block) *spec.Secret { return &b.UserData }, sameSecret)},
@@ -52,6 +53,7 @@ var table = []row{
 			withLevelIf(func(b *block) bool { return b.ConfigDrive != spec.ConfigDrive{} })},
 	{"name", 1, FirstBoot, checkByName, value(func(b *block) *string { return &b.Name })},
 
+	{"keypair_user", 14, Setting, keepWithAll, value(func(b *block) *string { return &b.KeypairUser })},
 	{"trash_retention", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.TrashRetention })},
 	{"shutdown_timeout", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.ShutdownTimeout })},
 	{"on_poweroff", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnPoweroff })},

@@ -28,10 +28,11 @@ type Domain struct {
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize
 	MostMiB     int64
-	Disks       []string // as defined for the next start
-	LiveDisks   []string // the disks of the running guest, if they differ from Disks
-	Backing     []string // the files on which its disks stand; read only if it lacks a recorded disk, or for an undelete
-	Drives      []int    // the slots of its CD-ROM drives; those of the running guest, if it is active
+	Disks       []string      // as defined for the next start
+	LiveDisks   []string      // the disks of the running guest, if they differ from Disks
+	Backing     []string      // the files on which its disks stand; read only if it lacks a recorded disk, or for an undelete
+	Drives      []int         // the slots of its CD-ROM drives; those of the running guest, if it is active
+	Devices     []spec.Device // from device blocks, without their names; likewise
 	MACs        []string
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs

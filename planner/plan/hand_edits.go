@@ -13,6 +13,9 @@ const ReasonFoundAutostart = "found-autostart"
 // ReasonAutostart is the reason for giving a guest the autostart that its block asks for, or for taking that back.
 const ReasonAutostart = "autostart"
 
+// ReasonKeypair is the reason for delivering a key to a running guest.
+const ReasonKeypair = "keypair"
+
 // CodeAutostart refuses autostart for a guest that could be started on another host unasked.
 const CodeAutostart = "autostart"
 

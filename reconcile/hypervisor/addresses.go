@@ -17,6 +17,16 @@ type Guests interface {
 	ProbeGuest(ctx context.Context, uuid string, p Probe) (lack string, err error)
 	// ConsoleLogSize returns the length of the domain's serial log, from which a Probe can read on.
 	ConsoleLogSize(ctx context.Context, uuid string) (int64, error)
+
+	// The following calls go to the guest's agent, and return ErrAgentSilent if that doesn't answer.
+
+	// AuthorizedKeys returns the lines of a user's authorized_keys, ErrNotFound if there is no such file, or ErrNoUser.
+	AuthorizedKeys(ctx context.Context, uuid, user string) ([]string, error)
+	// AuthorizeKeys adds lines to that file, and RevokeKeys removes those that are equal to one of lines.
+	AuthorizeKeys(ctx context.Context, uuid, user string, lines []string) error
+	RevokeKeys(ctx context.Context, uuid, user string, lines []string) error
+	// SetPassword sets the password of a user. No error contains it.
+	SetPassword(ctx context.Context, uuid, user, password string) error
 }
 
 // Probe asks whether a guest serves. Each field that is set is a check.

@@ -40,6 +40,12 @@ var (
 // is full. The mirror ends by itself and can't become the disk. Its target stays open until then.
 var ErrCopyEnding = fmt.Errorf("%w: the aborted copy ends once its pool takes writes again", ErrState)
 
+// ErrAgentSilent means that a guest is off, has no agent, or that its agent is silent.
+var ErrAgentSilent = errors.New("its guest agent doesn't answer")
+
+// ErrNoUser means that a guest's agent knows no user of a name.
+var ErrNoUser = errors.New("the guest has no such user")
+
 // IsUnanswered reports whether err means that the host gave no answer, as opposed to a refusal.
 func IsUnanswered(err error) bool {
 	return errors.Is(err, ErrUnreachable) || errors.Is(err, ErrUnknown)

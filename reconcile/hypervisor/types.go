@@ -128,6 +128,8 @@ type Domain struct {
 	// added. Neither are among Disks, nor are the patch's interfaces among MACs.
 	Drives       []Drive  `json:"drives,omitempty"`
 	PatchedDisks []string `json:"patched_disks,omitempty"`
+	// Devices are those of Definition.Devices, without their names.
+	Devices []spec.Device `json:"devices,omitempty"`
 	// InvariantTSC is set if its CPU has the feature invtsc, which prevents live migration.
 	InvariantTSC bool `json:"invariant_tsc,omitempty"`
 	// HT says what the CPU of an active guest demands of the host that takes it over.
@@ -241,6 +243,8 @@ type Definition struct {
 	DropMACs []string     `json:",omitempty"`
 	// SMBIOSUUID is what the guest reads as its machine's UUID in place of UUID, unless it is "".
 	SMBIOSUUID string `json:",omitempty"`
+	// Devices are of the host. A definition is refused if the host lacks one that is new to the domain.
+	Devices []spec.Device `json:",omitempty"`
 	// Pinning doesn't apply to an adopted guest.
 	Pinning Pinning `json:",omitzero"`
 	// NewHardware selects the defaults of state.HardwareRoomy. Older guests keep the machine that they were made with.

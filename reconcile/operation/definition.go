@@ -93,6 +93,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		SCSITargets: inst.HardwareVersion >= state.HardwareSCSITargets,
 		AnySockets:  topology.Threads > 0 && spec.LeavesSockets(properties, flavor),
 		CPUChoice:   inst.CPUChoice(flavor), SMBIOSUUID: inst.Setup.OrNone().SMBIOSUUID,
+		Devices: inst.Setup.OrNone().Devices,
 	}, nil
 }
 

@@ -18,6 +18,8 @@ func rescueSteps() []Step {
 			Is: hasReplacements, Do: ensureRescueImage},
 		{Name: "disks", Does: "Create the rescue disk under a new name.",
 			Is: hasReplacements, Do: createRescueDisk, Undo: retireFiles, Committed: true},
+		{Name: state.StepRewritten, Does: "If the keypair was edited, write it to the config drive for the rescue system.",
+			Is: hasKeyForRescue, Do: writeKeyForRescue},
 	}, exchangeSteps("Define the domain with the rescue disk ahead of its own disks.",
 		"Verify that the guest runs on the rescue disk.")...)
 }

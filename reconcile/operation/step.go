@@ -93,6 +93,7 @@ func Steps() []Sequence {
 		{Action: state.Redefine, Steps: redefineSteps()},
 		{Action: state.Rewire, Steps: rewireSteps()},
 		{Action: state.RestoreDomain, Steps: restoreSteps()},
+		{Action: state.DeliverKey, Steps: deliverKeySteps()},
 		{Action: state.PutBack, Steps: putBackSteps()},
 		{Action: state.PlaceReplica, Steps: placeReplicaSteps()},
 		{Action: state.CacheImage, Steps: cacheSteps()},

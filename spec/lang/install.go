@@ -92,6 +92,7 @@ func (c *checker) blockRange(name string, n int) hcl.Range {
 // checkInstallation checks what an instance boots, and the hardware that its own block asks for.
 func (c *checker) checkInstallation(i *spec.Instance) {
 	c.checkXMLPatch(i)
+	c.checkHostDevices(i)
 	c.checkBootVolume(i)
 	if i.Adopt != nil {
 		c.checkAdoptedSetup(i)

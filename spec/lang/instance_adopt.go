@@ -67,7 +67,8 @@ func (c *checker) checkAdopted(i *spec.Instance) {
 		why         string
 	}{
 		{i.Image != "", "image", "an image", "it has its disks already"},
-		{i.Keypair != "", "keypair", "a keypair", noDrive},
+		{i.Keypair != "" && i.KeypairUser == "", "keypair", "a keypair",
+			noDrive + ". With keypair_user, its guest agent delivers the key"},
 		{c.block.content.attr(c.block.kind.schema(), "user_data") != nil, "user_data", "user_data", noDrive},
 		{i.ConfigDrive != spec.ConfigDrive{}, "", "a config_drive block", noDrive},
 		{i.SMBIOSUUID != "", "smbios_uuid", "an smbios_uuid", "it keeps the one that its domain has"},

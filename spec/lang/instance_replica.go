@@ -78,6 +78,9 @@ func whyNoReplica(s *spec.Spec, index *spec.Index, in *spec.Instance) (field, wh
 		only = s.Pools[0].Address
 	}
 	const advice = ". A replica needs all disks in local directories. Choose such a pool"
+	if len(in.Devices) > 0 {
+		return "", "it stays on the host that has " + in.Devices[0].String() + ". Give it a backup block"
+	}
 	if in.PatchesDisks() {
 		return "", "its xml_patch adds a disk, which novaplan doesn't copy. Make that a volume"
 	}

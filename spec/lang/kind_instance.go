@@ -124,6 +124,7 @@ var instanceTable = (&table[spec.Instance]{
 			withDoc("the server group"),
 		refField("keypair", "keypair", func(i *spec.Instance) *spec.Address { return &i.Keypair }).
 			withDoc("public key for logging in"),
+		keypairUserField,
 		enumField("state",
 			[]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Rescued, spec.Shelved}, nil,
 			func(i *spec.Instance) *spec.Power { return &i.State }).
@@ -191,6 +192,7 @@ var instanceTable = (&table[spec.Instance]{
 		nestBlock(blockInfo{name: "cdrom", doc: "a CD-ROM drive"},
 			cdromTable, nil,
 			func(i *spec.Instance) { i.CDROMs = nil }, addCDROM),
+		deviceBlock,
 		nestBlock(blockInfo{name: "xml_patch", doc: "one edit of the domain's XML; applies from the next start"},
 			xmlPatchTable, nil,
 			func(i *spec.Instance) { i.XMLPatch = nil }, addXMLEdit),

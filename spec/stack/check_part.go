@@ -86,6 +86,9 @@ func (c *conflicts) checkTenant(part *spec.Spec) {
 		if in := &part.Instances[i]; len(in.XMLPatch) > 0 {
 			c.add(in.Address, in.Source, "It could give a guest any file or device of its host.",
 				"%s can't have an xml_patch: only the host stack can", in.Address)
+		} else if len(in.Devices) > 0 {
+			c.add(in.Address, in.Source, "It could give a guest any disk or folder of its host.",
+				"%s can't have a device block: only the host stack can", in.Address)
 		}
 	}
 }

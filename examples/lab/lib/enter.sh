@@ -99,6 +99,7 @@ mount_devices() {
   ! has_trait shared || mknod -m 666 "$dir/dev/fuse" c 10 229
   ! has_trait userfaultfd ||
     mknod -m 666 "$dir/dev/userfaultfd" c 10 "$(awk '$2 == "userfaultfd" { print $1 }' /proc/misc)"
+  [ ! -d "$dir/udev" ] || cp -a "$dir/udev/." "$dir/dev/" # what udev would make at each boot
   mount --bind /dev/pts "$dir/dev/pts"
   mount --bind /dev/shm "$dir/dev/shm"
   mount --rbind "$dir/dev" /dev

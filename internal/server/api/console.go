@@ -34,6 +34,7 @@ const (
 
 func (h *Handler) registerConsoleRoutes() {
 	h.registerBrowserConsoleRoutes()
+	h.registerPasswordRoute()
 	register(h, operators().forStacks(), huma.Operation{
 		OperationID: "console", Method: http.MethodPost, Path: "/v1/console", Tags: []string{"look"},
 		Summary:   "Connect to a serial port: after 101 the connection is its byte stream (" + ConsoleProtocol + ")",

@@ -22,6 +22,7 @@ var touchesNoDisk = map[string]string{
 	"pause":          "changes the power state",
 	"resume":         "changes the power state",
 	"suspend":        "saves memory, into a file of libvirt's",
+	"deliver-key":    "only asks the guest's agent",
 	"redefine":       "changes the definition, and keeps its disks",
 	"restore":        "defines a lost domain with the disks that it had, and at most writes its config drive",
 	"put-back":       "writes an image, a config drive or swap, which hold no guest data",

@@ -24,6 +24,8 @@ type features struct {
 	isFromNova, importsVolume         bool
 	hasAppArmor                       bool // as Debian has it, which forbids commits
 
+	hasAutostart bool
+
 	hasPoolTrouble, hasDeafGuests, hasWipes, hasClockJumps bool
 }
 
@@ -52,7 +54,7 @@ func drawFeatures(seed uint64) features {
 		isFromNova: has("Nova", 2), importsVolume: has("import", 3), hasAppArmor: has("AppArmor", 4),
 
 		hasPoolTrouble: has("pool trouble", 4), hasDeafGuests: has("deaf guests", 4),
-		hasWipes: has("wipes", 3), hasClockJumps: has("clock jumps", 2),
+		hasWipes: has("wipes", 3), hasClockJumps: has("clock jumps", 2), hasAutostart: has("autostart", 5),
 	}
 	// novaplan accepts nothing else.
 	f.hasLeases = f.hasLeases || f.layout.has(sharedGroup)

@@ -175,6 +175,9 @@ func (s *simulation) begin() {
 	if s.hasReplicas {
 		s.addReplicas()
 	}
+	if s.hasAutostart {
+		s.workload.addAutostart()
+	}
 	if s.chorePercent > 0 {
 		for range legacyGuests {
 			s.defineLegacyGuest()

@@ -63,6 +63,8 @@ type workload struct {
 	storage   *storage      // may be nil
 	appArmor  bool
 	hardware  bool // see addHardware
+	autostart bool // see giveAutostart
+	keys      int  // counts the edits of the keypair of the first block
 
 	adoptedReplica *spec.Replica
 }
@@ -164,6 +166,8 @@ func (w *workload) spec() *spec.Spec {
 		w.storage.addTo(s, w.layout, w.lost)
 	}
 	w.adaptReplicas(s)
+	w.giveAutostart(s)
+	w.giveKeys(s)
 	for _, p := range s.Pools {
 		s.Quotas[0].Pools = append(s.Quotas[0].Pools, p.Address)
 	}

@@ -177,6 +177,12 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 			d = append(d, "address "+ip)
 		}
 	}
+	for _, device := range in.Devices {
+		d = append(d, "device "+device.Source())
+	}
+	if len(in.Devices) > 0 {
+		d = append(d, guard.DescribeDevices(b.Host.Short()))
+	}
 	if in.Autostart {
 		d = append(d, "autostart")
 	}

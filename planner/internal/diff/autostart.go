@@ -62,11 +62,15 @@ func whyStartedElsewhere(given *input.Given, want *spec.Instance, have *state.In
 	if want.OnHostLoss == spec.LossRebuild || want.OnHostLoss == spec.LossRestore {
 		return fmt.Sprintf("on_host_loss = %q starts it on another host", want.OnHostLoss), "remove on_host_loss"
 	}
-	if have == nil || !given.Spec.Fencing.Enabled || have.Lacks(state.CanMove) != nil {
+	if have == nil || !given.Spec.Fencing.Enabled || len(want.Devices) > 0 ||
+		have.Lacks(state.CanMove) != nil {
 		return "", ""
 	}
-	isLocal := func(d state.NamedDisk) bool { return have.Travels(d.Disk) }
-	if have.HasLocalData() && !have.IsVolumeBacked() || slices.ContainsFunc(have.BackedUpDisks(), isLocal) {
+	isLocal := have.HasLocalData()
+	if want.Pool != "" && !want.Ignores("pool") { // Its disks may be about to move there.
+		isLocal = !given.PoolOf(want).Shared
+	}
+	if isLocal && !have.IsVolumeBacked() || slices.ContainsFunc(have.AttachedVolumes(), have.Travels) {
 		return "", ""
 	}
 	return "its disks are shared, and fencing starts it on another host", "pin it with host"

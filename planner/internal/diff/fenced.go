@@ -180,7 +180,10 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsReplica, plan.WaitsTooOld:
 		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:
-		if patched := inst.Have.PatchObstacle(); patched != nil {
+		if len(inst.Have.Setup.OrNone().Devices) > 0 {
+			advice += " A new instance can have a backup of its own disks: " +
+				advise.Command("backup list %s", inst.Address()) + " has their IDs."
+		} else if patched := inst.Have.PatchObstacle(); patched != nil {
 			advice += " To evacuate it all the same: " + patched.Cure + "."
 		} else if !inst.Have.TPM().IsZero() {
 			restore := advise.Command("restore %s", inst.Address()) + " brings back a backup with its TPM."

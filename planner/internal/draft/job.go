@@ -53,7 +53,7 @@ func (j *Job) Shrinks() bool { return j.Early && j.Op.Action == state.Resize }
 func (j *Job) MayBoot() bool {
 	switch j.Op.Action {
 	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
-		state.MoveDisks, state.Rewire, state.PutBack, state.PlaceReplica:
+		state.MoveDisks, state.Rewire, state.PutBack, state.PlaceReplica, state.DeliverKey:
 		return false
 	}
 	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)

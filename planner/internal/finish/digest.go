@@ -165,6 +165,9 @@ func (w *hasher) operation(op *state.Operation) {
 	w.flag("onto replica", op.OntoReplica) // Compares is left out, because it follows the clock and the disks' filling.
 	w.flag("doubt "+op.Doubt, op.Doubt != "")
 	w.flag("firmware "+op.Firmware, op.Firmware != "")
+	if op.Key != nil {
+		w.text(fmt.Sprint("key ", op.Key.User, op.Key.Key))
+	}
 	w.setup(op.Setup)
 	w.assignments(op)
 	if op.Snapshot != nil {
@@ -283,6 +286,9 @@ func (w *hasher) setup(s *state.Setup) {
 		w.text(fmt.Sprint("tuning ", s.Tuning, s.Security))
 	}
 	w.flag("smbios "+s.SMBIOSUUID, s.SMBIOSUUID != "")
+	for _, d := range s.Devices {
+		w.strings([]string{"device", d.Name, d.String()})
+	}
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {
 		w.count(d.Slot)

@@ -15,6 +15,7 @@ func WantedSetup(given *input.Given, in *spec.Instance, have *state.Setup) *stat
 		Drives: wantedDrives(given, in, have.OrNone().Drives),
 		Boot:   in.Boots(), Properties: in.Properties, Patch: in.XMLPatch, IO: have.OrNone().IO,
 		Tuning: have.OrNone().Tuning, Security: have.OrNone().Security, SMBIOSUUID: in.SMBIOSUUID,
+		Devices: in.Devices,
 	}
 }
 

@@ -22,6 +22,7 @@ func (u *Updater) ListOutdated(kept []*fleet.Instance) (all []plan.Outdated) {
 			continue
 		}
 		names := slices.DeleteFunc(u.outdated.BootData(inst.Have, inst.Want), inst.Want.Ignores)
+		names = withoutDeliveredKey(inst.Want, names)
 		if len(names) == 0 || slices.ContainsFunc(u.draft.JobsOf(inst.Address()), isRebuild) {
 			continue
 		}

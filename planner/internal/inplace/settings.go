@@ -29,7 +29,7 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 	if inst.Want.State == spec.Rescued || images.Same(u.given, was.RescueImage, inst.Want.RescueImage) {
 		diffs = slices.DeleteFunc(diffs, func(d plan.AttributeChange) bool { return d.Name == "rescue_image" })
 	}
-	first := edits.FirstBoot(u.given, was, inst.Want)
+	first := withoutDeliveredKey(inst.Want, edits.FirstBoot(u.given, was, inst.Want))
 	if u.given.Index.Flavors[inst.Want.Flavor] != nil && was.Flavor != inst.Want.Flavor &&
 		len(u.sizeChanges(inst)) == 0 &&
 		!inst.Want.Ignores("flavor") {
@@ -64,6 +64,9 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 			`state = "shelved", and then take that back.`}
 	case !wants:
 		m.Detail = []string{"It has no config drive. Make the same change in the guest."}
+	}
+	if slices.Contains(first, "keypair") {
+		m.Detail = slices.Insert(m.Detail, 0, adviseKeypairUser)
 	}
 	u.draft.Warn(m)
 }

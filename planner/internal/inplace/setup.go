@@ -18,8 +18,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties, patch or SMBIOS UUID differ from its
-// block. Media change at once, and the rest at the guest's next start.
+// updateSetup plans to redefine an instance whose CD-ROMs, boot order, properties, patch, devices or SMBIOS UUID
+// differ from its block. Media change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
 	flavor := u.futureFlavor(inst)
 	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !inst.Rebuilt {
@@ -35,7 +35,7 @@ func (u *Updater) updateSetup(inst *fleet.Instance) {
 	want.IO, want.Tuning, want.Security = limits, tuning, security
 	diffs := slices.Concat(driveChanges(have.Drives, want.Drives), bootChanges(have.Boot, want.Boot),
 		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch),
-		limitChanges(&have, want))
+		limitChanges(&have, want), deviceChanges(have.Devices, want.Devices))
 	if was, now := have.SMBIOSUUID, want.SMBIOSUUID; was != now {
 		diffs = append(diffs,
 			plan.AttributeChange{Name: "smbios_uuid", Old: cmp.Or(was, inst.Have.UUID), New: cmp.Or(now, inst.Have.UUID)})
@@ -54,6 +54,9 @@ func (u *Updater) updateSetup(inst *fleet.Instance) {
 	j.Change.Attributes = append(j.Change.Attributes, diffs...)
 	if inst.Domain.Power.Active() {
 		j.Change.Details = append(j.Change.Details, describeReach(&have, want))
+	}
+	if len(have.Devices) == 0 && len(want.Devices) > 0 {
+		j.Change.Details = append(j.Change.Details, guard.DescribeDevices(inst.Host.Name()))
 	}
 }
 

@@ -71,9 +71,11 @@ func (u *Updater) Update(inst *fleet.Instance) {
 		u.updateNICs(inst)
 	}
 	u.updateSetup(inst)
+	u.warnDevicesPending(inst)
 	u.updateBuses(inst)
 	u.confine(inst)
 	u.updateAutostart(inst)
+	u.updateKey(inst)
 	u.volumes.DetachUnwanted(inst)
 }
 

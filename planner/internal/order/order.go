@@ -41,8 +41,8 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 }
 
 // chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot,
-// rebuild, move, stop, resize, other changes, pause or suspend, replica, backup. An early stop or resize comes right
-// before the move. An early resume comes first, but a paused guest gets its new filters before it runs again.
+// rebuild, move, stop, resize, other changes, pause or suspend, replica, backup, key. An early stop or resize comes
+// right before the move. An early resume comes first, but a paused guest gets its new filters before it runs again.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	paused := jobsByInstance(out, func(j *draft.Job) bool { return j.Early && j.Op.Action == state.Resume })
@@ -68,12 +68,12 @@ func chainPerInstance(given *input.Given, out *draft.Draft) {
 	}
 }
 
-const firstRank, lastRank = -3, 8
+const firstRank, lastRank = -3, 9
 
 func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
-		return lastRank
+		return 8
 	case j.Op.Action == state.Adopt, j.Op.Action == state.PutBack:
 		return firstRank
 	case j.Op.Action == state.Redefine && paused[j.Op.Instance] != nil:
@@ -100,6 +100,8 @@ func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 		return 5
 	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend, j.Op.Action == state.PlaceReplica:
 		return 7
+	case j.Op.Action == state.DeliverKey: // It fails in a guest without an agent, which must hold nothing else up.
+		return lastRank
 	}
 	return 6
 }

@@ -71,6 +71,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	case state.Rewire:
 		return want == nil || want.Ignores("nic") || !port.IsWired(given, want, op.Build) ||
 			!port.IsSecurityCurrent(given, want, op.Build) && !want.Ignores("security_groups")
+	case state.DeliverKey:
+		key := given.Desired.WantedKey(want)
+		return key == nil || key.User != op.Key.User || key.Key != op.Key.Key || want.State != spec.Running && want.State != ""
 	case state.Redefine:
 		return want == nil || op.Setup != nil && !op.Setup.Equal(images.WantedSetup(given, want, op.Setup))
 	}

@@ -100,6 +100,13 @@ func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 		}
 		return state.Reason{Code: plan.CodeAdopted, Message: o.String()}
 	}
+	if inst.Want != nil && len(inst.Want.Devices) > 0 {
+		return state.Reason{Code: plan.CodeHardware, Message: state.ObstacleOf(inst.Want.Devices[0]).String()}
+	}
+	if d := inst.Domain; d != nil && d.Power.Active() && len(d.Devices) > 0 {
+		return state.Reason{Code: plan.CodeHardware,
+			Message: fmt.Sprintf("can't move: it keeps %s until it is stopped or rebooted", d.Devices[0])}
+	}
 	if inst.Have.KeptSource() != nil && !inst.Have.Pool.Shared {
 		return state.Reason{Code: plan.CodeUnconfirmed,
 			Message: fmt.Sprintf("stays on %s: confirm or revert its last migration first", inst.Host.Name())}

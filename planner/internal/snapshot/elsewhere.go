@@ -30,7 +30,11 @@ func backupJobOf(given *input.Given, out *draft.Draft, in *spec.Instance) (*stat
 }
 
 func describeCopy(want *spec.Instance, have *state.Instance, job *state.BackupJob) string {
-	return phrase.Count(len(have.BackedUpDisks()), "disk", "disks") + " to " + describePlaces(want.Backup, job)
+	text := phrase.Count(len(have.BackedUpDisks()), "disk", "disks") + " to " + describePlaces(want.Backup, job)
+	if lacked := lackedDevices(have); lacked != "" {
+		text += ", without " + lacked
+	}
+	return text
 }
 
 // BackUpOnRequest plans the backup that a one-off command requests.

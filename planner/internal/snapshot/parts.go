@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -91,6 +92,21 @@ func warnBorrowed(out *draft.Draft, in *state.Instance, s *state.DiskSnapshot) {
 				Summary: fmt.Sprintf("%s will lack %s, which is read-only, shareable or in no pool", s.Address, d.Path)})
 		}
 	}
+	if in != nil && lackedDevices(in) != "" {
+		out.Warn(plan.Message{Code: plan.CodeHardware, Address: in.Address,
+			Summary: fmt.Sprintf("%s will lack %s", s.Address, lackedDevices(in))})
+	}
+}
+
+// lackedDevices names the disks and folders of its host that a guest has, which no copy of it holds. It may return "".
+func lackedDevices(in *state.Instance) string {
+	var names []string
+	for _, d := range in.Setup.OrNone().Devices {
+		if d.USB == "" {
+			names = append(names, d.String())
+		}
+	}
+	return strings.Join(names, " and ")
 }
 
 // refuseAsImage drops the jobs that would boot a guest from a snapshot that is no image.

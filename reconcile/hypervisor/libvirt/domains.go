@@ -58,6 +58,9 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	if err != nil {
 		return err
 	}
+	if err := h.checkNewHostDevices(ctx, action, dom, def.Devices, exists); err != nil {
+		return err
+	}
 	if exists && len(def.Patch) > 0 {
 		if err := h.checkOverlaysKept(ctx, action, dom, def.Name, text); err != nil {
 			return err

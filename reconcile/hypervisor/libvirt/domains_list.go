@@ -198,6 +198,7 @@ func domainOf(decoded domainxml.Decoded) *hypervisor.Domain {
 		HT:           decoded.HT,
 		Drives:       decoded.Drives,
 		PatchedDisks: decoded.PatchedDisks,
+		Devices:      decoded.Devices,
 	}
 }
 

@@ -43,28 +43,10 @@ func (h *host) ProbeGuest(ctx context.Context, id string, p hypervisor.Probe) (s
 	return "", nil
 }
 
-// doesAgentAnswer asks for the guest's time, because a raw guest-ping would taint the domain. An agent that hangs must
-// not hold up the host's other calls, so the question takes the connection for agents.
+// doesAgentAnswer asks for the guest's time, because a raw guest-ping would taint the domain.
 func (h *host) doesAgentAnswer(ctx context.Context, dom golibvirt.Domain) bool {
-	if !h.isAgentConnected(ctx, dom) {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, agentProbeTimeout)
-	defer cancel()
-	s, err := h.addresses.side.connect(ctx, h, h.addresses.known.reset)
-	if err != nil || s.acquire(ctx, s.slots) != nil {
-		return false
-	}
-	answered := make(chan bool, 1)
-	go func() {
-		defer func() { <-s.slots }()
-		_, _, err := s.rpc.DomainGetTime(dom, 0)
-		answered <- err == nil
-	}()
-	select {
-	case ok := <-answered:
-		return ok
-	case <-ctx.Done():
-		return false
-	}
+	return h.askAgent(ctx, dom, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		_, _, err := rpc.DomainGetTime(dom, 0)
+		return err
+	}) == nil
 }

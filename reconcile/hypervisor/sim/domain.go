@@ -36,6 +36,7 @@ type domain struct {
 	Mirrors   map[string]mirror `json:",omitempty"` // by the path of the copy
 	Marks     []memoryMark      `json:",omitempty"`
 
+	Keys  map[string][]string   `json:",omitempty"` // that its agent was given, by user
 	Edits []hypervisor.HandEdit `json:",omitempty"` // see World.editAll
 	Loose []hypervisor.Tap      `json:",omitempty"` // see World.SetNetworkMissing
 
@@ -65,6 +66,10 @@ func (d *domain) describe() hypervisor.Domain {
 		SPICE: def.SPICE, Autostart: d.Autostart, Drives: slices.Clone(def.Drives), Held: d.Reason == pausedByStart,
 	}
 	out.Binding, out.MostVolumes, out.Edits = bindingOf(def), d.mostVolumes(), d.handEdits()
+	for _, device := range def.Devices {
+		device.Name = ""
+		out.Devices = append(out.Devices, device)
+	}
 	out.Taps = slices.Clone(d.Loose) // The others would only slow large simulations down.
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
@@ -101,7 +106,7 @@ func hardwareOf(def *hypervisor.Definition) hypervisor.Hardware {
 // cloneDefinition copies a definition, so that it shares no slices or maps with the caller's.
 func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 	def.Disks = slices.Clone(def.Disks)
-	def.NICs = slices.Clone(def.NICs)
+	def.NICs, def.Devices = slices.Clone(def.NICs), slices.Clone(def.Devices)
 	def.Drives, def.Boot = slices.Clone(def.Drives), slices.Clone(def.Boot)
 	def.Patch, def.Patched = slices.Clone(def.Patch), slices.Clone(def.Patched)
 	if def.Properties != nil {

@@ -17,6 +17,31 @@ const maxSecret = 16 << 10
 
 // AskSecret reads one word from standard input. On a terminal it asks for it, and doesn't show what is typed.
 func (c *Context) AskSecret(ctx context.Context, question string) (string, error) {
+	text, err := c.readHidden(ctx, question)
+	words := strings.Fields(text)
+	if err == nil && len(words) != 1 {
+		err = fmt.Errorf("standard input has %d words: want the secret alone", len(words))
+	}
+	if err != nil {
+		return "", err
+	}
+	return words[0], nil
+}
+
+// AskNewPassword reads one line from standard input. On a terminal it asks twice, and doesn't show what is typed.
+func (c *Context) AskNewPassword(ctx context.Context, question string) (string, error) {
+	password, err := c.readHidden(ctx, question)
+	if err != nil || terminalOf(c.In) == nil {
+		return strings.TrimRight(password, "\r\n"), err
+	}
+	again, err := c.readHidden(ctx, "Once more: ")
+	if err == nil && again != password {
+		err = errors.New("the two passwords differ, and nothing was changed")
+	}
+	return password, err
+}
+
+func (c *Context) readHidden(ctx context.Context, question string) (string, error) {
 	read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(c.In, maxSecret)) }
 	if terminal := terminalOf(c.In); terminal != nil {
 		if c.NoInput {
@@ -46,10 +71,6 @@ func (c *Context) AskSecret(ctx context.Context, question string) (string, error
 			return "", fmt.Errorf("read standard input: %w", err)
 		}
 	}
-	text, _, _ := textfile.Decode(data) // Text in an unknown encoding has no words.
-	words := strings.Fields(string(text))
-	if len(words) != 1 {
-		return "", fmt.Errorf("standard input has %d words: want the secret alone", len(words))
-	}
-	return words[0], nil
+	text, _, _ := textfile.Decode(data) // Text in an unknown encoding counts as none.
+	return string(text), nil
 }

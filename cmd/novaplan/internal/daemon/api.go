@@ -316,6 +316,13 @@ func (b *apiBackend) ConsoleLog(ctx context.Context, address spec.Address, most 
 	return log, err
 }
 
+// SetPassword sets a password in a guest.
+func (b *apiBackend) SetPassword(ctx context.Context, address spec.Address, user, password string) error {
+	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
+		return c.SetPassword(ctx, address, user, password)
+	})
+}
+
 // GuestStats returns the counters of a guest's devices.
 func (b *apiBackend) GuestStats(ctx context.Context, address spec.Address) (stats map[string]any, err error) {
 	err = b.callOnce(ctx, func(ctx context.Context, c *activeController) (err error) {

@@ -102,7 +102,7 @@ func describeGuest(g *discover.Guest, host string) string {
 	}
 	sentences += ". " + cmp.Or(strings.Join(disks, ", "), "It has no disk") + "."
 	if g.Domain.Autostart {
-		sentences += " It starts with its host; once it was moved, a server or the next apply sees to that."
+		sentences += " It starts with its host; write autostart = true to keep that when it moves."
 	}
 	return sentences
 }

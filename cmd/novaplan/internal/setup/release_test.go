@@ -46,6 +46,7 @@ var sinceRelease = map[string]string{
 	"Options.no_compare":                    "only a new flag sends it",
 	"Ask.despite_lock":                      "only a new flag sends it",
 	"FenceRequest.no_autostart":             "only a new flag sends it",
+	"POST /v1/instance/password":            "only a new command uses it",
 	"Ask.replica":                           "only a new flag sends it",
 	"Ask.reason":                            "it is sent only from level 13 on",
 	"POST /v1/certificates/revoked?derived": "only a new flag sends it",

@@ -42,6 +42,7 @@ type Decoded struct {
 	Drives       []hypervisor.Drive
 	PatchedDisks []string
 	PatchAliases []string // of the disks and interfaces that Patch added
+	Devices      []spec.Device
 }
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
@@ -106,7 +107,8 @@ type decodedDomain struct {
 		Graphics []typed      `xml:"graphics"`
 		TPMs     []decodedTPM `xml:"tpm"`
 
-		HostDevices []sourceAddress `xml:"hostdev>source>address"`
+		HostDevices []decodedHostDevice `xml:"hostdev"`
+		Folders     []decodedHostDevice `xml:"filesystem"`
 	} `xml:"devices"`
 }
 
@@ -199,6 +201,7 @@ func decodedOf(doc *decodedDomain) Decoded {
 			Path: d.Source.Path(), Dev: d.Target.Dev, Pool: d.Source.Pool, Volume: d.Source.Volume,
 		}, d.Alias.Name)
 	}
+	out.addDevices(slices.Concat(doc.Devices.HostDevices, doc.Devices.Folders))
 	for _, iface := range doc.Devices.Interfaces {
 		if IsPatched(iface.Alias.Name) {
 			out.PatchAliases = append(out.PatchAliases, iface.Alias.Name)
@@ -234,6 +237,9 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 		d.PatchAliases = append(d.PatchAliases, alias)
 		if one.Path != "" {
 			d.PatchedDisks = append(d.PatchedDisks, one.Path)
+		}
+		if strings.HasPrefix(alias, deviceAlias) {
+			d.Devices = append(d.Devices, spec.Device{Disk: one.Path})
 		}
 	default:
 		d.Disks = append(d.Disks, one)

@@ -19,17 +19,25 @@ const patchAlias = "ua-np-patch-"
 // IsPatched reports whether a device with this alias was added by Patch.
 func IsPatched(alias string) bool { return strings.HasPrefix(alias, patchAlias) }
 
-// Patch returns a domain's XML with the edits of def.Patch.
+// Patch returns a domain's XML with def.Devices, and then the edits of def.Patch.
 //
 // The XML of an adopted guest retains earlier patches. There, an element that is present isn't added again, and the
 // edits of def.Patched aren't repeated. Disks and interfaces are known by their alias, and come and go with their
 // edits.
 func Patch(text string, def hypervisor.Definition) (string, error) {
+	text, err := withoutDevices(text)
+	if err != nil {
+		return "", err
+	}
 	p := patcher{text: text, found: def.Stamp.Adopted}
 	if p.found {
 		if err := p.removeUnwanted(def.Patch); err != nil {
 			return "", fmt.Errorf("xml_patch: %w", err)
 		}
+	}
+	p.text, err = withDevices(p.text, def.Devices)
+	if err != nil {
+		return "", err
 	}
 	var withCPU string // the XML before an edit dropped its <cpu>
 	for i, e := range def.Patch {

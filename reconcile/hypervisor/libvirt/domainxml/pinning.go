@@ -176,8 +176,8 @@ func (d *decodedDomain) binding() *hypervisor.Binding {
 		}
 	}
 	var devices []string
-	for _, address := range d.Devices.HostDevices {
-		devices = address.appendTo(devices)
+	for _, device := range d.Devices.HostDevices {
+		devices = device.Source.Address.appendTo(devices)
 	}
 	for _, iface := range d.Devices.Interfaces {
 		devices = iface.Source.Address.appendTo(devices)

@@ -56,3 +56,16 @@ func isRefusal(err, kind error) bool {
 	e, ok := From(err)
 	return ok && errors.Is(refusalByQEMU(e.Message), kind)
 }
+
+// IsUserUnknown reports whether a guest's agent has answered that the guest has no user of a name.
+func IsUserUnknown(err error) bool {
+	e, ok := From(err)
+	return ok && strings.Contains(e.Message, "failed to lookup user")
+}
+
+// IsKeyFileMissing reports whether a guest's agent has answered that a user has no authorized_keys. A file that the
+// agent may not read is not missing.
+func IsKeyFileMissing(err error) bool {
+	e, ok := From(err)
+	return ok && strings.Contains(e.Message, "failed to read") && strings.Contains(e.Message, "No such file")
+}

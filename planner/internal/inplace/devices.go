@@ -1,0 +1,46 @@
+package inplace
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// deviceChanges lists the devices that go and come.
+func deviceChanges(have, want []spec.Device) (diffs []plan.AttributeChange) {
+	for _, d := range have {
+		if !slices.Contains(want, d) {
+			diffs = append(diffs, plan.AttributeChange{Name: "device." + d.Name, Old: d.Source(), New: "none"})
+		}
+	}
+	for _, d := range want {
+		if !slices.Contains(have, d) {
+			diffs = append(diffs, plan.AttributeChange{Name: "device." + d.Name, Old: "none", New: d.Source()})
+		}
+	}
+	if len(diffs) == 0 && !slices.Equal(have, want) {
+		return []plan.AttributeChange{{Name: "device", Old: "(one order)", New: "(another)"}}
+	}
+	return diffs
+}
+
+// warnDevicesPending warns of a running guest whose devices are not yet those of its block.
+func (u *Updater) warnDevicesPending(inst *fleet.Instance) {
+	if inst.Domain == nil || !inst.Domain.Power.Active() || len(inst.Domain.Devices)+len(inst.Want.Devices) == 0 {
+		return
+	}
+	warn := func(format string, these, others []spec.Device) {
+		for _, d := range these {
+			if !slices.ContainsFunc(others, func(other spec.Device) bool { return other.Source() == d.Source() }) {
+				u.draft.WarnUnreached(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+					Summary: fmt.Sprintf(format, inst.Address(), d), Detail: []string{guard.AdviseReboot(inst)}})
+			}
+		}
+	}
+	warn("%s lacks %s until its next start", inst.Want.Devices, inst.Domain.Devices)
+	warn("%s keeps %s until its next start", inst.Domain.Devices, inst.Want.Devices)
+}

@@ -1,0 +1,62 @@
+package inplace
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// updateKey plans to deliver the keypair of a block with keypair_user to a guest that lacks it.
+func (u *Updater) updateKey(inst *fleet.Instance) {
+	key := u.given.Desired.WantedKey(inst.Want)
+	if key == nil || inst.Domain == nil || inst.Rebuilt || inst.Have.HasKey(key) {
+		return
+	}
+	starts := slices.ContainsFunc(u.draft.JobsOf(inst.Address()), func(j *draft.Job) bool {
+		return j.Op.Action == state.StartUp || j.Op.Action == state.Resume || j.Op.Action == state.Unrescue
+	})
+	if inst.Want.State != spec.Running && inst.Want.State != "" || inst.Have.RecordedStop != nil ||
+		!starts && (inst.Domain.Power != observed.PowerRunning || inst.Have.Rescued()) {
+		u.draft.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s gets its keypair from a server or an apply once it runs", inst.Address())})
+		return
+	}
+	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a new key") {
+		return
+	}
+	j := u.draft.Act(inst, state.DeliverKey, plan.ActUpdate,
+		state.Reason{Code: plan.ReasonKeypair, Message: "it lacks the key of its block"})
+	j.Op.Key = key
+	diff := plan.AttributeChange{Name: "keypair", Old: "none", New: "none"}
+	detail := "no interruption; its guest agent "
+	if key.Key != 0 {
+		diff.New, detail = inst.Want.Keypair.Short(), detail+"gives the key to "+key.User
+	}
+	if len(inst.Have.WithKey(key).Former) > 0 || key.Key == 0 {
+		diff.Old = "(earlier key)"
+		if key.Key != 0 {
+			detail += ", and "
+		}
+		detail += "removes the key that novaplan gave before"
+	}
+	j.Change.Attributes, j.Change.Details = []plan.AttributeChange{diff}, []string{detail}
+}
+
+// withoutDeliveredKey returns the names of attributes without "keypair", if updateKey sees to that.
+func withoutDeliveredKey(want *spec.Instance, names []string) []string {
+	if want.KeypairUser == "" {
+		return names
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == "keypair" })
+}
+
+// adviseKeypairUser says how an edited keypair reaches a guest without a rebuild.
+const adviseKeypairUser = `If the guest has qemu-guest-agent, write keypair_user = "USER" in its block, and an apply ` +
+	`delivers the key.`

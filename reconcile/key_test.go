@@ -1,0 +1,98 @@
+package reconcile_test
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// wantKey gives all instances a keypair, which is delivered to user unless that is "".
+func (l *lab) wantKey(user, key string) {
+	l.spec.Keypairs = []spec.Keypair{{Address: "keypair.me", Name: "me", PublicKey: key}}
+	for i := range l.spec.Instances {
+		l.spec.Instances[i].Keypair, l.spec.Instances[i].KeypairUser = "keypair.me", user
+	}
+}
+
+func withKey(l *lab) { l.wantInstances(1); l.wantKey("", "ssh-ed25519 FIRST me") }
+
+// inKeyLab runs a test with a booted guest that has a backup.
+func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), check func(string, ...string))) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		withKey(l)
+		l.keepBackups()
+		l.apply()
+		time.Sleep(time.Minute)
+		h, uuid := l.world.OpenDirect("kvm1"), l.world.Truth().Domains[0].UUID
+		test(l, func(user string, lines ...string) { l.must(h.AuthorizeKeys(t.Context(), uuid, user, lines)) },
+			func(user string, want ...string) {
+				t.Helper()
+				if got, _ := h.AuthorizedKeys(t.Context(), uuid, user); !slices.Equal(got, want) {
+					t.Errorf("%s has %q, want %q", user, got, want)
+				}
+			})
+	})
+}
+
+func TestKeyReplacesOnlyOurs(t *testing.T) {
+	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
+		give("debian", "ssh-ed25519 FIRST renamed", "ssh-rsa ANN FIRST")
+		give("root", `no-pty,command="echo no" ssh-ed25519 FIRST me`, "ssh-rsa ROOT")
+		l.wantKey("debian", "ssh-ed25519 FIRST me")
+		if p := l.plan(); len(p.Operations) > 0 {
+			t.Errorf("the key of its first boot is delivered again: %+v", p.Operations)
+		}
+		l.wantKey("debian", "ssh-ed25519 SECOND me")
+		l.apply()
+		check("debian", "ssh-rsa ANN FIRST", "ssh-ed25519 SECOND me")
+		check("root", "ssh-rsa ROOT")
+
+		l.do(backUp)
+		l.wantKey("ops", "ssh-ed25519 THIRD me")
+		l.apply()
+		check("debian", "ssh-rsa ANN FIRST")
+		check("ops", "ssh-ed25519 THIRD me")
+
+		l.do(restoreLatest)
+		time.Sleep(time.Minute)
+		give("debian", "ssh-ed25519 SECOND me") // as the backup has it
+		l.apply()
+		check("debian", "ssh-rsa ANN FIRST")
+
+		l.spec.Instances[0].Keypair = ""
+		l.apply()
+		check("ops")
+		if p := l.plan(); len(p.Operations)+len(p.Outdated) > 0 {
+			t.Errorf("still to do: %+v, outdated: %+v", p.Operations, p.Outdated)
+		}
+	})
+}
+
+func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		l.world.SetFailingBoots("kvm1", 1)
+		l.setPower(spec.Stopped)
+		l.apply()
+		l.setPower(spec.Running)
+		l.wantKey("debian", "ssh-ed25519 SECOND me")
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		if why := l.lastOperation(state.DeliverKey).Error; !strings.Contains(why, `state = "rescued"`) {
+			t.Errorf("the error: %s", why)
+		}
+		l.setPower(spec.Rescued)
+		l.apply()
+		if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte("SECOND")) {
+			t.Error("the rescue system doesn't get the new key")
+		}
+	})
+}
