@@ -11,7 +11,10 @@ import (
 )
 
 // trackingDriver is a driver that notes which URIs have a connection.
-type trackingDriver struct{ open []string }
+type trackingDriver struct {
+	hypervisor.Driver
+	open []string
+}
 
 type trackedHost struct {
 	hypervisor.Host

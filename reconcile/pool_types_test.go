@@ -31,7 +31,7 @@ func (l *lab) wantCephKey(key string) {
 // loginSpy is a driver for one host. It notes the last keys by pool.
 type loginSpy struct {
 	hypervisor.Host
-	driver              hypervisor.Driver
+	hypervisor.Driver
 	target              hypervisor.Target
 	observed, installed sync.Map
 }
@@ -40,7 +40,7 @@ func (s *loginSpy) Open(ctx context.Context, t hypervisor.Target) (_ hypervisor.
 	if s.Host != nil {
 		return nil, fmt.Errorf("%s is opened twice", t.Name)
 	}
-	s.Host, err = s.driver.Open(ctx, t)
+	s.Host, err = s.Driver.Open(ctx, t)
 	s.target = t
 	return s, err
 }
@@ -60,7 +60,7 @@ func (s *loginSpy) EnsurePool(ctx context.Context, p hypervisor.Pool) (hyperviso
 func TestCephLoginsFollowTheSpec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
-		spy := &loginSpy{driver: l.world}
+		spy := &loginSpy{Driver: l.world}
 		l.drv = spy
 		l.wantCephKey("old")
 		if level := state.LevelOf(&l.spec, nil); level != state.LevelTeams {

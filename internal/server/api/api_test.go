@@ -78,6 +78,8 @@ func (f *fake) ConsoleLog(_ context.Context, a spec.Address, most int64) ([]byte
 
 func (f *fake) HasSPICE(context.Context, spec.Address) (bool, error) { return true, nil }
 
+func (f *fake) SetPassword(context.Context, spec.Address, string, string) error { return nil }
+
 func (f *fake) SPICE(_ context.Context, _ spec.Address, rw io.ReadWriter) error {
 	_, err := io.Copy(rw, rw)
 	return err

@@ -165,6 +165,13 @@ func tenantRoutes(h *fixture, pending map[string]string) map[string][]probe {
 		"POST /v1/links": {
 			post(link("instance.vm[0]"), 200), post(link(theirs), 404), post(link(hosts), 404),
 		},
+		"POST /v1/instance/password": {
+			post(wire.PasswordRequest{Address: "instance.vm[0]", User: "ann", Password: "x"}, 200),
+			post(wire.PasswordRequest{Address: "instance.vm[0]", User: "root:x", Password: "x"}, 400),
+			post(wire.PasswordRequest{Address: "instance.vm[0]", User: "ann", Password: "x\nroot:y"}, 400),
+			post(wire.PasswordRequest{Address: theirs, User: "ann", Password: "x"}, 404),
+			post(wire.PasswordRequest{Address: hosts, User: "ann", Password: "x"}, 404),
+		},
 		"POST /v1/download": {
 			post(wire.DownloadRequest{Address: theirs}, 404), post(wire.DownloadRequest{Address: hosts}, 404),
 			post(wire.DownloadRequest{Address: "canary/volume.data"}, 404),
