@@ -95,7 +95,7 @@ func TestAutostartOutlivesAnEvacuation(t *testing.T) {
 		if in := l.instanceOf(stranger(1)); in.Host != "host.kvm1" || l.instanceOf(stranger(2)).Host != "host.kvm2" {
 			t.Fatalf("without the operator's word\n%s", l.dump())
 		}
-		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann", NoAutostart: true}))
+		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann", NoAutostart: true}))
 		l.apply()
 		l.rebootHost("kvm2")
 		l.apply()
@@ -156,7 +156,7 @@ func TestServerMendsAutostart(t *testing.T) {
 		if !l.world.Truth().Domains[0].Autostart {
 			t.Errorf("autostart stays off\n%s", l.dump())
 		}
-		l.must(l.world.OpenDirect(d.Host).DestroyDomain(t.Context(), d.UUID))
+		l.must(l.world.OpenDirect(d.Host).DestroyDomain(l.t.Context(), d.UUID))
 		l.setPower(spec.Stopped)
 		l.apply()
 		if l.world.Truth().Domains[0].Autostart {

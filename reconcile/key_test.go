@@ -33,10 +33,10 @@ func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), chec
 		l.apply()
 		time.Sleep(time.Minute)
 		h, uuid := l.world.OpenDirect("kvm1"), l.world.Truth().Domains[0].UUID
-		test(l, func(user string, lines ...string) { l.must(h.AuthorizeKeys(t.Context(), uuid, user, lines)) },
+		test(l, func(user string, lines ...string) { l.must(h.AuthorizeKeys(l.t.Context(), uuid, user, lines)) },
 			func(user string, want ...string) {
 				t.Helper()
-				if got, _ := h.AuthorizedKeys(t.Context(), uuid, user); !slices.Equal(got, want) {
+				if got, _ := h.AuthorizedKeys(l.t.Context(), uuid, user); !slices.Equal(got, want) {
 					t.Errorf("%s has %q, want %q", user, got, want)
 				}
 			})

@@ -16,7 +16,7 @@ func TestHostDevices(t *testing.T) {
 		{Name: "data", Disk: "/dev/disk/by-id/a&b"}, {Name: "stick", USB: "046d:c52b"}, {Name: "media", Folder: `/srv/"<'`},
 	}
 	text := encodePatched(t, def)
-	wantElements(t, text, "disk[serial='data']", "hostdev[source/vendor/@id='0x046d']", "filesystem[target/@dir='media']")
+	wantElements(t, text, "disk[serial='data']", "hostdev/source/vendor[@id='0x046d']", "filesystem[target/@dir='media']")
 	if _, err := xmlpatch.Select(text, "/domain/memoryBacking/access[@mode='shared']"); err != nil {
 		t.Errorf("virtiofsd can't reach the memory: %v", err)
 	}
