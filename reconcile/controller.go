@@ -57,6 +57,7 @@ type Controller struct {
 	aborts       aborts
 	downloads    sync.Map // the address of each download's temporary copy, by its subject and disk
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
+	settling     sync.Map // the IDs of the operations after which settleAutostart has yet to run
 
 	approving   chanMutex // serialises approvals and the work that must not overlap with one
 	folderLooks folderLooks

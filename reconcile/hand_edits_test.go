@@ -123,7 +123,7 @@ func TestRecordKnowsOfAutostartWhenTheHostDies(t *testing.T) {
 			t.Fatal("the record doesn't know")
 		}
 		l.killHost(1)
-		l.checkPlanSays("it has autostart on kvm1")
+		l.checkPlanSays("is not evacuated from kvm1: it has libvirt's autostart")
 
 		l.world.SetCondition("kvm1", sim.Up)
 		l.setMode(1, spec.ModeActive)

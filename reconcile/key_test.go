@@ -20,7 +20,7 @@ func (l *lab) wantKey(user, key string) {
 	}
 }
 
-func withKey(l *lab) { l.wantInstances(1); l.wantKey("", "ssh-ed25519 FIRST me") }
+func withKey(l *lab) { l.wantInstances(1); l.wantKey("", "ssh-ed25519 AAAAFIRST me") }
 
 // inKeyLab runs a test with a booted guest that has a backup.
 func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), check func(string, ...string))) {
@@ -45,28 +45,28 @@ func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), chec
 
 func TestKeyReplacesOnlyOurs(t *testing.T) {
 	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
-		give("debian", "ssh-ed25519 FIRST renamed", "ssh-rsa ANN FIRST")
-		give("root", `no-pty,command="echo no" ssh-ed25519 FIRST me`, "ssh-rsa ROOT")
-		l.wantKey("debian", "ssh-ed25519 FIRST me")
+		give("debian", "ssh-ed25519 AAAAFIRST renamed", "ssh-rsa AAAAANN AAAAFIRST")
+		give("root", `no-pty,command="echo no" ssh-ed25519 AAAAFIRST me`, "ssh-rsa AAAAROOT")
+		l.wantKey("debian", "ssh-ed25519 AAAAFIRST me")
 		if p := l.plan(); len(p.Operations) > 0 {
 			t.Errorf("the key of its first boot is delivered again: %+v", p.Operations)
 		}
-		l.wantKey("debian", "ssh-ed25519 SECOND me")
+		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
 		l.apply()
-		check("debian", "ssh-rsa ANN FIRST", "ssh-ed25519 SECOND me")
-		check("root", "ssh-rsa ROOT")
+		check("debian", "ssh-rsa AAAAANN AAAAFIRST", "ssh-ed25519 AAAASECOND me")
+		check("root", "ssh-rsa AAAAROOT")
 
 		l.do(backUp)
-		l.wantKey("ops", "ssh-ed25519 THIRD me")
+		l.wantKey("ops", "ssh-ed25519 AAAATHIRD me")
 		l.apply()
-		check("debian", "ssh-rsa ANN FIRST")
-		check("ops", "ssh-ed25519 THIRD me")
+		check("debian", "ssh-rsa AAAAANN AAAAFIRST")
+		check("ops", "ssh-ed25519 AAAATHIRD me")
 
 		l.do(restoreLatest)
 		time.Sleep(time.Minute)
-		give("debian", "ssh-ed25519 SECOND me") // as the backup has it
+		give("debian", "ssh-ed25519 AAAASECOND me") // as the backup has it
 		l.apply()
-		check("debian", "ssh-rsa ANN FIRST")
+		check("debian", "ssh-rsa AAAAANN AAAAFIRST")
 
 		l.spec.Instances[0].Keypair = ""
 		l.apply()
@@ -83,7 +83,7 @@ func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
 		l.setPower(spec.Stopped)
 		l.apply()
 		l.setPower(spec.Running)
-		l.wantKey("debian", "ssh-ed25519 SECOND me")
+		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
 		l.approve()
 		time.Sleep(10 * time.Minute)
 		if why := l.lastOperation(state.DeliverKey).Error; !strings.Contains(why, `state = "rescued"`) {

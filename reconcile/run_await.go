@@ -53,6 +53,9 @@ func (c *Controller) skipFinished(ids []string) []string {
 		if op, ok := st.Operations.Get(ids[0]); ok && !op.Phase.Final() {
 			return ids
 		}
+		if _, isSettling := c.settling.Load(ids[0]); isSettling {
+			return ids
+		}
 		ids = ids[1:]
 	}
 	return ids

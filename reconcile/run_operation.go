@@ -54,6 +54,10 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 	defer leave()
 	in, ok := c.rec.State().Instances.Get(string(op.Instance))
 	adopted := ok && in.Found != nil || op.Build != nil && op.Build.Found != nil
+	if ok && in.AskedAutostart || c.rec.State().AsksAutostart(op.Instance) {
+		c.settling.Store(op.ID, true)
+		defer c.settling.Delete(op.ID)
+	}
 	if ok && in.Phase == state.Frozen {
 		if !c.frozen.TryRLock() {
 			return workerResult{it, endParked, fmt.Errorf("%s is being taken over", op.Instance)}

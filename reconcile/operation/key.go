@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // The time for which a delivery waits for a guest's agent, which is longer if its plan may have booted the guest.
@@ -76,7 +77,7 @@ func deliverKey(ctx context.Context, r *Runner) error {
 	if next.Key != 0 {
 		line = strings.TrimSpace(r.desired.Index.Keypairs[want.Keypair].PublicKey)
 	}
-	if err := keys.replace(ctx, next.User, line, next.Key, next.Former); err != nil {
+	if err := keys.replace(ctx, next.User, line, next.Former); err != nil {
 		return err
 	}
 	// cloud-init gives root the key too, usually with a command that turns the login away.
@@ -88,7 +89,7 @@ func deliverKey(ctx context.Context, r *Runner) error {
 		if user == next.User || len(gone) == 0 {
 			continue
 		}
-		if err := keys.replace(ctx, user, "", 0, gone); err != nil && !errors.Is(err, hypervisor.ErrNoUser) {
+		if err := keys.replace(ctx, user, "", gone); err != nil && !errors.Is(err, hypervisor.ErrNoUser) {
 			return err
 		}
 	}
@@ -102,14 +103,14 @@ type guestKeys struct {
 }
 
 // replace gives a user a line with a key, unless that is "", and then takes every line with a former key away.
-func (g guestKeys) replace(
-	ctx context.Context, user, line string, key state.Fingerprint, former []state.Fingerprint,
-) error {
+func (g guestKeys) replace(ctx context.Context, user, line string, former []state.Fingerprint) error {
 	lines, err := g.host.AuthorizedKeys(ctx, g.uuid, user)
 	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
 	}
-	if line != "" && len(linesWith(lines, key)) == 0 {
+	isCurrent := func(l string) bool { return line != "" && spec.SameKey(l, line) }
+	old := func() []string { return slices.DeleteFunc(linesWith(lines, former), isCurrent) }
+	if line != "" && !slices.ContainsFunc(lines, isCurrent) {
 		if err := g.host.AuthorizeKeys(ctx, g.uuid, user, []string{line}); err != nil {
 			return err
 		}
@@ -117,15 +118,15 @@ func (g guestKeys) replace(
 			return err
 		}
 	}
-	if old := linesWith(lines, former...); len(old) > 0 {
-		if err := g.host.RevokeKeys(ctx, g.uuid, user, old); err != nil {
+	if len(old()) > 0 {
+		if err := g.host.RevokeKeys(ctx, g.uuid, user, old()); err != nil {
 			return err
 		}
 		if lines, err = g.host.AuthorizedKeys(ctx, g.uuid, user); err != nil {
 			return err
 		}
 	}
-	if len(linesWith(lines, former...)) > 0 || line != "" && len(linesWith(lines, key)) == 0 {
+	if len(old()) > 0 || line != "" && !slices.ContainsFunc(lines, isCurrent) {
 		return fmt.Errorf("the guest agent has not changed the keys of %s as it was told", user)
 	}
 	return nil
@@ -133,14 +134,13 @@ func (g guestKeys) replace(
 
 // linesWith returns the lines of an authorized_keys file that have one of some keys, whatever their options and
 // comments.
-func linesWith(lines []string, keys ...state.Fingerprint) (found []string) {
+func linesWith(lines []string, keys []state.Fingerprint) (found []string) {
+	isOne := func(text string) bool { return slices.Contains(keys, state.FingerprintOf([]byte(text))) }
 	for _, line := range lines {
-		words := strings.Fields(line)
-		for i := 1; i < len(words); i++ {
-			if slices.Contains(keys, state.FingerprintOf([]byte(words[i-1]+" "+words[i]))) {
-				found = append(found, line)
-				break
-			}
+		whole := (&spec.Keypair{PublicKey: line}).Key() // A keypair may have options of its own.
+		words := strings.Fields(whole)
+		if isOne(whole) || len(words) > 2 && isOne(strings.Join(words[len(words)-2:], " ")) {
+			found = append(found, line)
 		}
 	}
 	return found

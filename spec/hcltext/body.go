@@ -140,11 +140,15 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 	return items, true
 }
 
-// hardwareItems is irregularItems for the types of package hardware.
+// hardwareItems is irregularItems for devices, and the types of package hardware.
 func hardwareItems(name string, value any) (items []item, ok bool) {
 	switch v := value.(type) {
 	case hardware.Config, hardware.Shape:
 		items = bodyOf(reflect.ValueOf(v))
+	case []spec.Device:
+		for _, d := range v {
+			items = append(items, item{name: name + " " + Quote(d.Name), body: bodyOf(reflect.ValueOf(d))})
+		}
 	case hardware.CPUSet:
 		items = []item{{name: name, value: Quote(v.String())}}
 	case []hardware.ReservedPages:

@@ -22,6 +22,8 @@ var messageReaders = map[string]string{
 	"reply.IsAboutMonitors":        "it reads no word, and only chooses between two explanations",
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"reply.IsFreezeLapsed":         "QEMU's agent has neither error codes nor translations",
+	"reply.IsUserUnknown":          "likewise",
+	"reply.IsKeyFileMissing":       "likewise",
 	"reconcile.explainWait":        "it avoids saying the same reason twice",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",
 	"reconcile.freezeInstance":     "it avoids recording the same reason twice",
