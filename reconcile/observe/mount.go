@@ -88,16 +88,21 @@ func (e *mountEvidence) isConclusive() bool {
 	return e.idle.Mounts
 }
 
+// isOnRoot reports whether the folder has the size of the root file system. That of ZFS changes between two looks.
+func (e *mountEvidence) isOnRoot() bool {
+	return max(e.size-e.root, e.root-e.size) <= min(64, e.root/1024)
+}
+
 // reasonForDoubt returns a clause that explains why the storage may be missing, or "" if it is present.
 func (e *mountEvidence) reasonForDoubt() string {
 	switch {
 	case e.idle != nil && e.idle.Mounts && e.before == nil:
 		return "its size shows only once it is started"
-	case e.isConclusive(), e.hasOwnFile(), e.crowded, e.size > 0 && e.root > 0 && e.size != e.root:
+	case e.isConclusive(), e.hasOwnFile(), e.crowded, e.size > 0 && e.root > 0 && !e.isOnRoot():
 		return ""
 	case e.size == 0:
 		return "its folder is missing"
-	case len(e.recordedFiles) > 0 && e.before != nil && e.root == e.size:
+	case len(e.recordedFiles) > 0 && e.before != nil && e.isOnRoot():
 		return fmt.Sprintf("%s there, and its folder is on the host's system disk: something isn't mounted",
 			describeMissingFiles(len(e.recordedFiles)))
 	case e.idle == nil:

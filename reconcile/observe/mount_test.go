@@ -30,6 +30,8 @@ func TestEvidence(t *testing.T) {
 		{"active, as always", mountEvidence{size: disk, before: was(disk), recordedFiles: ours}, ""},
 		{"active, its mount gone", mountEvidence{size: system, root: system, before: was(disk), recordedFiles: ours},
 			"none of the 2 recorded files is there"},
+		{"active, its dataset gone from a root on ZFS",
+			mountEvidence{size: system, root: system - 9, before: was(disk), recordedFiles: ours}, "isn't mounted"},
 		{"active, its disk replaced",
 			mountEvidence{size: 2 * disk, root: system, before: was(disk), recordedFiles: ours}, ""},
 		{"active, and the system disk grew", mountEvidence{
@@ -77,5 +79,19 @@ func TestEvidence(t *testing.T) {
 				t.Errorf("in doubt because %q, want %q", got, test.doubt)
 			}
 		})
+	}
+}
+
+// A dataset's size follows the writes of its neighbours, and the record must not follow each of them.
+func TestWanderingSizeIsRecordedOnlyIfItMatters(t *testing.T) {
+	dataset := func(free int64) state.PoolInventory {
+		return state.PoolInventory{CapacityMiB: 100<<10 + free, AvailableMiB: free, WrittenMiB: 100 << 10}
+	}
+	for _, c := range []struct{ recorded, seen, want int64 }{
+		{500 << 10, 500<<10 - 30, 500 << 10}, {500 << 10, 498 << 10, 498 << 10}, {900, 870, 870},
+	} {
+		if got := suppressJitter(new(dataset(c.recorded)), dataset(c.seen)); got != dataset(c.want) {
+			t.Errorf("%+v: %+v", c, got)
+		}
 	}
 }

@@ -321,14 +321,15 @@ const (
 )
 
 // suppressJitter returns the recorded figures if the observed ones differ too little to matter. In a nearly full pool
-// every MiB matters.
+// every MiB matters. The size changes too on ZFS, where it is a dataset's own data and what is left for it.
 func suppressJitter(recorded *state.PoolInventory, seen state.PoolInventory) state.PoolInventory {
-	if recorded == nil || recorded.CapacityMiB != seen.CapacityMiB {
+	if recorded == nil {
 		return seen
 	}
 	limit := min(jitterMiB, seen.CapacityMiB/jitterShare)
 	near := func(a, b int64) bool { return max(a-b, b-a) < limit }
 	if seen.AvailableMiB > 4*limit && near(recorded.AvailableMiB, seen.AvailableMiB) &&
+		near(recorded.CapacityMiB, seen.CapacityMiB) &&
 		near(recorded.WrittenMiB, seen.WrittenMiB) && near(recorded.OtherMiB, seen.OtherMiB) {
 		return *recorded
 	}

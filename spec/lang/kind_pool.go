@@ -52,7 +52,8 @@ const onLUN = `make a volume group on the LUN, and use type = "logical" with sha
 
 var plannedPoolTypes = map[string]string{
 	"iscsi": onLUN, "iscsi-direct": onLUN, "scsi": onLUN, "mpath": onLUN,
-	"netfs": "mount it on the hosts and use a dir pool with shared = true", "zfs": "ZFS pools come later",
+	"netfs": "mount it on the hosts and use a dir pool with shared = true",
+	"zfs":   `a dataset works as a directory. Remove type, and write its mount point as the path, such as "/tank/vms"`,
 }
 
 // poolForms says how each type of pool is written.

@@ -93,7 +93,7 @@ func NewPools(given *input.Given, out *draft.Draft) {
 }
 
 // findCapacityMismatch describes two hosts that report different capacities for a pool, which proves that it is not
-// shared. It returns "" if there are none.
+// shared. It returns "" if there are none. A share on ZFS changes its size a little from one look to the next.
 func findCapacityMismatch(given *input.Given, hosts *fleet.Hosts, p *spec.Pool) (one, other string) {
 	var first int64
 	for _, h := range hosts.All {
@@ -108,7 +108,7 @@ func findCapacityMismatch(given *input.Given, hosts *fleet.Hosts, p *spec.Pool) 
 			clause := fmt.Sprintf("on %s it has %d MiB", h.Name(), have.CapacityMiB)
 			if first == 0 {
 				first, one = have.CapacityMiB, clause
-			} else if have.CapacityMiB != first {
+			} else if max(have.CapacityMiB-first, first-have.CapacityMiB) > min(2048, first/32) {
 				return one, clause
 			}
 		}
