@@ -31,6 +31,18 @@ func (f Flavor) Derive(tenant string) Flavor {
 	return f
 }
 
+// Resized returns f with another size. A limit for growth that the size exceeds is dropped.
+func (f Flavor) Resized(vcpus int, ram, disk MiB) Flavor {
+	f.VCPUs, f.RAM, f.Disk = vcpus, ram, disk
+	if f.MaxVCPUs < f.VCPUs {
+		f.MaxVCPUs = 0
+	}
+	if f.MaxRAM < f.RAM {
+		f.MaxRAM = 0
+	}
+	return f
+}
+
 // digestBesidesSize stands for what a flavor has besides vcpus, ram and disk. It is empty if that is nothing.
 func (f *Flavor) digestBesidesSize() string {
 	rest := *f

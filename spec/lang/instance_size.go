@@ -64,7 +64,7 @@ func (c *checker) resolveSize(i *spec.Instance) bool {
 	return true
 }
 
-// over returns a flavor with these sizes in place of its own. A limit for growth that they exceed is dropped.
+// over returns a flavor with these sizes in place of its own.
 func (s *ownSize) over(f spec.Flavor) spec.Flavor {
 	if s.hasVCPUs {
 		f.VCPUs = s.values.VCPUs
@@ -75,13 +75,7 @@ func (s *ownSize) over(f spec.Flavor) spec.Flavor {
 	if s.hasDisk {
 		f.Disk = s.values.Disk
 	}
-	if f.MaxVCPUs < f.VCPUs {
-		f.MaxVCPUs = 0
-	}
-	if f.MaxRAM < f.RAM {
-		f.MaxRAM = 0
-	}
-	return f
+	return f.Resized(f.VCPUs, f.RAM, f.Disk)
 }
 
 func (c *checker) reportMissingSize(size *ownSize) {

@@ -69,6 +69,9 @@ type InstanceRow struct {
 	Networks  []string          `json:"networks,omitempty" doc:"the addresses of those that it has NICs in"`
 	Pools     []string          `json:"pools,omitempty" doc:"the paths of those that have its disks and volumes"`
 	Replica   *Replica          `json:"replica,omitempty"`
+
+	Owner        string        `json:"owner,omitempty" enum:"api" doc:"absent if a folder owns it"`
+	RecordedStop *RecordedStop `json:"recorded_stop,omitempty"`
 }
 
 // InstanceDetail is the response to GET /v1/instance.

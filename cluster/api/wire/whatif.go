@@ -1,12 +1,46 @@
 package wire
 
-// WhatIfRequest asks for the plan that another mode of a host, count of a block or state of an instance causes.
+// WhatIfRequest asks for the plan that another mode of a host, count of a block, or state or size of an instance
+// causes, or a new instance.
 type WhatIfRequest struct {
 	Address string `json:"address" maxLength:"1024" doc:"of a host, an instance block or an instance"`
 	Mode    string `json:"mode,omitempty" enum:"active,cordon,drain" doc:"for a host"`
 	Count   *int   `json:"count,omitempty" minimum:"0" maximum:"100000" doc:"for an instance block"`
 	State   string `json:"state,omitempty" enum:"running,stopped" doc:"for one instance"`
 	Alone   bool   `json:"alone,omitempty" doc:"leave out the folder's other edits, and the warnings that exist already"`
+
+	Size *WhatIfSize `json:"size,omitempty" doc:"for one instance"`
+	New  *WhatIfNew  `json:"new,omitempty" doc:"with a size, for an instance that doesn't exist yet"`
+}
+
+// WhatIfSize is a flavor, or else the figures that an instance writes itself. Those that are left out stay.
+type WhatIfSize struct {
+	Flavor    string `json:"flavor,omitempty" maxLength:"1024"`
+	VCPUs     int    `json:"vcpus,omitempty" minimum:"0" maximum:"4096"`
+	MemoryMiB int64  `json:"memory_mib,omitempty" minimum:"0" maximum:"1073741824"`
+	DiskMiB   int64  `json:"disk_mib,omitempty" minimum:"0" maximum:"1073741824"`
+}
+
+// WhatIfNew has the full addresses of the blocks that a new instance names.
+type WhatIfNew struct {
+	Image   string `json:"image" maxLength:"1024"`
+	Network string `json:"network,omitempty" maxLength:"1024"`
+	Keypair string `json:"keypair,omitempty" maxLength:"1024"`
+	Pool    string `json:"pool,omitempty" maxLength:"1024"`
+}
+
+// Choices is the response to GET /v1/whatif/choices.
+type Choices struct {
+	Choices []Choice `json:"choices"`
+}
+
+// Choice is a block that an instance may name. Only a flavor has a size.
+type Choice struct {
+	Address   string `json:"address"`
+	Kind      string `json:"kind" enum:"flavor,image,network,keypair,pool"`
+	VCPUs     int    `json:"vcpus,omitempty"`
+	MemoryMiB int64  `json:"memory_mib,omitempty"`
+	DiskMiB   int64  `json:"disk_mib,omitempty"`
 }
 
 // WhatIf is the plan that would follow a change, and the way to make that change in the files.

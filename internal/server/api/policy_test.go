@@ -24,6 +24,8 @@ var policies = map[string]string{
 	"POST /v1/site/shutdown": "operator", "POST /v1/site/start": "operator",
 	"POST /v1/host/fence": "admin", "POST /v1/host/unfence": "admin",
 	"GET /v1/usage": "viewer", "GET /v1/usage/history": "viewer", "POST /v1/instance/power": "operator",
+	"GET /v1/whatif/choices": "viewer",
+
 	"GET /v1/overview": "viewer", "GET /v1/instance": "viewer", "GET /v1/spec": "viewer", "POST /v1/whatif": "viewer",
 	"GET /v1/host": "viewer", "GET /v1/volume": "viewer", "GET /v1/volumes": "viewer", "GET /v1/image": "viewer",
 	"GET /v1/images":     "viewer",

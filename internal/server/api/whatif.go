@@ -31,20 +31,21 @@ type FolderTrial struct {
 func (h *Handler) registerWhatIfRoutes() {
 	register(h, viewers().forStacks(), huma.Operation{
 		OperationID: "whatif", Method: http.MethodPost, Path: "/v1/whatif", Tags: []string{"plan"},
-		Summary: "The plan for another mode, count or state, and the edit for it; nothing is written",
+		Summary: "The plan for another mode, count, state or size, or a new instance, and the edit for it; " +
+			"nothing is written",
 	}, h.planWhatIf)
+	register(h, viewers().forStacks(), huma.Operation{
+		OperationID: "whatif-choices", Method: http.MethodGet, Path: "/v1/whatif/choices", Tags: []string{"plan"},
+		Summary: "The flavors, images, networks, keypairs and pools that the block of an instance can name",
+	}, h.listChoices)
 }
 
 func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (*out[*wire.WhatIf], error) {
-	change, err := parseChange(ctx, &req.Body)
+	change, trial, err := h.tryRequest(ctx, &req.Body)
 	if err != nil {
 		return nil, err
 	}
 	c := callOf(ctx)
-	trial, err := h.tryWithinBudget(ctx, change)
-	if err != nil {
-		return nil, err
-	}
 	if err := c.reserved.GrowForPlan(ctx, h.Planner.State(), nil, nil); err != nil {
 		return nil, err
 	}
@@ -79,6 +80,19 @@ func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (
 	}
 	h.addPlanText(answer.Plan, o.Spec, PlanTextOptions{})
 	return respond(answer)
+}
+
+// tryRequest returns the subject of a request, and the spec that it leads to.
+func (h *Handler) tryRequest(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, FolderTrial, error) {
+	if req.Size != nil || req.New != nil {
+		return h.trySize(ctx, req)
+	}
+	change, err := parseChange(ctx, req)
+	if err != nil {
+		return change, FolderTrial{}, err
+	}
+	trial, err := h.tryWithinBudget(ctx, change)
+	return change, trial, err
 }
 
 // needsTarget reports whether the whole plan could do more than a change causes. A count isn't targeted without need,

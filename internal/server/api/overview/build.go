@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // maxDrifts limits the differences in a summary, which is part of every response.
@@ -54,7 +55,10 @@ func rowOf(in *wire.Instance, st state.State) wire.InstanceRow {
 		Address: in.Address, Name: in.Name, Host: in.Host, HostName: in.HostName, State: in.State, Wanted: in.Wanted,
 		Locked: in.Locked, Note: in.Note, Flavor: in.Flavor, Image: in.Image, VCPUs: in.VCPUs, MemoryMiB: in.MemoryMiB,
 		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata, Outdated: in.Outdated,
-		BootName: in.BootName, Replica: in.Replica,
+		BootName: in.BootName, Replica: in.Replica, RecordedStop: in.RecordedStop,
+	}
+	if st.OwnedByAPI(spec.Address(in.Address).Tenant()) {
+		row.Owner = wire.OwnerAPI
 	}
 	if in.Adopted { // The names of other domains have a part of the UUID.
 		row.Domain = in.Domain

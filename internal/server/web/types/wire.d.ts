@@ -36,6 +36,7 @@ declare namespace wire {
     state: string; wanted: string; locked?: string; note?: string; outdated?: string[];
     flavor?: string; image?: string; vcpus: number; memory_mib: number; disk_mib: number; metadata?: Labels;
     networks?: string[]; pools?: string[]; boot_name?: string; replica?: Replica;
+    owner?: 'api'; recorded_stop?: { by?: string; reason?: string; at: string };
   }
   interface Replica {
     host?: string; host_name?: string; at?: string; moving_to?: string; waits?: string; error?: string;
@@ -54,7 +55,6 @@ declare namespace wire {
     disks: Disk[]; boot_volume?: string;
     snapshots: { address: string; at: string; how: string; disks?: string; backup?: boolean }[];
     backups?: Backup[]; backups_omitted?: number;
-    owner?: 'api'; recorded_stop?: { by?: string; reason?: string; at: string };
   }
   interface Backup {
     id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
@@ -175,6 +175,13 @@ declare namespace wire {
     since?: string; change?: Change; unplaced?: Unplaced; placement?: Placement; messages?: Message[];
     placed?: { at: string; placement?: Placement };
   }
+  interface WhatIfRequest {
+    address: string; mode?: string; count?: number; state?: string; size?: WhatIfSize; new?: WhatIfNew;
+  }
+  interface WhatIfSize { flavor?: string; vcpus?: number; memory_mib?: number; disk_mib?: number }
+  interface WhatIfNew { image?: string; network?: string; keypair?: string; pool?: string }
+  interface Choice { address: string; kind: string; vcpus?: number; memory_mib?: number; disk_mib?: number }
+  interface Choices { choices: Choice[] }
   interface WhatIf {
     certainty: string; plan?: Plan; patch?: string; command?: string; notes: string[];
     edits: { text: string; instruction: string }[];

@@ -40,13 +40,16 @@ export const free = (use) => Math.max(0,
   Math.min(room(use), use.total - use.used - use.foreign, use.total + (use.reserved ?? 0) - (use.load ?? 0)));
 
 /** @param {wire.Host} host @param {Resource} resource */
-export const describeFree = (host, { of, format }) =>
-  (excess(of(host)) ? `${format(excess(of(host)))} overcommitted` : `${format(free(of(host)))} free`);
+export function describeFree(host, { of, format }) {
+  const use = of(host);
+  if (excess(use)) return `${format(excess(use))} overcommitted`;
+  return free(use) < 1 && room(use) > 0 ? 'Room only by overcommit' : `${format(free(use))} free`;
+}
 
 /** Says what the ratio allows, unless that is just the hardware. @param {wire.Host} host @param {Resource} resource */
 export function describeRatio(host, { of, format }) {
   const use = of(host);
-  return use.ratio !== 1 && `At ratio ${use.ratio}, ${format(room(use))} more may be promised.`;
+  return use.ratio !== 1 && `New guests can get ${format(room(use))} more, with ${use.ratio}-fold overcommit.`;
 }
 
 /** @param {wire.Use} use */
@@ -88,10 +91,10 @@ export function freeMemory(host) {
 export function describeUse(host, { of, format }) {
   const use = of(host);
   return dotted(
-    `${format(use.used)} promised of ${format(use.total)}`,
+    `${format(use.used)} of ${format(use.total)} promised to guests`,
     use.load !== undefined && `${format(use.load)} in use`,
-    use.foreign && `${format(use.foreign)} others’`,
-    use.reserved && `${format(use.reserved)} reserved`);
+    use.foreign && `${format(use.foreign)} taken by other VMs or files`,
+    use.reserved && `${format(use.reserved)} reserved for the host`);
 }
 
 /**
@@ -113,5 +116,6 @@ export function bar(host, resource) {
 }
 
 export const legend = () => h('span.legend',
-  Object.entries({ promised: 'promised', load: 'in use', foreign: 'others’', tick: 'end of the hardware' })
-    .map(([kind, text]) => h('span', h('i', { class: kind }), text)));
+  Object.entries({
+    promised: 'promised to guests', load: 'really in use', foreign: 'other VMs or files', tick: 'overcommit begins here',
+  }).map(([kind, text]) => h('span', h('i', { class: kind }), text)));

@@ -8,6 +8,15 @@ import { ago, linkTo, plainTable } from './widgets.js';
 
 const maxHosts = 5;
 
+/** Why the scheduler's filters reject a host. @type {Record<string, string | undefined>} */
+const causes = {
+  retry: 'an earlier attempt failed there', host: 'the guest is pinned to another',
+  availability_zone: 'in another zone', compute: 'drained, cordoned or not answering',
+  pool: 'its pool is missing', network: 'a network is missing', compatibility: 'unsuitable hardware or software',
+  ram: 'too little memory', disk: 'too little disk space', core: 'too few vCPUs',
+  io_ops: 'busy with builds and migrations', volume: 'its volumes are elsewhere', num_instances: 'too many guests',
+};
+
 /** @param {wire.RankedHost} ranked */
 const shares = ({ parts = [] }) => dotted(...parts.map(({ weigher, normalized, multiplier }) =>
   normalized * multiplier && `${weigher} ${(normalized * multiplier).toFixed(2)}`));
@@ -23,13 +32,13 @@ function ranking({ candidates, ranked = [], rejections = [] }, when, marked, lab
   const left = rejections.reduce((n, { hosts }) => n - hosts, candidates);
   return [
     h('p.soft', `${when}, ${number(left)} of ${count(candidates, 'host')} could take it.`),
-    best.length > 0 && !isTenant() && plainTable(['Best hosts', 'Weight', 'Made of'], best.map((each) => [
+    best.length > 0 && !isTenant() && plainTable(['Best hosts', 'Score', 'Points for'], best.map((each) => [
       h(each.host === marked ? 'b' : 'span', label(each.host)),
       each.weight.toFixed(2),
       h('span.soft', shares(each)),
     ])),
     rejections.map(({ filter, hosts, example, reasons = [] }) => h('details', { key: filter },
-      h('summary', `${filter} rules out ${count(hosts, 'host')}`),
+      h('summary', `${count(hosts, 'host')} ruled out: ${causes[filter] ?? `the filter ${filter}`}`),
       reasons.slice(0, maxHosts).map(({ host, message }) => h('p', `${hostName(host)}: ${message}`)),
       h('p.soft', reasons.length ? hosts > maxHosts && `and ${number(hosts - maxHosts)} more` : example))),
   ];
@@ -40,7 +49,7 @@ const decision = (then) => h('div',
   ranking(then, `When the scheduler chose ${then.host}`, then.host,
     (name) => [name, name === then.host && ' (chosen)']),
   !isTenant() && then.ranked?.[0]?.host !== then.host && h('p.soft',
-    `${then.host} wasn’t chosen by weight: the instance was placed together with others, or for the reason above.`));
+    `${then.host} wasn’t chosen by its score: the instance was placed together with others, or for the reason above.`));
 
 /** @param {wire.Placement} now @param {string} [current] the address of the instance's host */
 const weighing = (now, current) =>

@@ -20,7 +20,7 @@ const maxHostLines = 36;
 /** @param {wire.Host[]} hosts */
 const hostLines = (hosts) => [
   h('div.host-line.heads', { 'aria-hidden': 'true' }, h('span', 'Host'), h('span', 'Memory'), h('span.num', 'free'),
-    h('span', 'vCPUs'), h('span', 'Disk'), h('span.num', 'Inst.')),
+    h('span', 'vCPUs'), h('span', 'Disk'), h('span.num', 'VMs')),
   hosts.map((host) => h('a.host-line', { key: host.address, href: href('host', host.name) },
     h('b', { title: host.name }, host.name), bar(host, memory), freeMemory(host), bar(host, vcpus), bar(host, disk),
     h('span.num', host.instances, h('span.unseen', ' instances')))),
@@ -48,7 +48,7 @@ function zones(all) {
   });
   return [
     h('div.zones', { class: tiled && 'tiled' }, sections),
-    h('p.meta.caption', tiled ? 'A tile is a host, and full when it may be promised no more memory.' : legend(),
+    h('p.meta.caption', tiled ? 'A tile is a host, and is full when it has no memory left for new guests.' : legend(),
       h('a', { href: '#/hosts' }, 'All hosts in numbers')),
   ];
 }
@@ -88,7 +88,8 @@ export function fleetView() {
     return [
       h('div.title', h('h1', count(instances.size, 'instance'),
         isTenant() ? ` in ${store.session?.stack}` : ` on ${count(hosts.size, 'host')}`),
-        cachedVerdict(table.rows(), isAllWell() ? allWell : '')),
+        cachedVerdict(table.rows(), isAllWell() ? allWell : ''),
+        h('span.push'), h('a.button', { href: '#/new' }, 'New VM')),
       attention(folds),
       !isTenant() && cachedZones(hosts),
       table.render(),

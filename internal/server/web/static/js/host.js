@@ -19,8 +19,8 @@ import { requestsUnderWay } from './work.js';
 
 const modes = [
   { mode: 'drain', label: 'Plan a drain', outcome: 'is drained' },
-  { mode: 'cordon', label: 'Plan a cordon', outcome: 'takes no new instances' },
-  { mode: 'active', label: 'Plan its return', outcome: 'takes instances again' },
+  { mode: 'cordon', label: 'Plan a cordon', outcome: 'gets no new guests' },
+  { mode: 'active', label: 'Plan its return', outcome: 'is open for new guests again' },
 ];
 
 /** Names the command that changes a host's mode, if there is one. @param {wire.Host} host @param {string} mode */
@@ -45,7 +45,7 @@ const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
     h('span', !obstacle(host) && [h('b', describeFree(host, resource)), ' · '], describeUse(host, resource),
       !obstacle(host) && h('small', describeRatio(host, resource))))),
   h('p.meta', legend()),
-  host.pools && plainTable(['Pool', 'Size', 'Promised', 'Written', 'Unwritten'], host.pools.map((pool) => [
+  host.pools && plainTable(['Pool', 'Size', 'Promised to guests', 'Written by guests', 'Free'], host.pools.map((pool) => [
     poolLink(dotted(pool.name, pool.path, pool.shared && 'shared'), pool.path, pool.shared ? undefined : host.name),
     ...[pool.size_mib, pool.promised_mib, pool.written_mib, pool.free_mib].map(size),
   ])),
@@ -85,7 +85,7 @@ export function hostView(name, parameters) {
     const asked = others.find(({ mode }) => mode === parameters.mode);
     const work = requestsUnderWay().filter((r) => r.operations.some((o) => o.from === address || o.to === address));
     return [
-      h('div.title', h('h1', name), h('span.tag', { class: toneOf(host) }, obstacle(host) || 'takes instances'),
+      h('div.title', h('h1', name), h('span.tag', { class: toneOf(host) }, obstacle(host) || 'open for new guests'),
         h('span.push'),
         others.map(({ mode, label }) => h('a.button', { key: mode, href: href('host', name, { mode }) }, label))),
       h('p.meta', dotted(host.zone, host.uri, ...pairs(host.labels)), !isTenant() && [

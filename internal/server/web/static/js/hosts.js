@@ -37,8 +37,8 @@ const columns = [
   memoryColumn('load', 'in use'),
   memoryColumn('reserved', 'reserved'),
   {
-    id: 'room', head: 'may be promised', order: (host) => (obstacle(host) ? 0 : room(host.memory_mib)),
-    cell: (host) => (obstacle(host) ? '–' : `${size(room(host.memory_mib))} more`),
+    id: 'room', head: 'left with overcommit', order: (host) => (obstacle(host) ? 0 : room(host.memory_mib)),
+    cell: (host) => (obstacle(host) ? '–' : size(room(host.memory_mib))),
   },
   barColumn(vcpus),
   barColumn(disk),

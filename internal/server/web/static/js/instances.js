@@ -5,6 +5,7 @@ import { dotted, flavorName, groupBy, number, pairs, short, size } from './forma
 import { followLoad, loadColumns } from './load.js';
 import { href } from './location.js';
 import { differs, instanceFields } from './search.js';
+import { selection } from './selection.js';
 import { hostName, mayChange, store } from './store.js';
 import { Table } from './table.js';
 import { button, guestLink, linkTo, nameOf } from './widgets.js';
@@ -41,7 +42,6 @@ const layout = {
   hint: 'Name, address, host, flavor, label',
   fields: instanceFields,
   columns: [
-    { id: 'name', head: 'Instance', cell: (i) => guestLink(i.address), order: (i) => nameOf(i.address) },
     { id: 'state', head: 'State', cell: stateLabel, order: (i) => i.state },
     { id: 'host', head: 'Host', cell: hostCell, order: (i) => i.host_name ?? '' },
     { id: 'ip', head: 'IP address', cell: (i) => i.addresses?.join(', '), order: (i) => i.addresses?.[0] ?? '' },
@@ -64,7 +64,12 @@ const layout = {
 
 /** @param {(instance: wire.Instance) => boolean} belongs */
 export function instanceTable(belongs = () => true) {
-  const table = new Table(layout);
+  const chosen = selection(() => table.matches);
+  /** @type {Table<wire.Instance>} */
+  const table = new Table({ ...layout, columns: [{
+    id: 'name', head: 'Instance', lead: chosen.boxOfAll, order: (i) => nameOf(i.address),
+    cell: (i) => [chosen.boxOf(i), guestLink(i.address)],
+  }, ...layout.columns] });
   const select = memo((/** @type {typeof store.instances} */ instances) => {
     const rows = [...instances.values()].filter(belongs);
     return { rows, states: [...groupBy(rows, (i) => i.state)].sort(([a], [b]) => a.localeCompare(b)) };
@@ -84,12 +89,14 @@ export function instanceTable(belongs = () => true) {
     render() {
       const { rows, states } = select(store.instances);
       if (rows.length) followLoad();
-      return table.render(rows, h('h2', 'Instances'), h('div.chips', states.map(([s, all]) => chip(s, all.length))));
+      const chips = h('div.chips', states.map(([s, all]) => chip(s, all.length)));
+      return [chosen.question(), table.render(rows, h('h2', 'Instances'), chips, chosen.bar)];
     },
     /** @param {string} key */
     onKey(key) {
       const target = key === 'c' && table.focused && consoleHref(table.focused);
       if (target) location.hash = target;
+      else if (key === 'x' && table.focused) chosen.toggle([table.focused]);
       else table.onKey(key);
     },
   };

@@ -10,19 +10,20 @@ import { notice, problemNotice } from './widgets.js';
 
 /**
  * The specs that may come into force next, as a request selects them. A recorded stop overrules them all.
- * @param {wire.Ask} ask
+ * @param {wire.Ask[]} asks
  */
-const unappliedSpecs = (ask) => ask.record ? [] : [
+const unappliedSpecs = ([ask]) => ask.record ? [] : [
   ...store.summary.waiting.map(({ id }) => ({ from: { pending: id } })),
   ...inFolder || store.summary.folder?.good ? [{ folder: true }] : [],
 ];
 
-/** Returns why a spec doesn't allow an event. @param {object} spec @param {wire.Ask} ask */
-async function reasonsOf(spec, ask) {
+/** Returns why a spec doesn't allow the events. @param {object} spec @param {wire.Ask[]} asks */
+async function reasonsOf(spec, asks) {
   /** @type {wire.Plan} */
-  const plan = await post('plan', { ...spec, options: { asks: [ask] } });
-  const isAbout = (/** @type {{address?: string}} */ { address }) => address === ask.instance;
-  if (plan.changes.some(isAbout)) return [];
+  const plan = await post('plan', { ...spec, options: { asks } });
+  const unplanned = new Set(asks.map(({ instance }) => instance));
+  for (const { address } of plan.changes) unplanned.delete(address);
+  const isAbout = (/** @type {{address?: string}} */ { address = '' }) => unplanned.has(address);
   return [
     ...plan.errors.filter((error) => isAbout(error) && error.code !== 'no-instance').map(({ summary }) => summary),
     ...plan.unplaced.filter(isAbout).map(({ address, reason }) => `${address}: ${reason.message}`),
@@ -31,23 +32,23 @@ async function reasonsOf(spec, ask) {
 
 export class Objection {
   #overruled = false;
-  #ask;
+  #asks;
   #query;
 
-  /** @param {wire.Ask} ask is checked again whenever the caller changes it */
-  constructor(ask) {
-    this.#ask = ask;
+  /** @param {wire.Ask[]} asks of one kind; they are checked again whenever the caller changes them */
+  constructor(asks) {
+    this.#asks = asks;
     this.#query = new Query(async () =>
-      [...new Set((await Promise.all(unappliedSpecs(ask).map((spec) => reasonsOf(spec, ask)))).flat())]);
+      [...new Set((await Promise.all(unappliedSpecs(asks).map((spec) => reasonsOf(spec, asks)))).flat())]);
   }
 
   get #answer() {
-    return this.#query.once(this.#ask, unappliedSpecs(this.#ask), store.summary.folder?.good);
+    return this.#query.once(this.#asks, unappliedSpecs(this.#asks), store.summary.folder?.good);
   }
 
   /** Whether the event may be approved. */
   get isClear() {
-    if (this.#overruled || unappliedSpecs(this.#ask).length === 0) return true;
+    if (this.#overruled || unappliedSpecs(this.#asks).length === 0) return true;
     const { value, loading, problem } = this.#answer;
     return !loading && !problem && value?.length === 0;
   }

@@ -7,6 +7,7 @@ import { Objection } from './objection.js';
 import { isEmpty } from './plan.js';
 import { editQuestion, powerActions, powerQuestion } from './power.js';
 import { Proposal } from './proposal.js';
+import { resizeQuestion } from './sizing.js';
 import { mayChange, redrawNow, store } from './store.js';
 import { bind, button, focus, nameOf } from './widgets.js';
 
@@ -27,15 +28,18 @@ function destination(ask) {
     others.map((host) => h('option', { key: host.address, value: host.address }, dotted(host.name, obstacle(host))))));
 }
 
+/** @param {wire.Ask} ask */
+export const stopOptions = (ask) => [
+  h('label', 'Reason', h('input', {
+    ...bind(ask.reason ?? '', (reason) => (ask.reason = reason)), maxlength: 200, placeholder: 'shown in every plan',
+  })),
+  checkbox(ask, 'hard', 'Hard: cut the power at once'),
+];
+
 /** The options of each action. @type {Record<string, (ask: wire.Ask) => import('./dom.js').Child>} */
 const options = {
   reboot: (ask) => checkbox(ask, 'hard', 'Hard: cut the power at once'),
-  stop: (ask) => [
-    h('label', 'Reason', h('input', {
-      ...bind(ask.reason ?? '', (reason) => (ask.reason = reason)), maxlength: 200, placeholder: 'shown in every plan',
-    })),
-    checkbox(ask, 'hard', 'Hard: cut the power at once'),
-  ],
+  stop: stopOptions,
   migrate: (ask) => [destination(ask), checkbox(ask, 'cold', 'Cold: shut it down, and start it there')],
   snapshot: (ask) => [
     h('label', 'Name',
@@ -80,11 +84,11 @@ export function oneOffEvents(instance) {
     const toggle = () => {
       const ask = { action, instance, [field]: name, ...action === 'stop' && { record: true } };
       open = open?.id === id ? undefined : {
-        id, ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask),
-        power: detail && powerQuestion(action, detail, close),
+        id, ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection([ask]),
+        power: detail && (action === 'resize' ? resizeQuestion(detail, close) : powerQuestion(action, detail, close)),
       };
     };
-    return mayChange() && button(labelOf(action), toggle,
+    return (mayChange() || action === 'resize') && button(labelOf(action), toggle,
       { id, 'aria-expanded': String(open?.id === id), 'aria-label': name && `${labelOf(action)} ${name}` });
   }
 
@@ -92,6 +96,7 @@ export function oneOffEvents(instance) {
   const buttons = (detail) => [
     detail && powerActions(detail).map((action) => opener(action, detail)),
     ['reboot', 'migrate', 'snapshot', 'backup', 'rebuild'].map((action) => opener(action)),
+    detail && !detail.owner && opener('resize', detail), // It only shows an edit, so viewers have it too.
   ];
 
   const restoreButton = (/** @type {wire.Backup} */ backup) => opener('restore', undefined, backup.id);

@@ -3,7 +3,7 @@
 
 import { post } from './api.js';
 import { h } from './dom.js';
-import { capitalize, command } from './format.js';
+import { capitalize, command, count } from './format.js';
 import { Command } from './request.js';
 import { mayChange } from './store.js';
 import { whatIf } from './whatif.js';
@@ -12,7 +12,7 @@ import { button, focus, nameOf, problemNotice } from './widgets.js';
 /** @type {Record<string, string | undefined>} */
 const goals = { start: 'running', stop: 'stopped' };
 
-/** Returns the actions that an instance's state allows. @param {wire.InstanceDetail} instance */
+/** Returns the actions that an instance's state allows. @param {wire.Instance} instance */
 export function powerActions({ state, wanted, owner, recorded_stop: recorded }) {
   const isDown = ['stopped', 'crashed', 'paused', 'suspended'].includes(state);
   // A guest that is down or out of sight would come back, unless its stop is recorded.
@@ -31,23 +31,41 @@ export function editQuestion(action, address, close) {
       h('code', command(action, address)), ' edits and applies them in one step.'));
 }
 
+/** Reports whether only an edit of the files starts a guest. @param {string} action @param {wire.Instance} instance */
+export const needsEdit = (action, { wanted, recorded_stop: recorded }) =>
+  action === 'start' && !recorded && wanted !== 'running';
+
+/**
+ * Returns the function that draws the question for guests of API clients. A repeated press skips those that are done.
+ * @param {string} action @param {string[]} addresses @param {string} label @param {() => void} done
+ * @param {import('./dom.js').Child} [leave] the button that closes the question
+ */
+export function powerOfClients(action, addresses, label, done, leave) {
+  const [state, sending, left] = [goals[action], new Command(), [...addresses]];
+  const send = () => sending.run(async () => {
+    for (; left.length; left.shift()) await post('instance/power', { address: left[0], state });
+    done();
+  });
+  return () => [
+    h('p', `API clients own ${left.map((address) => nameOf(address)).join(', ')}. `,
+      `The state is ${state} until one of them, or you, changes that.`),
+    h('div.decide', problemNotice(sending.problem),
+      h('p', action === 'stop' ?
+        [h('b.warn', `Interrupts ${count(left.length, 'guest')}. `), 'The power is cut unless a guest shuts down.'] :
+        'No guest is interrupted.'),
+      h('div.fields', leave, mayChange() && button(label, send, { class: 'go', disabled: sending.busy }))),
+  ];
+}
+
 /**
  * Returns the function that draws the question, or nothing if a one-off event does it.
- * @param {string} action @param {wire.InstanceDetail} instance @param {() => void} close
+ * @param {string} action @param {wire.Instance} instance @param {() => void} close
  */
-export function powerQuestion(action, { address, wanted, owner, recorded_stop: recorded }, close) {
-  const state = goals[action];
+export function powerQuestion(action, instance, close) {
+  const { address, owner } = instance;
   const label = `${capitalize(action)} ${nameOf(address)}`;
-  if (!state) return undefined;
-  const needsEdit = action === 'start' && !recorded && state !== wanted;
-  if (!owner) return needsEdit ? editQuestion(action, address, close) : undefined;
-  const sending = new Command();
-  const send = () => sending.run(() => post('instance/power', { address, state }).then(close));
-  return () => h('section.panel', { key: action, 'aria-label': label, tabindex: -1, mount: focus },
-    h('p', `API clients own its stack. It stays ${state} until one of them, or you, changes that.`),
-    h('div.decide', problemNotice(sending.problem),
-      h('p', action === 'stop' ? [h('b.warn', 'Interrupts 1 guest. '), 'Its power is cut unless it shuts down.'] :
-        'No guest is interrupted.'),
-      h('div.fields', button('Leave it', close),
-        mayChange() && button(label, send, { class: 'go', disabled: sending.busy }))));
+  if (!goals[action]) return undefined;
+  if (!owner) return needsEdit(action, instance) ? editQuestion(action, address, close) : undefined;
+  const draw = powerOfClients(action, [address], label, close, button('Leave it', close));
+  return () => h('section.panel', { key: action, 'aria-label': label, tabindex: -1, mount: focus }, draw());
 }

@@ -14,6 +14,7 @@ import { inFolder } from './place.js';
 import { pendingView, plansView } from './plans.js';
 import { capacityView } from './room.js';
 import { serversView } from './servers.js';
+import { newGuestView } from './sizing.js';
 import { differenceView, rollbackView, specView } from './spec.js';
 import { imagesView, poolsView, volumesView } from './storage.js';
 import { isTenant } from './store.js';
@@ -32,6 +33,7 @@ export function route() {
     case 'networks': return networksView();
     case 'backups': return name ? backupsView(name) : backupSetsView();
     case 'trash': return trashView();
+    case 'new': return newGuestView();
     case 'hosts': return hostsView();
     case 'host': return hostView(name, parameters);
     case 'instance': return instanceView(name.replace(/^([\w-]+\/)?instance\./, '$1'), parameters);

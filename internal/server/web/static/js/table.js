@@ -14,6 +14,7 @@ import { bind, button, hrefOf, searchField } from './widgets.js';
  * @typedef {object} Column
  * @property {string} id
  * @property {Child} head
+ * @property {() => Child} [lead] stands before the head
  * @property {(row: T) => Child} cell
  * @property {(row: T) => string | number} [order]
  * @property {boolean} [descends] the first click puts the largest first
@@ -70,6 +71,11 @@ export class Table {
   setText(text) {
     this.text = text;
     remember({ q: text });
+  }
+
+  /** The rows that matched the search when the table was last drawn. */
+  get matches() {
+    return this.#matches;
   }
 
   /** The row that has the keyboard's focus. @returns {T | undefined} */
@@ -158,12 +164,12 @@ export class Table {
       };
       const sorted = ['ascending', 'descending'][[id, `-${id}`].indexOf(this.#sort)];
       return h('span', { role: 'columnheader', ...cellProps(column), 'aria-sort': sorted },
-        order ? button(head, sort) : head);
+        column.lead?.(), order ? button(head, sort) : head);
     }));
   }
 
-  /** @param {T[]} rows @param {Child} heading @param {Child} [filters] */
-  render(rows, heading, filters) {
+  /** @param {T[]} rows @param {Child} heading @param {Child} [filters] @param {() => Child} [footer] */
+  render(rows, heading, filters, footer) {
     const { name, columns, empty = `No ${name} here.` } = this.#layout;
     const matches = this.#matches = this.#select(rows, this.text, this.#sort, this.#sortedColumn?.version?.());
     const { first, length } = this.#measure();
@@ -176,6 +182,7 @@ export class Table {
         h('span.found', { role: 'status' }, this.text && count(matches.length, 'match', 'matches'))),
       h('div', { role: 'table', 'aria-label': name, 'aria-rowcount': matches.length + 1 }, this.#head(),
         h('div.tbody', { role: 'rowgroup', vars: { rows: matches.length }, mount: (e) => this.#mount(e) }, inSight)),
-      !matches.length && h('p.none', rows.length ? 'Nothing matches. Escape clears the search.' : empty));
+      !matches.length && h('p.none', rows.length ? 'Nothing matches. Escape clears the search.' : empty),
+      footer?.());
   }
 }

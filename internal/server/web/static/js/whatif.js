@@ -22,7 +22,7 @@ function download(patch) {
 /** Returns the function that draws the panel. */
 export function whatIf() {
   let question = {};
-  const copyButton = copier('Copy the patch');
+  const [copyButton, copyEdit] = [copier('Copy the patch'), copier('Copy')];
   /** @type {Query<wire.WhatIf>} */
   const query = new Query(() => post('whatif', { ...question, alone: true }));
   const present = planPresenter();
@@ -31,7 +31,9 @@ export function whatIf() {
 
   /** @param {wire.WhatIf} result */
   function instructions({ patch, command, edits }) {
-    if (!patch) return edits.map((edit) => [h('p', edit.instruction), hclBlock(edit.text)]);
+    if (!patch) {
+      return edits.map((edit) => [h('p', edit.instruction), hclBlock(edit.text), h('div.fields', copyEdit(edit.text))]);
+    }
     return [
       patchBlock(patch),
       h('div.fields', button('Download', () => download(patch)), copyButton(patch)),
@@ -48,7 +50,7 @@ export function whatIf() {
       result.notes.map((note) => h('p.meta', withCode(note)))));
 
   /**
-   * @param {string} title @param {{address: string, mode?: string, count?: number, state?: string}} change
+   * @param {string} title @param {wire.WhatIfRequest} change
    * @param {string | (() => void)} back an address, or what closes the panel @param {import('./dom.js').Child} [intro]
    */
   return (title, change, back, intro) => {

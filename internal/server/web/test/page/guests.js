@@ -85,6 +85,38 @@ const steps = {
     assert.equal((await server.json('status')).instances[0].recorded_stop, undefined);
   },
 
+  async 'selected rows are stopped and started together'() {
+    const states = async () => (await server.json('status')).instances.map(({ state }) => state).join();
+    await ann.visit('#/');
+    await ann.page.getByLabel('Select all that are listed').check();
+    await ann.sees('2 selected');
+    await ann.audit('selection');
+    await ann.press('Stop');
+    await ann.page.getByLabel('Reason').fill('night');
+    await ann.sees('Interrupts 2 guests');
+    await ann.audit('stop-several');
+    assert.equal(await states(), 'running,running');
+    await ann.press('Stop 2 guests');
+    await until(async () => await states() === 'stopped,stopped');
+    assert.equal((await server.json('status')).instances[1].recorded_stop.reason, 'night');
+
+    // A row that the search hides doesn't count, and one that runs needs no start.
+    await ann.sees('stopped 2', '.chips');
+    await ann.page.getByLabel('Select all that are listed').check();
+    await ann.page.getByLabel('Search instances').fill('web-b');
+    await ann.press('Start');
+    await ann.press('Start 1 guest');
+    await until(async () => await states() === 'stopped,running');
+    await ann.page.getByLabel('Search instances').fill('');
+    await ann.sees('running 1', '.chips');
+    await ann.page.getByLabel('Select all that are listed').check();
+    await ann.press('Start');
+    await ann.sees('nothing to start for web-b');
+    await ann.press('Start 1 guest');
+    await until(async () => await states() === 'running,running');
+    await ann.follow('web-a');
+  },
+
   async 'a guest of a folder is stopped by its patch'() {
     await ann.press('Stop');
     await ann.press('Edit its files instead');
@@ -139,7 +171,40 @@ const steps = {
       await user.press(new RegExp(`^${action} shop`));
       await is(status);
     }
+    await user.visit('#/');
+    await user.sees('running', '.c-state');
+    await user.page.getByLabel(/^Select shop.till/).check();
+    await user.press('Stop');
+    await user.press('Stop 1 guest');
+    await is('SHUTOFF');
     user.hadNoErrors();
+  },
+
+  async 'a new VM and a resize show what to write, and its plan'() {
+    await ann.visit('#/');
+    await ann.follow('New VM');
+    await ann.page.getByLabel('Name').fill('web');
+    await ann.press('Show the plan');
+    await ann.sees('choose another name');
+    ann.hadNoErrors(/400.*whatif/);
+    await ann.page.getByLabel('Name').fill('mail');
+    await ann.press('Show the plan');
+    await ann.sees('mail', '.changes');
+    await ann.audit('new');
+    assert.doesNotMatch(await server.run('status'), /mail/);
+    server.spec += await ann.page.locator('.stack pre.code').textContent();
+    await until(async () => (await server.json('status', 'mail')).instances[0].state === 'running');
+    await ann.sees(/mail exists/);
+
+    await ann.visit('#/instance/web-b');
+    await ann.press('Resize');
+    await ann.page.getByRole('combobox', { name: 'Size' }).selectOption('a size of its own');
+    await ann.page.getByLabel('Memory in GiB').fill('1.5');
+    await ann.press('Show the plan');
+    await ann.sees('1536 MiB', '.changes');
+    await ann.audit('resize');
+    assert.equal(await ann.page.locator('.stack pre.code').textContent(),
+      'ram = lookup({ "b" = "1536MiB" }, each.key, "1GiB")\n');
   },
 };
 

@@ -40,7 +40,7 @@ const steps = {
 
   async 'no more is free than a host has'() {
     await ann.visit('#/hosts');
-    await ann.sees('may be promised');
+    await ann.sees('left with overcommit');
     const gib = (text) => Number(/^([\d.]+)\sGiB/.exec(text)?.[1] ?? 0);
     const [free, total, used, room] = await Promise.all(['free', 'total', 'used', 'room'].map(cells));
     assert.ok(room.some((text, n) => gib(text) > gib(total[n])), room.join());

@@ -102,7 +102,7 @@ const steps = {
     await exported('roll_hosts{stage="empty"} 1');
     await ann.audit('roll');
     await server.run('roll', '-abort', '-auto-approve');
-    await ann.sees('takes instances', '.tag');
+    await ann.sees('open for new guests', '.tag');
     await exported('roll_hosts{stage="empty"} 0');
   },
 
@@ -129,7 +129,7 @@ const steps = {
     await exported('host_fence_stage{host="kvm2",stage="fenced"} 1');
     await ann.audit('fenced');
     await server.run('unfence', 'kvm2', '-auto-approve', '-timeout', '0');
-    await ann.sees(/returning|takes instances/, '.tag');
+    await ann.sees(/returning|open for new guests/, '.tag');
   },
 
   async 'a hanging Ceph is the problem of a pool'() {

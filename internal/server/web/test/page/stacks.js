@@ -67,7 +67,7 @@ test('stacks', async (t) => {
       await sees(/shop\/instance.web\[1\]/);
       await user.visit('#/rollback/2');
       await sees(/^Roll back/);
-      for (const [view, text] of [['hosts', 'kvm2'], ['host/kvm1', 'takes instances'], ['history', 'reboot'],
+      for (const [view, text] of [['hosts', 'kvm2'], ['host/kvm1', 'open for new guests'], ['history', 'reboot'],
         ['operations', /shop\/web/], ['plans', 'No plan waits'], ['volumes', 'No volumes'], ['images', 'debian'],
         ['networks', who === 'admin' ? '3 instances' : '2 instances'], ['backups', 'no backup'], ['trash', 'is empty'],
         ['servers', who === 'admin' ? 'leader' : 'No such view']]) {

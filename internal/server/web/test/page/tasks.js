@@ -89,7 +89,7 @@ step('the keyboard reaches everything', async () => {
 });
 
 step('a host shows what is promised and reserved, and its guests', async () => {
-  await ann.sees(/promised of 60\sGiB · .* in use · 4\sGiB reserved/);
+  await ann.sees(/of 60\sGiB promised to guests · .* in use · 4\sGiB reserved/);
   assert.deepEqual(new Set(await page.locator('.tbody .c-host').allTextContents()), new Set(['kvm-n2']));
   await ann.visit('#/hosts?q=rack=r3');
   assert.deepEqual(await rowNames(ann), ['kvm-n3']);
@@ -100,7 +100,7 @@ step('a host shows what is promised and reserved, and its guests', async () => {
 step('an instance shows its facts, its placement and its history', async () => {
   const { addresses: [ip], host_name: host, uuid } = await statusOf('web[0]');
   await ann.visit('#/instance/web[0]');
-  for (const text of [ip, uuid, '/srv/vms', `Why it is on ${host}`, 'rules out 5 hosts', /^Connect$/]) {
+  for (const text of [ip, uuid, '/srv/vms', `Why it is on ${host}`, '5 hosts ruled out: in another zone', /^Connect$/]) {
     await ann.sees(text);
   }
   await ann.sees(`create on ${host}`, '.timeline');
