@@ -181,10 +181,14 @@ func (c *Controller) sendFiles(ctx context.Context, d disk.Readout, format strin
 	if err := d.Begin(size); err != nil {
 		return err
 	}
-	if format != "raw" {
-		return c.driver.MergeCopies(ctx, size, copies, d.Write)
+	if format == "raw" {
+		return copies[0](ctx, func(r io.Reader) error { return sendRaw(r, size, d.Write) })
 	}
-	return copies[0](ctx, func(r io.Reader) error { return sendRaw(r, size, d.Write) })
+	merger, ok := c.driver.(hypervisor.Merger)
+	if !ok {
+		return fmt.Errorf("%w: the driver reads no qcow2 files", hypervisor.ErrUnsupported)
+	}
+	return merger.MergeCopies(ctx, size, copies, d.Write)
 }
 
 // sendRaw passes on those clusters of a raw disk that aren't all zeros.

@@ -40,13 +40,6 @@ func newGate(s *simulation, member string) *gate {
 	return g
 }
 
-// MergeCopies calls no host, so it passes no gate.
-func (g *gate) MergeCopies(
-	ctx context.Context, bytes int64, copies []hypervisor.StoredCopy, write func([]byte, int64) error,
-) error {
-	return g.world.MergeCopies(ctx, bytes, copies, write)
-}
-
 // Open opens a host behind the gate.
 func (g *gate) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
 	h, err := g.world.OpenAs(g.member, target)

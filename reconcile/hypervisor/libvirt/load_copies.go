@@ -73,7 +73,7 @@ type loading struct {
 	copyErr  atomic.Pointer[error] // of a copy, for which the host is not to blame
 }
 
-// MergeCopies implements hypervisor.Driver.
+// MergeCopies implements hypervisor.Merger.
 func (*Driver) MergeCopies(
 	ctx context.Context, bytes int64, copies []hypervisor.StoredCopy, write func([]byte, int64) error,
 ) error {

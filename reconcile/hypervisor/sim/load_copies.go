@@ -41,7 +41,7 @@ func (c *conn) LoadCopies(
 	return c.runCopy(ctx, method, admitted, uuid, job, nil)
 }
 
-// MergeCopies implements hypervisor.Driver. The disk gets the content of a raw volume, which is its Data.
+// MergeCopies implements hypervisor.Merger. The disk gets the content of a raw volume, which is its Data.
 func (*World) MergeCopies(
 	ctx context.Context, _ int64, copies []hypervisor.StoredCopy, write func([]byte, int64) error,
 ) error {
