@@ -40,6 +40,7 @@ func (s *simulation) chores() []func() {
 		ask(planner.Ask{Action: planner.AskMigrate, Cold: true}), ask(planner.Ask{Action: planner.AskRebuild}),
 		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot, s.restoreSnapshot,
 		ask(planner.Ask{Action: planner.AskSnapshot, AllDisks: true}), s.restoreSnapshot, s.snapshotGuestWithVolumes,
+		ask(planner.Ask{Action: planner.AskSnapshot, Download: true, Disk: "root"}),
 		s.snapshotVolume, s.restoreVolume, s.restoreVolume, edit(s.copyVolume), edit(s.copyVolume),
 		ask(planner.Ask{Action: planner.AskStart}), ask(planner.Ask{Action: planner.AskStop}),
 		ask(planner.Ask{Action: planner.AskStop, Record: true}),

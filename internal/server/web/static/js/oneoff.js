@@ -88,7 +88,7 @@ export function oneOffEvents(instance) {
         power: detail && (action === 'resize' ? resizeQuestion(detail, close) : powerQuestion(action, detail, close)),
       };
     };
-    return (mayChange() || action === 'resize') && button(labelOf(action), toggle,
+    return mayChange() && button(labelOf(action), toggle,
       { id, 'aria-expanded': String(open?.id === id), 'aria-label': name && `${labelOf(action)} ${name}` });
   }
 
@@ -96,7 +96,7 @@ export function oneOffEvents(instance) {
   const buttons = (detail) => [
     detail && powerActions(detail).map((action) => opener(action, detail)),
     ['reboot', 'migrate', 'snapshot', 'backup', 'rebuild'].map((action) => opener(action)),
-    detail && !detail.owner && opener('resize', detail), // It only shows an edit, so viewers have it too.
+    detail && !detail.owner && opener('resize', detail),
   ];
 
   const restoreButton = (/** @type {wire.Backup} */ backup) => opener('restore', undefined, backup.id);

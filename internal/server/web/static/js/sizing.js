@@ -46,7 +46,7 @@ class Form {
       !this.values.flavor && [
         this.input('vCPUs', 'vcpus', { ...number, min: 1, step: 1 }),
         this.input('Memory in GiB', 'memory', number),
-        this.input('Disk in GiB', 'disk', { ...number, required: false }),
+        this.input('Disk in GiB', 'disk', { ...number, required: false, placeholder: 'as it is' }),
       ],
     ];
   }

@@ -1,0 +1,65 @@
+package reconcile_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// A download may take days. Its copy has expired all that time, and only the download keeps it.
+func TestCopyOfADownloadLastsAsLongAsItIsRead(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for _, kind := range []string{"nfs", "rbd", "san", "lvm"} {
+		t.Run(kind, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newPoolLab(t, "none", []string{kind})
+				l.startController()
+				defer l.kill()
+				l.spec.Instances, l.spec.Volumes, l.spec.Flavors[0].Disk = l.spec.Instances[:1], nil, 8
+				l.spec.Instances[0].Attach = nil
+				l.apply()
+				in, _ := l.rec.State().Instances.Get(string(l.spec.Instances[0].Address))
+				host := l.hostName(in.Host)
+				want := l.workByHand(host, in.UUID, 1)
+				var got sim.Data
+				var file string
+				l.must(l.c.ReadDisk(t.Context(), disk.Readout{
+					Of: in.Address, Disk: "root", Progress: func(_, _ int64) {},
+					Take: func(_ context.Context, name string) error {
+						l.do(planner.Ask{
+							Action: planner.AskSnapshot, Instance: in.Address, Name: name, Disk: "root", Download: true,
+						})
+						return nil
+					},
+					Begin: func(int64) error {
+						for _, trash := range l.rec.State().Trash.All() {
+							file = trash.Disks[0].Path
+						}
+						l.workByHand(host, in.UUID, 2)
+						for range 3 {
+							time.Sleep(5 * time.Minute)
+							l.must(l.c.Housekeeping(t.Context()))
+						}
+						return nil
+					},
+					Write: func(p []byte, _ int64) error { got = sim.ParseData(p); return nil },
+				}))
+				if got != want {
+					t.Errorf("the download has %v, and the disk had %v", got, want)
+				}
+				if _, err := l.world.ReadFile(host, file); !errors.Is(err, hypervisor.ErrNotFound) ||
+					file == "" || l.rec.State().Trash.Len() > 0 {
+					t.Errorf("the copy %q is left: %v", file, err)
+				}
+			})
+		})
+	}
+}
