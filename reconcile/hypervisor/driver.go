@@ -39,7 +39,7 @@ type Driver interface {
 // Merger is the part of a Driver that reads its hosts' files on the controller.
 type Merger interface {
 	// MergeCopies passes the data of a disk to write, in no particular order, each byte at most once, and without long
-	// runs of zeros. copies are qcow2 files that the driver's hosts have written, as in a LoadRequest. It calls no host.
+	// runs of zeros. copies are qcow2 files that the driver's hosts have written, as in a LoadRequest.
 	MergeCopies(ctx context.Context, bytes int64, copies []StoredCopy, write func(p []byte, offset int64) error) error
 }
 

@@ -88,7 +88,9 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 		if size.Flavor != "" {
 			return Size{Flavor: in.Flavor}
 		}
-		return Size{VCPUs: f.VCPUs * min(size.VCPUs, 1), RAM: f.RAM * min(size.RAM, 1), Disk: f.Disk * min(size.Disk, 1)}
+		return Size{
+			VCPUs: f.VCPUs * min(size.VCPUs, 1), RAM: f.RAM * min(size.RAM, 1), Disk: f.Disk * min(size.Disk, 1),
+		}
 	}
 	out := &Outcome{Certainty: Estimated, Spec: new(*s)}
 	if sizeOf(&s.Instances[at]) == size {
@@ -113,7 +115,8 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 		replaced = "any flavor, vcpus, ram and disk that it has"
 	}
 	out.Edits = []Edit{{File: in.Source.File, Line: in.Source.Line, Text: aligned("", lines), Instruction: fmt.Sprintf(
-		"In %s, in the block %s at line %d, write this in place of %s:", in.Source.File, where, in.Source.Line, replaced)}}
+		"In %s, in the block %s at line %d, write this in place of %s:",
+		in.Source.File, where, in.Source.Line, replaced)}}
 	out.Notef("This is estimated from the spec in force, which holds values but no expressions.")
 	return out, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/spec"
@@ -28,7 +29,8 @@ func (h *Handler) findStackOf(ctx context.Context, text string) (_ spec.Address,
 		return "", nil, nil, scope.NotFound(address)
 	case st.OwnedByAPI(address.Tenant()):
 		return "", nil, nil, &wire.Error{Code: CodeRefused, Message: "API clients own this stack, so it has no files",
-			Detail: []string{"Create and resize its guests with such a client, or give it a folder with `novaplan export`."}}
+			Detail: []string{"Create and resize its guests with such a client, or give it a folder with " +
+				advise.Command("export %s", address.Tenant()) + "."}}
 	case address.Tenant() == "":
 		return address, st.Part(""), &spec.Spec{}, nil
 	}
@@ -60,7 +62,8 @@ func (h *Handler) trySize(ctx context.Context, req *wire.WhatIfRequest) (whatif.
 	var trial FolderTrial
 	asked := cmp.Or(req.Size, &wire.WhatIfSize{})
 	size := whatif.Size{
-		Flavor: spec.Address(asked.Flavor), VCPUs: asked.VCPUs, RAM: spec.MiB(asked.MemoryMiB), Disk: spec.MiB(asked.DiskMiB),
+		Flavor: spec.Address(asked.Flavor), VCPUs: asked.VCPUs,
+		RAM: spec.MiB(asked.MemoryMiB), Disk: spec.MiB(asked.DiskMiB),
 	}
 	switch n := req.New; {
 	case req.Mode != "" || req.State != "" || req.Count != nil,
