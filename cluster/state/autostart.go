@@ -1,6 +1,9 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/spec"
+)
 
 // StepAutostarted is committed before a migration switches off the autostart of a guest.
 const StepAutostarted = "had autostart"
@@ -41,7 +44,7 @@ func (st State) WantsAutostart(in *Instance) bool {
 // MayAutostartTwice reports whether a guest's dead host could start it again when it returns. The guest must not be
 // started elsewhere then.
 func (st State) MayAutostartTwice(in *Instance) bool {
-	if h, ok := st.Hosts.Get(string(in.Host)); ok && (h.NoAutostart || h.Gone) {
+	if h, ok := st.Hosts.Get(string(in.Host)); ok && (h.NoAutostart || h.Gone) || mutant.IgnoreAutostart {
 		return false
 	}
 	return in.HasAutostart() || st.AsksAutostart(in.Address)

@@ -57,7 +57,7 @@ const (
 	// LevelFailover adds what a guest needs to fail over unattended: the disks of a dead host are held until somebody
 	// decides, replicas are compared with their disks and kept when in doubt, and shared pools have an identity.
 	// It also adds stops that bind a tenant and outlast the trash, and the boots of hosts. Blocks get
-	// autostart and devices, and running guests get keys.
+	// autostart and devices, running guests get keys, and config drives follow the edits of networks.
 	LevelFailover uint32 = 14
 )
 

@@ -26,6 +26,8 @@ const (
 	HideGaps = planted == "hide_gaps"
 	// HideInterruption doesn't say in a plan that a cold migration interrupts its guest.
 	HideInterruption = planted == "hide_interruption"
+	// IgnoreAutostart starts a guest elsewhere, although its dead host will start it again when it returns.
+	IgnoreAutostart = planted == "ignore_autostart"
 	// IgnoreHigher plans and acts on a domain even though its generation is ahead of the record.
 	IgnoreHigher = planted == "ignore_higher"
 	// IgnoreReturn keeps a host fenced although it gives signs of life.

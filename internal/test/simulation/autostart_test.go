@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,14 +42,17 @@ func (s *simulation) editAutostart() string {
 	return "no autostart"
 }
 
-// ruleOutAutostart sometimes removes the autostart links of the host that is kept off, and gives the word for that.
-func (s *simulation) ruleOutAutostart() {
-	host := s.workload.fenced
-	if !s.hasAutostart || host == "" || s.newestRecord().HostMode(hostAddress(host)) != spec.ModeFenced ||
-		s.random.IntN(2) == 0 {
+// restoreWithAutostart asks for the restore of a guest with autostart whose host is kept off. Half of the time, the
+// operator first removes that host's links and says so.
+func (s *simulation) restoreWithAutostart() {
+	host, st := s.workload.fenced, s.newestRecord()
+	if !s.hasAutostart || host == "" || st.HostMode(hostAddress(host)) != spec.ModeFenced {
 		return
 	}
-	if m, c := s.pickController(); c != nil {
+	defer s.askOfAny(planner.Ask{Action: planner.AskRestore}, func(in *state.Instance) bool {
+		return in.Host.Short() == host && in.HasAutostart() && len(st.BackupsOf(in.UUID)) > 0
+	})
+	if m, c := s.pickController(); c != nil && s.random.IntN(2) == 0 {
 		s.world.RemoveAutostart(host)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

@@ -31,7 +31,7 @@ func (s *simulation) chores() []func() {
 		edit(s.editPool), edit(s.editNICs), edit(s.editHosts),
 		func() { edit(s.resizeRevertibly)(); s.followWith(s.revertResize, 1, 4) },
 		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
-		func() { edit(s.fenceHost)(); s.ruleOutAutostart(); s.restoreFromFencedHost(); s.revertMigration() },
+		func() { edit(s.fenceHost)(); s.restoreWithAutostart(); s.restoreFromFencedHost(); s.revertMigration() },
 		edit(s.editAutostart), edit(s.editKey),
 		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
 		power(spec.Rescued), power(spec.Shelved), power(spec.Stopped), power(spec.Paused), power(spec.Suspended),

@@ -63,6 +63,7 @@ var symptoms = map[string]symptom{
 	"forget_in_flight":        {finding: `^I5`},
 	"hide_gaps":               {finding: `^I10`},
 	"hide_interruption":       {finding: surprise},
+	"ignore_autostart":        {strayGuest, func(f features) bool { return f.hasAutostart && hasChores(f) }},
 	"ignore_higher":           {finding: `^I1: the record is behind`},
 	"ignore_return":           {finding: `is still fenced`},
 	"lose_event":              {finding: `nobody started it`},
