@@ -197,8 +197,9 @@ func describeMismatch(truth sim.Truth, st state.State, want *spec.Instance) stri
 		return "has no domain on " + have.Host.Short()
 	}
 	d, flavor := truth.Domains[at], st.Desired.Index.Flavors[want.Flavor]
+	keepsMemory := have.RecordedStop != nil && d.Power == hypervisor.PowerSaved // Such a stop only keeps it from resuming.
 	switch {
-	case d.Power != powerOfState[have.WantedPower(want)]:
+	case d.Power != powerOfState[have.WantedPower(want)] && !keepsMemory:
 		return fmt.Sprintf("is %s and should be %s", d.Power, have.WantedPower(want))
 	case st.HostMode(have.Host) == spec.ModeDrain:
 		return "is on the draining " + d.Host
