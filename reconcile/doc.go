@@ -8,6 +8,7 @@
 //   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images (package housekeeping).
 //   - [Controller.RunDriftController], [Controller.Takeover] and [Controller.Doctor] run the packages driftcontrol,
 //     remedy/takeover and doctor.
+//   - [Controller.ReadDisk] reads a disk for a download, from a backup, a snapshot or a temporary copy.
 //   - [Controller.Lead] runs all tasks of a leader (package task), in the server and in the simulation.
 //
 // The controller has no state that it can't afford to lose: everything that matters is in the record or on the hosts.
