@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -48,8 +49,8 @@ func TestKeyReplacesOnlyOurs(t *testing.T) {
 		give("debian", "ssh-ed25519 AAAAFIRST renamed", "ssh-rsa AAAAANN AAAAFIRST")
 		give("root", `no-pty,command="echo no" ssh-ed25519 AAAAFIRST me`, "ssh-rsa AAAAROOT")
 		l.wantKey("debian", "ssh-ed25519 AAAAFIRST me")
-		if p := l.plan(); len(p.Operations) > 0 {
-			t.Errorf("the key of its first boot is delivered again: %+v", p.Operations)
+		if p := l.plan(); len(p.Operations) != 1 {
+			t.Errorf("nothing shows that this user has the key of the first boot: %+v", p.Operations)
 		}
 		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
 		l.apply()
@@ -74,6 +75,22 @@ func TestKeyReplacesOnlyOurs(t *testing.T) {
 		if p := l.plan(); len(p.Operations)+len(p.Outdated) > 0 {
 			t.Errorf("still to do: %+v, outdated: %+v", p.Operations, p.Outdated)
 		}
+	})
+}
+
+// A backup from before a rebuild has the key of the earlier first boot.
+func TestKeyOfAnEarlierRootDiskIsRemoved(t *testing.T) {
+	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
+		l.do(backUp)
+		l.wantKey("", "ssh-ed25519 AAAASECOND me")
+		l.apply()
+		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		l.do(restoreLatest)
+		time.Sleep(time.Minute)
+		give("debian", "ssh-ed25519 AAAAFIRST me")
+		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
+		l.apply()
+		check("debian", "ssh-ed25519 AAAASECOND me")
 	})
 }
 

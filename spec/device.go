@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"path"
 	"strings"
 )
 
@@ -33,11 +34,19 @@ func (d Device) String() string {
 // Overlaps reports whether the names of two devices of one host show that they are the same, or that one is a part of
 // the other.
 func (d Device) Overlaps(other Device) bool {
+	d.Disk, d.Folder, other.Disk, other.Folder = clean(d.Disk), clean(d.Folder), clean(other.Disk), clean(other.Folder)
 	holds := func(whole, part Device) bool {
 		return whole.Disk != "" && strings.HasPrefix(part.Disk, whole.Disk+"-part") ||
 			whole.Folder != "" && strings.HasPrefix(part.Folder, whole.Folder+"/")
 	}
 	return d.Source() == other.Source() || holds(d, other) || holds(other, d)
+}
+
+func clean(name string) string {
+	if name == "" {
+		return ""
+	}
+	return path.Clean(name)
 }
 
 // IsSameEverywhere reports whether the name stands for one device on whichever host sees it, as that of a LUN does.

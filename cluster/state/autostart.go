@@ -42,12 +42,12 @@ func (st State) WantsAutostart(in *Instance) bool {
 }
 
 // MayAutostartTwice reports whether a guest's dead host could start it again when it returns. The guest must not be
-// started elsewhere then.
+// started elsewhere then. It is false below LevelFailover, where nobody could rule that out.
 func (st State) MayAutostartTwice(in *Instance) bool {
 	if h, ok := st.Hosts.Get(string(in.Host)); ok && (h.NoAutostart || h.Gone) || mutant.IgnoreAutostart {
 		return false
 	}
-	return in.HasAutostart() || st.AsksAutostart(in.Address)
+	return st.Level >= LevelFailover && (in.HasAutostart() || st.AsksAutostart(in.Address))
 }
 
 // noteAskedAutostart sets AskedAutostart of an instance that an operation may just have brought.

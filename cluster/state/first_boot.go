@@ -120,6 +120,10 @@ func (t *transition) recordFirstBoot(op *Operation, found *Instance) {
 		if boot = found.FirstBoot; boot != nil {
 			boot = &FirstBoot{UserData: boot.UserData, Key: boot.Key, Rebuilt: op.Started}
 		}
+		if boot != nil && t.Level >= LevelFailover {
+			old = new(*old)
+			old.DeliveredKey = old.withBootKey(boot.Key)
+		}
 	case op.Action == Create && !op.Kind.Returns(), op.Kind == Rebuilt:
 		left := boot
 		if boot = found.FirstBoot; op.Kind == Rebuilt && left != nil && boot != nil && left.UserData != boot.UserData {

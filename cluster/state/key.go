@@ -8,7 +8,7 @@ import (
 
 // DeliveredKey identifies the public key that a guest's agent has given to a user. It is immutable.
 type DeliveredKey struct {
-	User string      `json:"user"`
+	User string      `json:"user"`          // "" if only a config drive has given keys so far
 	Key  Fingerprint `json:"key,omitempty"` // zero if the user is to have none of ours
 	// Unsure is set after a delivery that has failed, and after the root disk was replaced by an older one.
 	Unsure bool `json:"unsure,omitempty"`
@@ -52,7 +52,7 @@ func (in *Instance) WithKey(k *DeliveredKey) *DeliveredKey {
 		next.FormerUsers = append(slices.Clone(had.FormerUsers), had.User)
 	}
 	next.Former = latestOthers(append(next.Former, in.bootKey()), 0, k.Key)
-	next.FormerUsers = latestOthers(next.FormerUsers, k.User)
+	next.FormerUsers = latestOthers(next.FormerUsers, "", k.User)
 	return &next
 }
 
@@ -79,8 +79,35 @@ func (t *transition) recordKey(op *Operation, end Phase) {
 // StepKeyRead is committed once a guest's agent has answered, before any key is changed.
 const StepKeyRead = "agent"
 
-// doubtKey follows an operation that may have given an instance another root disk. A new one has the key of its first
-// boot, and an older one whichever it had then.
+// withBootKey returns what to record of a guest's keys when it gets a new root disk, whose first boot has a key. A
+// backup may bring the former one back.
+func (in *Instance) withBootKey(key Fingerprint) *DeliveredKey {
+	if in.bootKey() == 0 || in.bootKey() == key {
+		return in.DeliveredKey
+	}
+	return in.WithKey(&DeliveredKey{Key: key})
+}
+
+// noteKeypairUsers doubts the keys of the guests whose blocks have just got a keypair_user. That need not be the user
+// who got the key at the first boot.
+func (t *transition) noteKeypairUsers() {
+	if t.Level < LevelFailover || t.previousSpec == nil {
+		return
+	}
+	for i := range t.Desired.Spec.Instances {
+		want := &t.Desired.Spec.Instances[i]
+		if was := t.previousSpec.Index.Instances[want.Address]; want.KeypairUser == "" || was == nil || was.KeypairUser != "" {
+			continue
+		}
+		if old, ok := t.Instances.Get(string(want.Address)); ok && old.DeliveredKey == nil {
+			in := *old
+			in.DeliveredKey = &DeliveredKey{Key: old.bootKey(), Unsure: true}
+			t.setInstance(&in)
+		}
+	}
+}
+
+// doubtKey follows an operation that may have given an instance another root disk.
 func (t *transition) doubtKey(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
 	isOlder := op.Kind == FromBackup || op.Kind == RestoreElsewhere || op.Action == Revert || op.Reverts
@@ -89,11 +116,7 @@ func (t *transition) doubtKey(op *Operation) {
 		return
 	}
 	in, key := *old, *old.DeliveredKey
-	key.Unsure = true
-	if !isOlder && old.bootKey() != 0 {
-		key = *old.WithKey(&DeliveredKey{User: key.User, Key: old.bootKey()})
-	}
-	in.DeliveredKey = &key
+	key.Unsure, in.DeliveredKey = true, &key
 	t.setInstance(&in)
 }
 

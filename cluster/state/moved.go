@@ -17,6 +17,7 @@ func (st State) Propose(sp *spec.Spec) State {
 	t.preserveRemovedImages(whole)
 	t.Desired = NewDesired(whole)
 	t.noteFirstEdits(sp.TenantName())
+	t.noteKeypairUsers()
 	t.applyTransfers(st.Transfers(sp))
 	for _, m := range sp.Moved {
 		if m.Shift == "" {

@@ -96,3 +96,15 @@ func (in *Instance) sharesFolderOf(file string) bool {
 		return in.PoolOf(d).Shared && path.Clean(in.PoolOf(d).Dir()) == path.Dir(file)
 	})
 }
+
+// PatchedDevices returns what the edits of a patch give a guest that a device block could give it too.
+func PatchedDevices(patch []spec.XMLEdit) (all []spec.Device) {
+	for _, e := range patch {
+		for _, tie := range xmlpatch.Edit(e).Ties() {
+			if d := (spec.Device{USB: tie.USB, Disk: tie.Disk, Folder: tie.Folder}); d.Source() != "" {
+				all = append(all, d)
+			}
+		}
+	}
+	return all
+}

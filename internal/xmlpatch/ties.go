@@ -14,6 +14,8 @@ type Tie struct {
 	Subject string // the target of a disk, the name of another element, or "xml_patch"
 	What    string // a noun phrase, such as "the block device /dev/sdb"
 	File    string // set for a disk that is a file
+	// These are set for a block device, a folder, and a USB device that is given by its IDs.
+	Disk, Folder, USB string
 }
 
 // devicePath matches a device of the host, and QEMU's own names for one that is passed through.
@@ -73,13 +75,18 @@ func tieOf(device *Element) (tie Tie, isTied bool) {
 	kind, source := device.Attr("type"), device.Child("source")
 	tie = Tie{Subject: device.Local, What: HostResource(device)}
 	switch {
+	case device.Local == "filesystem":
+		tie.Folder = source.Attr("dir")
+	case device.Local == "hostdev" && kind == "usb" && source.Has("vendor"):
+		tie.USB = strings.ToLower(digits(source.Child("vendor").Attr("id")) + ":" + digits(source.Child("product").Attr("id")))
 	case device.Local == "kernel":
 		tie.What = "the kernel " + device.Text()
 	case device.Local == "tpm" && device.Child("backend").Attr("type") == "passthrough":
 		tie.What = "the TPM"
 	case device.Local != "disk", source == nil, kind == "network":
 	case source.Attr("dev") != "":
-		tie.What = "the block device " + source.Attr("dev")
+		tie.Disk = source.Attr("dev")
+		tie.What = "the block device " + tie.Disk
 	case device.Attr("device") == "cdrom": // The guest can't write to it, and doesn't start where it is missing.
 	default:
 		tie.File = source.Attr("file")

@@ -28,16 +28,19 @@ type Domain struct {
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize
 	MostMiB     int64
-	Disks       []string      // as defined for the next start
-	LiveDisks   []string      // the disks of the running guest, if they differ from Disks
-	Backing     []string      // the files on which its disks stand; read only if it lacks a recorded disk, or for an undelete
-	Drives      []int         // the slots of its CD-ROM drives; those of the running guest, if it is active
-	Devices     []spec.Device // from device blocks, without their names; likewise
+	Disks       []string // as defined for the next start
+	LiveDisks   []string // the disks of the running guest, if they differ from Disks
+	Backing     []string // the files on which its disks stand; read only if it lacks a recorded disk, or for an undelete
+	Drives      []int    // the slots of its CD-ROM drives; those of the running guest, if it is active
 	MACs        []string
 	Plugs       []Plug   // the connection of each NIC in MACs, as defined for the next start
 	LivePlugs   []Plug   // the connections of the running guest, if they differ from Plugs
 	LiveMACs    []string // the NICs of the running guest, if they or their connections differ
 	Unplugged   []Tap    // the NICs of the running guest that lead nowhere
+
+	// Devices are those of its device blocks, without their names, and OtherDevices those that it has by other means,
+	// apart from Disks. Both are those of the running guest, if it is active.
+	Devices, OtherDevices []spec.Device
 
 	PCI         map[string]string // see state.Instance.PCI
 	MostVolumes *int              // the volumes that an active domain has room for, with those that it has; nil if unknown

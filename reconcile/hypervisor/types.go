@@ -128,8 +128,10 @@ type Domain struct {
 	// added. Neither are among Disks, nor are the patch's interfaces among MACs.
 	Drives       []Drive  `json:"drives,omitempty"`
 	PatchedDisks []string `json:"patched_disks,omitempty"`
-	// Devices are those of Definition.Devices, without their names.
-	Devices []spec.Device `json:"devices,omitempty"`
+	// Devices are those of Definition.Devices, without their names. OtherDevices are its other USB devices and folders,
+	// and the block devices among PatchedDisks.
+	Devices      []spec.Device `json:"devices,omitempty"`
+	OtherDevices []spec.Device `json:"other_devices,omitempty"`
 	// InvariantTSC is set if its CPU has the feature invtsc, which prevents live migration.
 	InvariantTSC bool `json:"invariant_tsc,omitempty"`
 	// HT says what the CPU of an active guest demands of the host that takes it over.

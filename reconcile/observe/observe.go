@@ -311,7 +311,7 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	if d.Binding != nil {
 		p.CPUSet = d.Binding.CPUs
 	}
-	p.EditsGuessed, p.Devices = d.EditsGuessed, d.Devices
+	p.EditsGuessed, p.Devices, p.OtherDevices = d.EditsGuessed, d.Devices, d.OtherDevices
 	for _, e := range d.Edits {
 		p.Edits = append(p.Edits, planner.HandEdit(e))
 	}

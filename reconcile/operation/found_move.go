@@ -129,7 +129,14 @@ func stayOffStep() Step {
 			d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 			return err == nil && (d == nil || !d.Autostart), err
 		},
-		Do: func(ctx context.Context, r *Runner) error { return r.setAutostart(ctx, r.inst.Host, false) },
+		Do: func(ctx context.Context, r *Runner) error {
+			err := r.setAutostart(ctx, r.inst.Host, false)
+			if errors.Is(err, hypervisor.ErrRefused) { // A host whose own disk has failed must still stop its guests.
+				r.warn(fmt.Sprintf("its autostart stays on, so a boot of its host starts it: %v", err))
+				return nil
+			}
+			return err
+		},
 	}
 }
 

@@ -72,7 +72,7 @@ func deliverKey(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	keys := guestKeys{h, r.inst.UUID}
+	keys := &guestKeys{host: h, uuid: r.inst.UUID}
 	var line string
 	if next.Key != 0 {
 		line = strings.TrimSpace(r.desired.Index.Keypairs[want.Keypair].PublicKey)
@@ -93,6 +93,9 @@ func deliverKey(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
+	if had := r.inst.DeliveredKey; !keys.hasRevoked && !r.resumed && len(next.Former) > 0 && (had == nil || had.User == "") {
+		r.warn(fmt.Sprintf("the key of its first boot may still log in as another user than %s", next.User))
+	}
 	return nil
 }
 
@@ -100,10 +103,12 @@ func deliverKey(ctx context.Context, r *Runner) error {
 type guestKeys struct {
 	host hypervisor.Guests
 	uuid string
+	// hasRevoked is set once a key was taken from a user other than root, who has it as a rule.
+	hasRevoked bool
 }
 
 // replace gives a user a line with a key, unless that is "", and then takes every line with a former key away.
-func (g guestKeys) replace(ctx context.Context, user, line string, former []state.Fingerprint) error {
+func (g *guestKeys) replace(ctx context.Context, user, line string, former []state.Fingerprint) error {
 	lines, err := g.host.AuthorizedKeys(ctx, g.uuid, user)
 	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return err
@@ -119,6 +124,7 @@ func (g guestKeys) replace(ctx context.Context, user, line string, former []stat
 		}
 	}
 	if len(old()) > 0 {
+		g.hasRevoked = g.hasRevoked || user != "root"
 		if err := g.host.RevokeKeys(ctx, g.uuid, user, old()); err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ func shelveSteps() []Step {
 			Is: checkNotForeign, Do: doNothing},
 		{Name: "space", Does: "Check that the target pool has room for a full copy of each disk.",
 			Is: withMeasuredDisks(hasDiskImages), Do: checkRoomForImages},
+		stayOffStep(),
 		wasOnStep(),
 		shutdownStep(isOff),
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},

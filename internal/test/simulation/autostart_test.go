@@ -42,7 +42,19 @@ func (s *simulation) editAutostart() string {
 	return "no autostart"
 }
 
-// restoreWithAutostart asks for the restore of a guest with autostart whose host is kept off. Half of the time, the
+// fenceHostWithAutostart keeps the host of a guest off that has autostart and a backup.
+func (s *simulation) fenceHostWithAutostart() string {
+	st := s.newestRecord()
+	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
+		return in.HasAutostart() && !in.Stopped && len(st.BackupsOf(in.UUID)) > 0 && s.isIdle(in)
+	})
+	if in == nil || s.workload.fenced != "" {
+		return ""
+	}
+	return s.keepOff(in.Host.Short())
+}
+
+// restoreWithAutostart asks for the restore of a guest with autostart whose host is kept off. Sometimes, the
 // operator first removes that host's links and says so.
 func (s *simulation) restoreWithAutostart() {
 	host, st := s.workload.fenced, s.newestRecord()
@@ -52,7 +64,7 @@ func (s *simulation) restoreWithAutostart() {
 	defer s.askOfAny(planner.Ask{Action: planner.AskRestore}, func(in *state.Instance) bool {
 		return in.Host.Short() == host && in.HasAutostart() && len(st.BackupsOf(in.UUID)) > 0
 	})
-	if m, c := s.pickController(); c != nil && s.random.IntN(2) == 0 {
+	if m, c := s.pickController(); c != nil && s.random.IntN(4) == 0 {
 		s.world.RemoveAutostart(host)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

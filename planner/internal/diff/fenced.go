@@ -77,7 +77,7 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 			"A new instance can have its data: restore a backup under another address. "+
 				advise.Command("backup list %s", inst.Address())+" has their IDs.")
 	case mayAutostartTwice(c.given, inst):
-		refuse(plan.CodeFenced, hasAutostart, adviseNoAutostart(inst))
+		refuse(plan.CodeFenced, hasAutostart, adviseNoAutostart(c.given, inst))
 	case writerRisk(c.given, inst) != "":
 		refuse(plan.CodeFenced, writerRisk(c.given, inst),
 			"To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
@@ -101,6 +101,9 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 // another one.
 func tieOf(inst *fleet.Instance) *state.Obstacle {
 	tie := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+	if tie == nil && inst.Want != nil && len(inst.Want.Devices) > 0 {
+		tie = state.ObstacleOf(inst.Want.Devices[0])
+	}
 	for _, d := range inst.Have.Disks {
 		if tie == nil && d.IsBorrowedDevice() && !d.IsInCeph() {
 			tie = &state.Obstacle{Why: "only its host can show that another sees the same " + d.Path}
@@ -151,7 +154,9 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		guard.FindSavedFirmware(given, have).LacksTPM {
 		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
-	if mayAutostartTwice(given, inst) {
+	// Until the record can take the operator's word, mode = "fenced" in a plan that somebody approves stands for it.
+	if mayAutostartTwice(given, inst) || !given.HasLevel(state.LevelFailover) && have.HasAutostart() &&
+		(given.IsEvacuation() || !inst.Host.IsDeclaredFenced()) {
 		return state.Reason{Code: plan.WaitsAutostart, Message: hasAutostart}
 	}
 	if why := writerRisk(given, inst); why != "" {
@@ -169,7 +174,7 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsLocal:
 		c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
 	case plan.WaitsAutostart:
-		c.warnStays(inst, waits.Message, advice, adviseNoAutostart(inst))
+		c.warnStays(inst, waits.Message, advice, adviseNoAutostart(c.given, inst))
 	case plan.WaitsPower:
 		c.warnStays(inst, waits.Message, "To rule that out, "+state.AdvisePowerOff(inst.Host.Name())+".")
 	case plan.WaitsBackup:
@@ -180,7 +185,7 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsReplica, plan.WaitsTooOld:
 		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:
-		if len(inst.Have.Setup.OrNone().Devices) > 0 {
+		if len(inst.Have.Setup.OrNone().Devices)+len(inst.Want.Devices) > 0 {
 			advice += " A new instance can have a backup of its own disks: " +
 				advise.Command("backup list %s", inst.Address()) + " has their IDs."
 		} else if patched := inst.Have.PatchObstacle(); patched != nil {

@@ -32,12 +32,15 @@ type holding struct {
 // RefuseDevices refuses each device that is new to its guest, if it is unclear whose device is meant, or somebody else
 // has it. It runs once new guests have their hosts.
 func RefuseDevices(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
+	if !slices.ContainsFunc(given.Spec.Instances, func(in spec.Instance) bool { return len(in.Devices) > 0 }) {
+		return
+	}
 	var wanted, added []holding
 	var blocks []*spec.Instance // parallel to added
 	var bringing map[spec.Address]*draft.Job
 	for i := range given.Spec.Instances {
 		want := &given.Spec.Instances[i]
-		if len(want.Devices) == 0 {
+		if len(want.Devices)+len(want.XMLPatch) == 0 {
 			continue
 		}
 		if bringing == nil {
@@ -49,6 +52,9 @@ func RefuseDevices(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 			continue
 		} else if isNew {
 			have = j.Op.Build
+		}
+		for _, d := range state.PatchedDevices(want.XMLPatch) {
+			wanted = append(wanted, holding{Device: d, host: have.Host, uuid: have.UUID, holder: string(want.Address)})
 		}
 		for _, d := range want.Devices {
 			h := holding{Device: d, host: have.Host, uuid: have.UUID, holder: string(want.Address)}
@@ -87,14 +93,14 @@ func holdingsOn(given *input.Given, hosts *fleet.Hosts, all []holding) map[spec.
 	names := map[string]string{}
 	for _, in := range given.State.Instances.All() {
 		names[in.UUID] = string(in.Address)
-		for _, d := range in.Setup.OrNone().Devices {
+		for _, d := range slices.Concat(in.Setup.OrNone().Devices, state.PatchedDevices(in.Setup.OrNone().Patch)) {
 			all = append(all, holding{d, in.Host, in.UUID, string(in.Address), true})
 		}
 	}
 	for _, h := range hosts.All {
 		for i := 0; h.Observed != nil && i < len(h.Observed.Domains); i++ {
 			d := &h.Observed.Domains[i]
-			devices := slices.Clone(d.Devices)
+			devices := slices.Concat(d.Devices, d.OtherDevices)
 			for _, disk := range slices.Concat(d.Disks, d.LiveDisks) {
 				if strings.HasPrefix(disk, "/dev/") {
 					devices = append(devices, spec.Device{Disk: disk})
@@ -124,7 +130,10 @@ func (h holding) scope() spec.Address {
 func objectionTo(
 	given *input.Given, want *spec.Instance, brings *draft.Job, h holding, held map[spec.Address][]holding,
 ) (why, advice string) {
-	isPlaced := brings != nil && brings.Op.Action == state.Create && !brings.Op.Kind.Returns()
+	isPlaced := brings != nil && brings.Op.Action == state.Create
+	if trash, ok := given.State.Trash.Get(h.uuid); isPlaced && ok && trash.Was != nil {
+		isPlaced = !slices.Contains(trash.Was.Setup.OrNone().Devices, h.Device) || trash.Was.Host != h.host
+	}
 	switch {
 	case want.Host != "" && want.Host != h.host:
 		return "it is still on " + given.HostName(h.host), "Apply its new host first, and then add the device."

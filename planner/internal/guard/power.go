@@ -19,7 +19,7 @@ func AdviseStart(inst *fleet.Instance) []string {
 // AdviseReboot is Advise for the restart that gives a guest an edit of its block.
 func AdviseReboot(inst *fleet.Instance) string {
 	return Advise(inst, plan.Ask{Action: plan.AskReboot},
-		"Once this is applied, "+advise.Command("reboot %s", inst.Address())+" restarts it.")
+		advise.Command("reboot %s", inst.Address())+" restarts it with the spec that was applied last.")
 }
 
 func offerStart(inst *fleet.Instance) string {

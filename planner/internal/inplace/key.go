@@ -16,7 +16,7 @@ import (
 // updateKey plans to deliver the keypair of a block with keypair_user to a guest that lacks it.
 func (u *Updater) updateKey(inst *fleet.Instance) {
 	key := u.given.Desired.WantedKey(inst.Want)
-	if key == nil || inst.Domain == nil || inst.Rebuilt || inst.Have.HasKey(key) {
+	if key == nil || inst.Domain == nil || inst.Have.HasKey(key) && (!inst.Rebuilt || inst.Have.DeliveredKey == nil) {
 		return
 	}
 	starts := slices.ContainsFunc(u.draft.JobsOf(inst.Address()), func(j *draft.Job) bool {
@@ -44,7 +44,10 @@ func (u *Updater) updateKey(inst *fleet.Instance) {
 		if key.Key != 0 {
 			detail += ", and "
 		}
-		detail += "removes the key that novaplan gave before"
+		detail += "takes novaplan's earlier key from " + key.User
+		if key.User != "root" {
+			detail += " and root"
+		}
 	}
 	j.Change.Attributes, j.Change.Details = []plan.AttributeChange{diff}, []string{detail}
 }

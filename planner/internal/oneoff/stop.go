@@ -106,9 +106,13 @@ func (s stopper) plan(open []*state.Operation) {
 	switch {
 	case doubt != "":
 		s.out.AddChange(ch)
+		from := "Nothing starts it from now on."
+		if inst.Have.HasAutostart() {
+			from = "It has autostart, so its host starts it at boot, unless you remove its link in /etc/libvirt/qemu/autostart."
+		}
 		s.out.Warn(plan.Message{Code: plan.CodeNotKnownOff, Address: a,
 			Summary: fmt.Sprintf("%s isn't known to be off: %s", a, doubt),
-			Detail:  []string{"Nothing starts it from now on. A server or an apply stops it once that is possible."}})
+			Detail:  []string{from + " A server or an apply stops it once that is possible."}})
 	case inst.Domain.Power == observed.PowerSaved:
 		ch.Details = []string{"it is suspended, and keeps its saved memory"}
 		s.out.AddChange(ch)

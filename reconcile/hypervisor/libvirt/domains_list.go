@@ -199,6 +199,7 @@ func domainOf(decoded domainxml.Decoded) *hypervisor.Domain {
 		Drives:       decoded.Drives,
 		PatchedDisks: decoded.PatchedDisks,
 		Devices:      decoded.Devices,
+		OtherDevices: decoded.OtherDevices,
 	}
 }
 

@@ -61,6 +61,11 @@ func (s *survey) secureHosts(ctx context.Context, c *guestCopy) error {
 			return err
 		}
 	}
+	isOff := s.op.Action == state.Migrate && !s.op.Kind.FromDead() // It switches autostart off before it makes a copy.
+	if s.unread[s.in.Host] != nil && c.in.Host != s.in.Host && !isOff && s.st.MayAutostartTwice(s.in) {
+		return refusef("%s may have libvirt's autostart on %s, which would start it a second time; see %s",
+			s.in.Address, s.hostName(s.in.Host), advise.Command("fence %s -no-autostart", s.hostName(s.in.Host)))
+	}
 	for _, host := range slices.Sorted(maps.Keys(s.unread)) {
 		if host != c.in.Host && s.mayRunOn(host) && s.st.HostMode(host) == spec.ModeFenced {
 			if err := s.repair.ShutOut(ctx, host); err != nil {

@@ -39,10 +39,10 @@ type Decoded struct {
 	ForeignTPM, SecureBoot bool
 
 	// See hypervisor.Domain for these. They are not among Disks.
-	Drives       []hypervisor.Drive
-	PatchedDisks []string
-	PatchAliases []string // of the disks and interfaces that Patch added
-	Devices      []spec.Device
+	Drives                []hypervisor.Drive
+	PatchedDisks          []string
+	PatchAliases          []string // of the disks and interfaces that Patch added
+	Devices, OtherDevices []spec.Device
 }
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
@@ -240,6 +240,8 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 		}
 		if strings.HasPrefix(alias, deviceAlias) {
 			d.Devices = append(d.Devices, spec.Device{Disk: one.Path})
+		} else if strings.HasPrefix(one.Path, "/dev/") {
+			d.OtherDevices = append(d.OtherDevices, spec.Device{Disk: one.Path})
 		}
 	default:
 		d.Disks = append(d.Disks, one)

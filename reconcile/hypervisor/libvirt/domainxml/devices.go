@@ -101,16 +101,17 @@ type decodedID struct {
 	ID string `xml:"id,attr"`
 }
 
-// addDevices adds the USB devices and folders that withDevices has given the domain.
+// addDevices sorts the domain's USB devices and folders by whether withDevices has given them.
 func (d *Decoded) addDevices(all []decodedHostDevice) {
 	for _, e := range all {
-		switch s := e.Source; {
-		case !strings.HasPrefix(e.Alias.Name, deviceAlias):
-		case s.Dir != "":
-			d.Devices = append(d.Devices, spec.Device{Folder: s.Dir})
-		default:
-			id := strings.TrimPrefix(s.Vendor.ID, "0x") + ":" + strings.TrimPrefix(s.Product.ID, "0x")
-			d.Devices = append(d.Devices, spec.Device{USB: id})
+		device := spec.Device{Folder: e.Source.Dir}
+		if s := e.Source; s.Vendor.ID != "" {
+			device.USB = strings.TrimPrefix(s.Vendor.ID, "0x") + ":" + strings.TrimPrefix(s.Product.ID, "0x")
+		}
+		if strings.HasPrefix(e.Alias.Name, deviceAlias) {
+			d.Devices = append(d.Devices, device)
+		} else if device.Source() != "" {
+			d.OtherDevices = append(d.OtherDevices, device)
 		}
 	}
 }
