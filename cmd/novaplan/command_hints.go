@@ -58,7 +58,7 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 		return cli.UsageError(cmd, text+"; a spec is a folder, and an argument by itself: novaplan "+cmd.Name()+" DIR")
 	}
 	if name == "replace" {
-		return cli.UsageError(cmd, text+"; `novaplan rebuild GUEST` gives a guest a new root disk")
+		return cli.UsageError(cmd, text+"; novaplan rebuild GUEST gives a guest a new root disk")
 	}
 	if best != "" {
 		text += "; did you mean -" + best + "?"

@@ -75,7 +75,7 @@ func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly
 	})
 	if e, ok := errors.AsType[*wire.Error](err); ok && (connect.Server(c) == nil || e.Code == wire.CodeNotFound) {
 		e.Message = "export takes a stack that API clients have made on a server: " + e.Message
-		e.Detail = append(e.Detail, "For the disk of a guest, run "+advise.Command("download %s FILE", stack)+".")
+		e.Detail = append(e.Detail, "For the disk of a guest, run "+advise.Command("download %s %s", stack, stack+".qcow2")+".")
 	}
 	if err != nil {
 		return err
