@@ -125,11 +125,13 @@ func (x *hostSwitch) fence(ctx context.Context) error {
 	default:
 		x.c.Notef("Next, `novaplan apply` evacuates the guests that can come back.")
 	}
+	unfence := advise.Command("unfence %s", x.host.Name)
 	if x.request.NoAutostart {
 		x.c.Notef("Before libvirt starts on %s again, remove the links in its /etc/libvirt/qemu/autostart.", x.host.Name)
+		unfence = advise.Command("unfence %s -by-hand", x.host.Name)
 	}
 	if x.stage() == state.HostFenced {
-		x.c.Notef("Once the host is repaired: %s", advise.Command("unfence %s", x.host.Name))
+		x.c.Notef("Once the host is repaired: %s", unfence)
 	}
 	return nil
 }
