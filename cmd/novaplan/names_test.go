@@ -20,7 +20,8 @@ var takesGuest = map[string]string{
 	"cancel": "", "confirm": "", "console": "-log -for 300ms", "events": "", "explain": "", "history": "",
 	"inventory": "", "migrate": "", "reboot": "", "rebuild": "-auto-approve", "resolve": "",
 	"restore": "-auto-approve", "revert": "-auto-approve", "snapshot": "", "start": "", "status": "-detailed-exitcode",
-	"ssh": "", "stop": "-auto-approve", "trash delete": "-confirm instance.web[0]", "undelete": "-auto-approve",
+	"passwd": "", "ssh": "", "stop": "-auto-approve",
+	"trash delete": "-confirm instance.web[0]", "undelete": "-auto-approve",
 
 	"approve -fresh": "0badc0de",
 	"apply -exclude": "-auto-approve", "apply -fresh": "-auto-approve", "apply -target": "-auto-approve",
