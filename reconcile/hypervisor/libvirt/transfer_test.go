@@ -97,7 +97,7 @@ func (v *fakeVolume) send(c *fakeClient, call packet) {
 func streamTo(t *testing.T, h *host, v *fakeVolume, data []byte, size int64) error {
 	u := newUpload(t.Context(), bytes.NewReader(data), size, nil)
 	u.isCompared = true
-	u.to = transferred{"/pool/data", golibvirt.StorageVol{Name: "data"}, int64(len(v.content))}
+	u.to = transferred{path: "/pool/data", ref: golibvirt.StorageVol{Name: "data"}, length: int64(len(v.content))}
 	if err := h.onWay(t.Context(), u.to, writing, true, u.run); err != nil {
 		return err
 	}
