@@ -52,7 +52,7 @@ func AbilitiesFor(action Action, kind Kind, running bool) []Ability {
 // ObstacleOf returns the obstacle to a move that a device block is.
 func ObstacleOf(d spec.Device) *Obstacle {
 	return &Obstacle{Prevents: CanMove, Subject: d.Name, Why: "it has " + d.String() + " of its host",
-		Cure: `to have its host off, write state = "stopped"; to move it, first apply its block without the device`}
+		Cure: "to move it, first apply its block without the device"}
 }
 
 // PatchObstacle returns the obstacle to a move that the instance's devices or its xml_patch are, or nil. Another host

@@ -137,6 +137,7 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 	}
 	m.Detail = append(m.Detail, failed.sentences()...)
 	m.Detail = append(m.Detail, r.describeHolders(stuck)...)
+	m.Detail = append(m.Detail, offerRoll(h, left)...)
 	if r.given.Options.AllowPartial {
 		m.Code = plan.CodeDrainPartial
 		m.Detail = append(m.Detail, fmt.Sprintf("What fits elsewhere moves; %s stays draining.", h.Name()))
@@ -150,6 +151,17 @@ func (r *relocator) reportFailedDrain(h *fleet.Host, guests int) {
 			" moves those that fit.")
 	}
 	r.draft.Fail(m)
+}
+
+// offerRoll says how to service a host that guests can't leave because they have its devices. Stopping them doesn't
+// help a drain, which moves stopped guests too.
+func offerRoll(h *fleet.Host, stuck []*fleet.Instance) []string {
+	hasDevice := func(inst *fleet.Instance) bool { return len(inst.Want.Devices) > 0 || inst.Have.PatchObstacle() != nil }
+	if !slices.ContainsFunc(stuck, hasDevice) {
+		return nil
+	}
+	return []string{fmt.Sprintf("To service %s, %s moves the guests that can move, and stops the others meanwhile.",
+		h.Name(), advise.Command("roll %s -stop-unmovable", h.Name()))}
 }
 
 // describeHolders names the tenants of stuck guests that a drain may not overrule.
