@@ -103,13 +103,20 @@ func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
 		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
 		l.approve()
 		time.Sleep(10 * time.Minute)
-		if why := l.lastOperation(state.DeliverKey).Error; !strings.Contains(why, `state = "rescued"`) {
+		if why := l.lastOperation(state.DeliverKey).Error; !strings.Contains(why, `state = "rescued"`) ||
+			!strings.Contains(why, "remove keypair_user") || !strings.Contains(why, "ignore_changes = [keypair]") {
 			t.Errorf("the error: %s", why)
 		}
 		l.setPower(spec.Rescued)
 		l.apply()
 		if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte("SECOND")) {
 			t.Error("the rescue system doesn't get the new key")
+		}
+		l.setPower(spec.Running)
+		l.spec.Instances[0].KeypairUser, l.spec.Instances[0].Lifecycle.IgnoreChanges = "", []string{"keypair"}
+		l.apply()
+		if p := l.plan(); len(p.Operations)+len(p.Outdated) > 0 {
+			t.Errorf("still to do: %+v, outdated: %+v", p.Operations, p.Outdated)
 		}
 	})
 }

@@ -39,6 +39,16 @@ func AdviseRescue(in *state.Instance, task string) string {
 	return install + `apply state = "rescued", log in with its keypair, mount its own disk, and ` + task + " there"
 }
 
+// adviseEndOfDelivery says what keeps later plans from delivering a key that the guest has got by hand.
+func adviseEndOfDelivery(in *state.Instance) string {
+	const then = "Once the key is in the guest, remove "
+	if in.Found != nil { // Its block can't have a keypair alone.
+		return then + "keypair_user and keypair from its block, or every apply tries again"
+	}
+	return then + "keypair_user from its block and write `lifecycle { ignore_changes = [keypair] }`, " +
+		"or every apply tries again"
+}
+
 func awaitAgent(ctx context.Context, r *Runner) error {
 	h, err := r.host(ctx, r.inst.Host)
 	if err != nil {
@@ -54,7 +64,8 @@ func awaitAgent(ctx context.Context, r *Runner) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s. %s", lack, AdviseRescue(r.inst, "edit the user's authorized_keys"))
+			return fmt.Errorf("%s. %s. %s", lack, AdviseRescue(r.inst, "edit the user's authorized_keys"),
+				adviseEndOfDelivery(r.inst))
 		}
 		r.report(planner.Progress{Step: "waiting for its guest agent"})
 		if err := r.wait(ctx, time.Second); err != nil {
