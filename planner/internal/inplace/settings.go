@@ -65,6 +65,11 @@ func (u *Updater) ShowSettings(inst *fleet.Instance) {
 	case !wants:
 		m.Detail = []string{"It has no config drive. Make the same change in the guest."}
 	}
+	isUnlisted := func(name string) bool { return name != "user_data" && name != "keypair" || inst.Want.Ignores(name) }
+	if listed := slices.DeleteFunc(slices.Clone(first), isUnlisted); len(listed) > 0 {
+		m.Detail = append(m.Detail, "After a change in the guest, `lifecycle { ignore_changes = ["+
+			strings.Join(listed, ", ")+"] }` keeps it from being listed as outdated.")
+	}
 	if slices.Contains(first, "keypair") {
 		m.Detail = slices.Insert(m.Detail, 0, adviseKeypairUser)
 	}

@@ -21,11 +21,27 @@ func outdatedLines(guests []wire.Outdated) string {
 		fmt.Fprintf(&b, "Outdated %s in %s: %s\n", attributes(same[0]), Count(len(same), "guest"),
 			alike.List(same, func(g wire.Outdated) string { return g.Address }))
 	}
+	return b.String() + adviseRebuild(guests) + adviseIgnoring(guests)
+}
+
+// adviseIgnoring says how to end the notice for what can be changed inside a guest, or returns "".
+func adviseIgnoring(guests []wire.Outdated) string {
+	for _, g := range guests {
+		names := slices.DeleteFunc(slices.Clone(g.Attributes), func(name string) bool { return name == "image" })
+		if len(names) > 0 {
+			return "  If you have made the change in the guest, write `lifecycle { ignore_changes = [" +
+				strings.Join(names, ", ") + "] }` in its block.\n"
+		}
+	}
+	return ""
+}
+
+func adviseRebuild(guests []wire.Outdated) string {
 	at := slices.IndexFunc(guests, func(g wire.Outdated) bool { return g.Objection == "" })
 	if at < 0 {
-		return b.String() + "  A guest keeps what it was built with until it is rebuilt; " + guests[0].Objection + ".\n"
+		return "  A guest keeps what it was built with until it is rebuilt; " + guests[0].Objection + ".\n"
 	}
-	return b.String() + "  A guest keeps what it was built with until a command such as " +
+	return "  A guest keeps what it was built with until a command such as " +
 		advise.Command("rebuild %s", guests[at].Address) + " replaces its root disk.\n"
 }
 
