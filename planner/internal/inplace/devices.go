@@ -33,14 +33,29 @@ func (u *Updater) warnDevicesPending(inst *fleet.Instance) {
 	if inst.Domain == nil || !inst.Domain.Power.Active() || len(inst.Domain.Devices)+len(inst.Want.Devices) == 0 {
 		return
 	}
-	warn := func(format string, these, others []spec.Device) {
+	reboot := guard.AdviseReboot(inst)
+	warn := func(format string, these, others []spec.Device, advice func(spec.Device) []string) {
 		for _, d := range these {
 			if !slices.ContainsFunc(others, func(other spec.Device) bool { return other.Source() == d.Source() }) {
 				u.draft.WarnUnreached(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
-					Summary: fmt.Sprintf(format, inst.Address(), d), Detail: []string{guard.AdviseReboot(inst)}})
+					Summary: fmt.Sprintf(format, inst.Address(), d), Detail: advice(d)})
 			}
 		}
 	}
-	warn("%s lacks %s until its next start", inst.Want.Devices, inst.Domain.Devices)
-	warn("%s keeps %s until its next start", inst.Domain.Devices, inst.Want.Devices)
+	warn("%s lacks %s until its next start", inst.Want.Devices, inst.Domain.Devices,
+		func(d spec.Device) []string { return []string{adviseOnDevice(inst, d), reboot} })
+	warn("%s keeps %s until its next start", inst.Domain.Devices, inst.Want.Devices,
+		func(spec.Device) []string { return []string{reboot} })
+}
+
+// adviseOnDevice says what must hold before a start gives a guest a device. A plan doesn't know whether the host has it.
+func adviseOnDevice(inst *fleet.Instance, d spec.Device) string {
+	needs := "First, the device must exist on " + inst.Host.Name()
+	if d.USB != "" {
+		needs = "First, the device must be plugged into " + inst.Host.Name()
+	}
+	if !slices.Contains(inst.Have.Setup.OrNone().Devices, d) {
+		needs += ", and an apply must have added it"
+	}
+	return needs + "."
 }
