@@ -112,5 +112,8 @@ var keypairUserField = textField("keypair_user", func(i *spec.Instance) *string 
 	withCheck(func(a *arg, i *spec.Instance) {
 		if !spec.IsUserName(i.KeypairUser) {
 			a.invalid("%q can't be the name of a user.", i.KeypairUser)
+		} else if at := strings.IndexAny(i.KeypairUser, `@/,;|=+*?<>[]"`); at >= 0 {
+			a.invalid("%q can't be the name of a user, because it has %q. Write the name alone, such as \"debian\".",
+				i.KeypairUser, i.KeypairUser[at:at+1])
 		}
 	})

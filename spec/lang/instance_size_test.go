@@ -92,6 +92,8 @@ func TestMistakesInAnOwnSize(t *testing.T) {
 		{"flavor = flavor.small\nmemory = 1", "error Did you mean ram?"},
 		{"flavor = flavor.small\ncores = 1", "error Did you mean vcpus?"},
 		{"flavor = flavor.small\nssh_keys = []", "error Did you mean keypair?"},
+		{"flavor = flavor.small\nonboot = true", "error Did you mean autostart?"},
+		{"flavor = flavor.small\nkeypair_user = \"root@db\"", "error can't be the name of a user"},
 		{"flavor = flavor.small\nmax_ram = 1", "error belongs into a flavor block"},
 		{"flavor = flavor.small\nlifecycle { ignore_changes = [ram] }", "error Write flavor in place of ram"},
 	})

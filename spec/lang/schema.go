@@ -165,6 +165,8 @@ var attributeSynonyms = map[string][]string{
 	"key_pair":               {"keypair"},
 	"server_group":           {"group"},
 	"scheduler_hints":        {"group", "same_host"},
+	"onboot":                 {"autostart"},
+	"on_boot":                {"autostart"},
 	"power_state":            {"state"},
 	"status":                 {"state", "mode"},
 	"network":                {"nic"},
