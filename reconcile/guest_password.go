@@ -42,7 +42,11 @@ func (c *Controller) SetPassword(ctx context.Context, address spec.Address, user
 	switch err := h.SetPassword(ctx, in.UUID, user, password); {
 	case errors.Is(err, hypervisor.ErrAgentSilent):
 		return refuse("%v. %s", err, operation.AdviseRescue(in, "run passwd with chroot"))
-	case errors.Is(err, hypervisor.ErrRefused), errors.Is(err, hypervisor.ErrNoUser):
+	case errors.Is(err, hypervisor.ErrNoChpasswd):
+		return refuse("%v; install that in the guest", err)
+	case errors.Is(err, hypervisor.ErrNoUser):
+		return refuse("%v", err)
+	case errors.Is(err, hypervisor.ErrRefused): // Linux's agent doesn't say why chpasswd has failed.
 		return refuse("%v; check that it has a user of that name", err)
 	default:
 		return err

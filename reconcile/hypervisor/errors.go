@@ -46,6 +46,9 @@ var ErrAgentSilent = errors.New("its guest agent doesn't answer")
 // ErrNoUser means that a guest's agent knows no user of a name.
 var ErrNoUser = errors.New("the guest has no such user")
 
+// ErrNoChpasswd means that a guest's agent lacks the program with which it sets passwords.
+var ErrNoChpasswd = errors.New("the guest's agent can't find the program chpasswd")
+
 // IsUnanswered reports whether err means that the host gave no answer, as opposed to a refusal.
 func IsUnanswered(err error) bool {
 	return errors.Is(err, ErrUnreachable) || errors.Is(err, ErrUnknown)

@@ -88,7 +88,9 @@ func deliverKey(ctx context.Context, r *Runner) error {
 	if next.Key != 0 {
 		line = strings.TrimSpace(r.desired.Index.Keypairs[want.Keypair].PublicKey)
 	}
-	if err := keys.replace(ctx, next.User, line, next.Former); err != nil {
+	if err := keys.replace(ctx, next.User, line, next.Former); errors.Is(err, hypervisor.ErrNoUser) {
+		return fmt.Errorf("%w; correct keypair_user", err)
+	} else if err != nil {
 		return err
 	}
 	// cloud-init gives root the key too, usually with a command that turns the login away.

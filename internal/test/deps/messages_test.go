@@ -23,6 +23,7 @@ var messageReaders = map[string]string{
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"reply.IsFreezeLapsed":         "QEMU's agent has neither error codes nor translations",
 	"reply.IsUserUnknown":          "likewise",
+	"reply.IsChpasswdMissing":      "likewise",
 	"reply.IsKeyFileMissing":       "likewise",
 	"reconcile.explainWait":        "it avoids saying the same reason twice",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",

@@ -59,13 +59,22 @@ func (h *host) tellAgent(
 	if err == nil || errors.Is(err, hypervisor.ErrAgentSilent) {
 		return err
 	}
+	return agentError(action, secret, err)
+}
+
+// agentError words the complaint of an agent. It leaves out those that mislead: the one about a user ends in "Success",
+// and the one about chpasswd names passwd.
+func agentError(action, secret string, err error) error {
 	text, kind := err.Error(), hypervisor.ErrRefused
 	if secret != "" {
 		text = strings.ReplaceAll(text, secret, "(password)")
 	}
-	if reply.IsUserUnknown(err) {
-		kind = hypervisor.ErrNoUser
-	} else if reply.IsKeyFileMissing(err) {
+	switch {
+	case reply.IsUserUnknown(err):
+		return fmt.Errorf("%s: %w", action, hypervisor.ErrNoUser)
+	case reply.IsChpasswdMissing(err):
+		return fmt.Errorf("%s: %w", action, hypervisor.ErrNoChpasswd)
+	case reply.IsKeyFileMissing(err):
 		kind = hypervisor.ErrNotFound
 	}
 	return fmt.Errorf("%s: %w: %.*q", action, kind, maxAgentText, text)

@@ -63,6 +63,12 @@ func IsUserUnknown(err error) bool {
 	return ok && strings.Contains(e.Message, "failed to lookup user")
 }
 
+// IsChpasswdMissing reports whether a guest's agent has answered that it can't find the program that sets passwords.
+func IsChpasswdMissing(err error) bool {
+	e, ok := From(err)
+	return ok && strings.Contains(e.Message, "cannot find 'passwd' program")
+}
+
 // IsKeyFileMissing reports whether a guest's agent has answered that a user has no authorized_keys. A file that the
 // agent may not read is not missing.
 func IsKeyFileMissing(err error) bool {
