@@ -97,6 +97,14 @@ func (h *Host) FencedAt() spec.Source {
 	return spec.Source{}
 }
 
+// OfferFence returns a sentence with the command that fences a silent host.
+func (h *Host) OfferFence(st state.State) string {
+	if len(st.FenceDevices(h.Spec)) == 0 {
+		return "Or, once it is off, run " + advise.Command("fence %s -by-hand", h.Name()) + "."
+	}
+	return "Or fence it: " + advise.Command("fence %s", h.Name()) + "."
+}
+
 // AdviseUnfence returns the sentence that says how a fenced host is taken back.
 func (h *Host) AdviseUnfence() string {
 	switch {

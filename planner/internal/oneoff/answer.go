@@ -79,7 +79,7 @@ func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, 
 		m.Detail = []string{
 			fmt.Sprintf("The guest may still run there. If %s is lost, make sure that it is off,", h.Name()),
 			"write mode = \"fenced\" in its block, and run `novaplan apply`.",
-			fmt.Sprintf("Or fence it: %s.", advise.Command("fence %s", h.Name())),
+			h.OfferFence(given.State),
 			guard.AdviseRestoreElsewhere(inst, "Then "+restore+" brings it back on another host."),
 		}
 	}

@@ -208,7 +208,7 @@ func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
 			fmt.Sprintf("Its %s left alone and may still run. %s", phrase.Count(n, "guest is", "guests are"), advice),
 		}
 		if !h.Observed.HasSpoken() {
-			m.Detail = append(m.Detail, fmt.Sprintf("Or fence it: `novaplan fence %s`.", h.Name()))
+			m.Detail = append(m.Detail, h.OfferFence(given.State))
 		}
 	}
 	if f := given.State.FencingOf(h.Spec); f.Stage != state.HostUp {
