@@ -153,11 +153,9 @@ func (w *writer) writeAppliance(a Appliance, networks map[string]spec.Network) {
 	im.notes = slices.Clone(im.fit.Notes)
 
 	size := im.writeSize()
-	pool := w.poolForImports()
-	im.body.WriteString(pool)
 	im.writeIdentity()
 	im.writeProperties(size)
-	volumes := im.writeVolumes(pool)
+	volumes := im.writeVolumes()
 	im.writeCards(networks)
 	im.noteLosses()
 
@@ -188,27 +186,6 @@ func (im *importer) writeSize() spec.Flavor {
 	}
 	im.body.linef("flavor = %s", im.flavorOfSize(size, ""))
 	return size
-}
-
-// poolForImports returns the line that chooses among several pools, or "". It prefers the pool that the most blocks
-// use, and then a shared one.
-func (w *writer) poolForImports() string {
-	if len(w.spec.Pools) < 2 {
-		return ""
-	}
-	rank := map[spec.Address]int{}
-	for i := range w.spec.Instances {
-		rank[w.spec.Instances[i].Pool] += 4
-	}
-	for _, p := range w.spec.Pools {
-		if p.Shared {
-			rank[p.Address] += 2
-		} else if p.Path == libvirtImages {
-			rank[p.Address]++
-		}
-	}
-	best := slices.MaxFunc(w.spec.Pools, func(a, b spec.Pool) int { return rank[a.Address] - rank[b.Address] })
-	return "pool = " + hcltext.Reference(best.Address) + remark("one of several pools") + "\n"
 }
 
 const getsDrive = "It looks like a template for cloud-init, so it gets a config drive. If it has been in use, " +
@@ -255,7 +232,7 @@ func (im *importer) writeProperties(size spec.Flavor) {
 }
 
 // writeVolumes writes the attach blocks, and returns the volume blocks.
-func (im *importer) writeVolumes(pool string) string {
+func (im *importer) writeVolumes() string {
 	var t text
 	for n, d := range im.Disks {
 		address := im.labels.take("volume", fmt.Sprintf("%.38s-disk%d", im.instance.Address.Label(), n+1))
@@ -272,7 +249,7 @@ func (im *importer) writeVolumes(pool string) string {
 			t.linef("disk = %d", from.Disk)
 		}
 		capacity, _ := size((d.Capacity + 1<<20 - 1) >> 20)
-		t.linef("size = %s\n%s}\n", capacity, pool)
+		t.linef("size = %s\n}\n", capacity)
 		switch {
 		case n == 0:
 			im.body.linef("attach {\nvolume = %s\nboot = true\n}", address)
