@@ -153,6 +153,13 @@ func WouldWait(given *input.Given, hosts *fleet.Hosts, inst *fleet.Instance) sta
 		return state.Reason{Code: plan.WaitsUnsettled, Message: "it may be on " + phrase.List(doubtful, 4)}
 	}
 	waits := judgeLoss(given, inst)
+	switch { // In a rehearsal the host still answers, so judgeLoss doesn't mind autostart.
+	case !given.State.MayAutostartTwice(inst.Have):
+	case waits.Code == "":
+		return state.Reason{Code: plan.WaitsAutostart, Message: hasAutostart}
+	case waits.Code == plan.WaitsLocal:
+		waits.Message += "; its autostart keeps it from coming back too"
+	}
 	for _, d := range inst.Have.AttachedVolumes() {
 		if waits.Code == "" && inst.Restore == nil && inst.Have.Travels(d) && inst.Want.Attaches(d.Volume.Address) {
 			return state.Reason{Code: plan.WaitsLocal, Message: string(d.Volume.Address) + " is local"}
