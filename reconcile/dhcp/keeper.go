@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -42,8 +43,8 @@ func Reservations(st state.State, host spec.Address) (all []hypervisor.Reservati
 
 // Keeper gives hosts their [Reservations]. Its zero value is ready, and it is safe for concurrent use.
 type Keeper struct {
-	turns sync.Map // a chan struct{} for each host, which is full during a Sync
-	given sync.Map // the []hypervisor.Reservation that each host has, or nil after a failure
+	turns loop.Locks[spec.Address] // by host, held during a Sync
+	given sync.Map                 // the []hypervisor.Reservation that each host has, or nil after a failure
 }
 
 // Sync gives a host its reservations. It reads the record only when its turn has come, so that it never takes back
@@ -55,14 +56,11 @@ func (k *Keeper) Sync(
 	if !ok {
 		return nil, nil
 	}
-	stored, _ := k.turns.LoadOrStore(address, make(chan struct{}, 1))
-	turn := stored.(chan struct{})
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	unlock, err := k.turns.Lock(ctx, address)
+	if err != nil {
+		return nil, err
 	}
+	defer unlock()
 	want := Reservations(record(), address)
 	hindrances, err := reserver.Reserve(ctx, want)
 	if err != nil {

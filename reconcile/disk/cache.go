@@ -20,8 +20,8 @@ import (
 type Cache struct {
 	opts    CacheOptions
 	flights flightGroup[cacheKey, Image]
-	turns   turns[cacheKey] // by pool and tenant
-	refills turns[cacheKey] // by pool and volume
+	turns   loop.Locks[cacheKey] // by pool and tenant
+	refills loop.Locks[cacheKey] // by pool and volume
 }
 
 // CacheOptions configures a Cache. The zero value selects the defaults.
@@ -185,7 +185,7 @@ func (c *Cache) EnsureImage(
 	}
 	got, err := c.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (Image, error) {
 		if file.poolQuota != nil { // One upload at a time, so that each counts the ones before it.
-			done, err := c.turns.take(ctx, cacheKey{host: key.host, path: key.path, digest: OwnerOf(file.Of)})
+			done, err := c.turns.Lock(ctx, cacheKey{host: key.host, path: key.path, digest: OwnerOf(file.Of)})
 			if err != nil {
 				return Image{}, err
 			}

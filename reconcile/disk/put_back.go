@@ -53,7 +53,7 @@ func (i *Images) PutBack(ctx context.Context, host hypervisor.Host, at Ref, from
 	if at.Pool.Shared {
 		key.host = nil
 	}
-	done, err := i.Cache.refills.take(ctx, key)
+	done, err := i.Cache.refills.Lock(ctx, key)
 	if err != nil {
 		return err
 	}

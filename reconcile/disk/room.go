@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -81,7 +80,7 @@ func (s *Store) beginWrite(ctx context.Context) (writing *Store, done func(), er
 	}
 	if s.tenant != "" {
 		dir := t.folder(s.tenant)
-		if done, err = t.turns.take(ctx, dir); err != nil {
+		if done, err = t.turns.Lock(ctx, dir); err != nil {
 			return nil, nil, err
 		}
 		t.newSweeper()(dir)
@@ -191,31 +190,4 @@ func (s *Store) beginDownload(ctx context.Context, name string) (*Store, *os.Fil
 		s.room.used, s.room.downloads = s.room.used-info.Size(), s.room.downloads-info.Size()
 	}
 	return s, partial, func() { partial.Close(); done() }, nil
-}
-
-// turns is a set of locks by key. The zero value is ready for use.
-type turns[K comparable] struct{ taken sync.Map }
-
-// try returns the function that unlocks a key or, if that is locked, a channel that is closed afterwards.
-func (t *turns[K]) try(key K) (done func(), ended <-chan struct{}) {
-	mine := make(chan struct{})
-	if other, taken := t.taken.LoadOrStore(key, mine); taken {
-		return nil, other.(chan struct{})
-	}
-	return func() { t.taken.Delete(key); close(mine) }, nil
-}
-
-// take waits for the lock of a key.
-func (t *turns[K]) take(ctx context.Context, key K) (done func(), err error) {
-	for {
-		done, ended := t.try(key)
-		if done != nil {
-			return done, nil
-		}
-		select {
-		case <-ended:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
 }

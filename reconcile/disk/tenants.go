@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,7 +30,7 @@ type Tenants struct {
 	// Started is when the server started, or zero if it downloads nothing.
 	Started time.Time
 
-	turns turns[string] // by a tenant's folder
+	turns loop.Locks[string] // by a tenant's folder
 }
 
 // Unlimited is a limit that nothing reaches, and that can still be multiplied.
@@ -142,7 +143,7 @@ func (t *Tenants) Sweep() (complete bool) {
 	}
 	sweep := t.newSweeper()
 	for _, dir := range folders {
-		if done, _ := t.turns.try(dir); done != nil {
+		if done := t.turns.TryLock(dir); done != nil {
 			sweep(dir)
 			done()
 		} else {

@@ -28,12 +28,14 @@ const (
 func (f *Fencer) withList(
 	ctx context.Context, host spec.Address, limit time.Duration, do func(context.Context) error,
 ) error {
-	lock, _ := f.lists.LoadOrStore(host, make(chan struct{}, 1))
-	return holding(ctx, lock.(chan struct{}), func() error {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		return do(ctx)
-	})
+	unlock, err := f.lists.Lock(ctx, host)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return do(ctx)
 }
 
 var errNoPool = errors.New("the spec in force has no such pool")

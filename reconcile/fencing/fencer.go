@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -53,17 +54,17 @@ type Env struct {
 // Fencer fences the hosts of one controller. It is safe for concurrent use.
 type Fencer struct {
 	env      Env
-	machines sync.Map // a *machine for each URI
-	lists    sync.Map // a lock for each host; see withList
-	rested   sync.Map // by restKey, when that was last done
+	machines sync.Map                  // a *machine for each URI
+	turns    loops.Locks[string]       // by URI; see withTurn
+	lists    loops.Locks[spec.Address] // by host; see withList
+	rested   sync.Map                  // by restKey, when that was last done
 }
 
 // New returns a Fencer. It starts nothing.
 func New(env Env) *Fencer { return &Fencer{env: env} }
 
-// machine is what the loop and an operator's requests share about a host. The holder of lock owns the other fields.
+// machine is what the loop and an operator's requests share about a host. Whoever has the turn owns it.
 type machine struct {
-	lock    chan struct{}
 	entered time.Time // when this Fencer last changed its stage
 }
 
@@ -79,13 +80,15 @@ type turn struct {
 
 // withTurn calls do when nobody else works on the host's stage.
 func (f *Fencer) withTurn(ctx context.Context, h *spec.Host, by string, do func(*turn) error) error {
-	found, _ := f.machines.LoadOrStore(h.URI, &machine{lock: make(chan struct{}, 1)})
-	m := found.(*machine)
-	return holding(ctx, m.lock, func() error {
-		return do(&turn{
-			Fencer: f, machine: m, host: h, now: f.state().FencingOf(h), epoch: f.env.Record.Term(),
-			by: cmp.Or(by, commit.ByController),
-		})
+	unlock, err := f.turns.Lock(ctx, h.URI)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	m, _ := f.machines.LoadOrStore(h.URI, &machine{})
+	return do(&turn{
+		Fencer: f, machine: m.(*machine), host: h, now: f.state().FencingOf(h), epoch: f.env.Record.Term(),
+		by: cmp.Or(by, commit.ByController),
 	})
 }
 

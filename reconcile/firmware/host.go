@@ -74,23 +74,18 @@ func (k *Keeper) readTPM(ctx context.Context, h Reader, host spec.Address, uuid,
 	if version == "" {
 		return nil, nil
 	}
-	defer k.lockTPM(host, uuid)()
+	unlock, err := k.tpmCalls.Lock(ctx, tpmOnHost{host, uuid})
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	return h.ReadTPM(ctx, uuid, version)
 }
 
-// lockTPM waits until no other call uses a guest's TPM on a host. Each such call has a timeout.
-func (k *Keeper) lockTPM(host spec.Address, uuid string) (unlock func()) {
-	key, done := string(host)+" "+uuid, make(chan struct{})
-	for {
-		other, taken := k.tpmCalls.LoadOrStore(key, done)
-		if !taken {
-			return func() {
-				k.tpmCalls.Delete(key)
-				close(done)
-			}
-		}
-		<-other.(chan struct{})
-	}
+// tpmOnHost names a guest's TPM on one host. Calls that use it must not overlap.
+type tpmOnHost struct {
+	host spec.Address
+	uuid string
 }
 
 // readState reads the variables in a file and the TPM of a version from the guest's host. Either may be "".
@@ -128,7 +123,10 @@ func (g *Guest) WriteTPM(ctx context.Context, host spec.Address, content []byte)
 	if err != nil {
 		return err
 	}
-	unlock := g.lockTPM(host, g.Instance.UUID)
+	unlock, err := g.tpmCalls.Lock(ctx, tpmOnHost{host, g.Instance.UUID})
+	if err != nil {
+		return err
+	}
 	err = h.SwapTPM(ctx, g.Instance.UUID, g.TPMVersion(), old, content)
 	unlock()
 	if err != nil {

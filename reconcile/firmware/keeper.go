@@ -16,11 +16,11 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/firmware/choice"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -36,7 +36,7 @@ type Keeper struct {
 	// UnsealFormer opens a secret of a cluster whose record is lost. It may be nil.
 	UnsealFormer func(cluster string, s spec.Secret) (string, error)
 
-	tpmCalls sync.Map // see lockTPM
+	tpmCalls loop.Locks[tpmOnHost]
 }
 
 // ErrUnsealed means that firmware state can't go into the record, however often that is tried.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/dhcp"
@@ -109,9 +110,11 @@ type Env struct {
 	doubted   sync.Map // set of fileKey values; see DoubtName
 	deleting  sync.Map // set of operationFile values whose deletion couldn't be committed; see sendDeletion
 	released  sync.Map // set of the steps with journal.StepReleased that couldn't be committed; see canCommit
-	borrowed  sync.Map // by fileKey, a *borrowedFile
+	equal     sync.Map // set of comparison values that found no difference
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
+
+	borrowing loop.Locks[fileKey] // held while a migration provides that file; see provideBorrowed
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -207,40 +206,33 @@ func (r *Runner) leaveNamesake(ctx context.Context, f journal.File) error {
 func (r *Runner) provideBorrowed(ctx context.Context, i int) error {
 	d := r.inst.Disks[i]
 	from, to := r.refOf(r.op.From, d), r.refOf(r.op.To, r.journal().DestDisks()[i])
-	lock, _ := r.env.borrowed.LoadOrStore(fileKey{r.op.To, to.Path()}, &borrowedFile{busy: make(chan struct{}, 1)})
-	file := lock.(*borrowedFile)
-	select { // Another migration may be copying it.
-	case file.busy <- struct{}{}:
-		defer func() { <-file.busy }()
-	case <-ctx.Done():
-		return ctx.Err()
+	file := fileKey{r.op.To, to.Path()}
+	unlock, err := r.env.borrowing.Lock(ctx, file) // Another migration may be copying the file.
+	if err != nil {
+		return err
 	}
+	defer unlock()
 	v, err := r.describeDisk(ctx, from, d)
 	if err != nil {
 		return fmt.Errorf("%s, which %s reads: %w", d.Path, r.inst.Address, err)
 	}
 	_, err = r.readFile(ctx, to)
-	switch compared := (comparison{r.op.From, r.op.Request}); {
+	switch compared := (comparison{file, r.op.From, r.op.Request}); {
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return r.copyBorrowed(ctx, i, v)
 	case err == nil:
-		if _, known := file.equal.Load(compared); !known {
+		if _, known := r.env.equal.Load(compared); !known {
 			if err = r.checkSameContent(ctx, from, to); err == nil {
-				file.equal.Store(compared, true)
+				r.env.equal.Store(compared, true)
 			}
 		}
 	}
 	return err
 }
 
-// borrowedFile coordinates the migrations that need one file at one destination.
-type borrowedFile struct {
-	busy  chan struct{} // holds a value while one of them works on it
-	equal sync.Map      // set of comparisons that found no difference
-}
-
 // comparison identifies the migrations that may rely on one comparison of a file: those of one drain.
 type comparison struct {
+	file    fileKey // at the destination
 	source  spec.Address
 	request string
 }

@@ -77,7 +77,7 @@ func (rd *round) planComparison(ctx context.Context) (release func()) {
 		return release
 	}
 	for _, host := range []spec.Address{rd.inst.Host, rd.replica.Host} {
-		if turn := rd.tryTurn(turnKey{from: host, compares: true}); turn != nil {
+		if turn := rd.env.rounds.turns.TryLock(turnKey{from: host, compares: true}); turn != nil {
 			turns = append(turns, turn)
 		} else if rd.scheduler != nil {
 			return release

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,7 +30,7 @@ type roundTable struct {
 	running     int
 	isScheduled bool // RunRounds is running
 
-	turns sync.Map // by turnKey, a channel with an element for each turn that is taken
+	turns loop.Locks[turnKey]
 	rooms sync.Map // by poolOnHost, a measuredRoom
 }
 

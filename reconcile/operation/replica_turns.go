@@ -35,26 +35,10 @@ func (rd *round) takeTurn(ctx context.Context, key turnKey) (release func(), err
 		limit = 1
 		rd.report(planner.Progress{Step: "waiting for another full copy"})
 	}
-	stored, _ := rd.env.rounds.turns.LoadOrStore(key, make(chan struct{}, limit))
-	turns := stored.(chan struct{})
-	select {
-	case turns <- struct{}{}:
-		return func() { <-turns }, nil
-	case <-ctx.Done():
+	if release, err = rd.env.rounds.turns.Share(ctx, key, limit); err != nil {
 		return nil, context.Cause(ctx)
 	}
-}
-
-// tryTurn takes the only turn with a key if that is free. Otherwise it returns nil.
-func (rd *round) tryTurn(key turnKey) (release func()) {
-	stored, _ := rd.env.rounds.turns.LoadOrStore(key, make(chan struct{}, 1))
-	turns := stored.(chan struct{})
-	select {
-	case turns <- struct{}{}:
-		return func() { <-turns }
-	default:
-		return nil
-	}
+	return release, nil
 }
 
 // stallLimit is how long a background round may have a turn without any progress. It outlasts a guest's slowest freeze.

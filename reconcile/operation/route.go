@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -129,20 +130,17 @@ type routeCache struct {
 	desired *state.Desired
 	since   time.Time
 	routes  map[hostPair]hypervisor.Route
-	finding sync.Map // by hostPair, a channel that is closed when the search in progress has ended
+	finding loop.Locks[hostPair] // held during a search
 }
 
 // awaitTurn waits for the pair's search in progress, so that the migrations of a drain share one probe. If that fails,
 // all who waited search at once, because a queue would add up their timeouts.
 func (c *routeCache) awaitTurn(ctx context.Context, pair hostPair) (done func()) {
-	ended := make(chan struct{})
-	other, busy := c.finding.LoadOrStore(pair, ended)
-	if !busy {
-		return func() { c.finding.Delete(pair); close(ended) }
+	if done = c.finding.TryLock(pair); done != nil {
+		return done
 	}
-	select {
-	case <-other.(chan struct{}):
-	case <-ctx.Done():
+	if unlock, err := c.finding.Lock(ctx, pair); err == nil {
+		unlock()
 	}
 	return func() {}
 }

@@ -88,15 +88,15 @@ func (n VolumeUpload) settingsFor(vol *Volume) (ImageSettings, error) {
 // RunVolumeUploads fills the images of UploadVolume until ctx ends, one of each project at a time. The leader runs it.
 func (c *Cloud) RunVolumeUploads(ctx context.Context) {
 	var running sync.WaitGroup
-	var busy sync.Map // by tenant
+	var busy loop.Locks[string] // by tenant
 	defer running.Wait()
 	for {
 		if loop.Sleep(ctx, time.Second) != nil {
 			return
 		}
 		for _, tenant := range c.Record.State().Tenants() {
-			if _, taken := busy.LoadOrStore(tenant, true); !taken {
-				running.Go(func() { c.advanceUploads(ctx, tenant); busy.Delete(tenant) })
+			if unlock := busy.TryLock(tenant); unlock != nil {
+				running.Go(func() { c.advanceUploads(ctx, tenant); unlock() })
 			}
 		}
 	}

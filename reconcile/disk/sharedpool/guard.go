@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -33,7 +34,7 @@ type Guard struct {
 	// Connect returns a host that isn't wrapped.
 	Connect func(context.Context, *spec.Host) (hypervisor.Host, error)
 
-	locks  sync.Map // a chan struct{} for each place
+	locks  loop.Locks[place]
 	leases sync.Map // an establishedLease for each place
 	sights sync.Map // the last sighting of each place
 	disks  sync.Map // the physicalVolumes of each place
@@ -43,13 +44,10 @@ type Guard struct {
 type place struct{ uri, path string }
 
 func (g *Guard) lock(ctx context.Context, p place) (unlock func(), err error) {
-	known, _ := g.locks.LoadOrStore(p, make(chan struct{}, 1))
-	select {
-	case known.(chan struct{}) <- struct{}{}:
-		return func() { <-known.(chan struct{}) }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: waiting for %s: %w", hypervisor.ErrUnreachable, p.path, ctx.Err())
+	if unlock, err = g.locks.Lock(ctx, p); err != nil {
+		return nil, fmt.Errorf("%w: waiting for %s: %w", hypervisor.ErrUnreachable, p.path, err)
 	}
+	return unlock, nil
 }
 
 func isGuarded(p hypervisor.Pool) bool { return p.Shared && !p.Type().Traits().Arbitrates }

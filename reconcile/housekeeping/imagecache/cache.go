@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
@@ -31,8 +32,8 @@ type Cache struct {
 	orphans  orphanedImages
 	uploaded orphanedImages // tenants' copies, which must be recorded however briefly they were used
 
-	toldIn sync.Map // see isNews
-	turns  sync.Map // by folder, a channel that is full while a host vacates that shared pool
+	toldIn sync.Map           // see isNews
+	turns  loop.Locks[string] // by folder, held while a host vacates that shared pool
 
 	mu            sync.Mutex
 	reportedHosts map[spec.Address]error // hosts that reportUnreachableUsers has reported

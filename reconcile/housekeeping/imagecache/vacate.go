@@ -97,14 +97,11 @@ type vacating struct {
 
 func (v *vacating) run(ctx context.Context) error {
 	if reach.IsShared(v.c.Record.State(), v.pool) { // Otherwise a host would name files that another is deleting.
-		stored, _ := v.c.turns.LoadOrStore(v.pool.Dir(), make(chan struct{}, 1))
-		turn := stored.(chan struct{})
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		case <-ctx.Done():
-			return ctx.Err()
+		unlock, err := v.c.turns.Lock(ctx, v.pool.Dir())
+		if err != nil {
+			return err
 		}
+		defer unlock()
 	}
 	names, err := v.list(ctx)
 	if err != nil || len(names) == 0 || v.isPutBack(v.c.Record.State()) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -27,7 +28,7 @@ type Sweeper struct {
 	// Salvage keeps the firmware state that a guest has left on a host that died.
 	Salvage func(ctx context.Context, h firmware.Reader, host, instance spec.Address, uuid string) error
 
-	turns sync.Map // by host, a channel that is full while a definition is removed there
+	turns loop.Locks[spec.Address] // by host, held while a definition is removed there
 }
 
 // Domains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
@@ -175,14 +176,11 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 func (w *Sweeper) undefineStale(
 	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
 ) error {
-	stored, _ := w.turns.LoadOrStore(address, make(chan struct{}, 1))
-	turn := stored.(chan struct{})
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	unlock, err := w.turns.Lock(ctx, address)
+	if err != nil {
+		return err
 	}
+	defer unlock()
 	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {
 		return err

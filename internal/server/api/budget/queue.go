@@ -2,9 +2,9 @@ package budget
 
 import (
 	"context"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 )
 
@@ -12,8 +12,8 @@ import (
 // caller delay another caller by only one. It is safe for concurrent use.
 type Queue struct {
 	name    string
-	running chan struct{} // has an element for each request that runs
-	callers sync.Map      // by caller, a channel that is closed when its request leaves
+	running chan struct{}      // has an element for each request that runs
+	callers loop.Locks[string] // by caller, held while its request waits or runs
 }
 
 // NewQueue returns a queue that runs width requests at a time. Refusals call its requests by name, a plural.
@@ -25,22 +25,10 @@ func NewQueue(name string, width int) *Queue {
 func (q *Queue) Enter(ctx context.Context, caller string) (leave func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
-	left := make(chan struct{})
-	for {
-		earlier, taken := q.callers.LoadOrStore(caller, left)
-		if !taken {
-			break
-		}
-		select {
-		case <-earlier.(chan struct{}):
-		case <-ctx.Done():
-			return nil, problem.TryLater(wire.CodeTooMany, busyPause,
-				"your earlier "+q.name+" aren't done yet, and they run one at a time")
-		}
-	}
-	vacate := func() {
-		q.callers.Delete(caller)
-		close(left)
+	vacate, err := q.callers.Lock(ctx, caller)
+	if err != nil {
+		return nil, problem.TryLater(wire.CodeTooMany, busyPause,
+			"your earlier "+q.name+" aren't done yet, and they run one at a time")
 	}
 	select {
 	case q.running <- struct{}{}:

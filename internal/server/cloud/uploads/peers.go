@@ -142,37 +142,26 @@ func (s *Store) spread(ctx context.Context, digest string, size int64, query str
 
 // Path returns the path of a file that the record refers to. If this member lacks it, it is fetched from another.
 func (s *Store) Path(ctx context.Context, digest string) (string, error) {
-	for s.Size(digest) == 0 {
+	if s.Size(digest) > 0 {
+		return s.path(digest), nil
+	}
+	unlock, err := s.fetching.Lock(ctx, digest)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	if s.Size(digest) == 0 { // Otherwise the last holder of the lock has fetched the file.
 		st := s.Record.State()
 		if _, named := wanted(st)[digest]; !named && !(isDigest(digest) && s.isExpected(st, digest)) {
 			return "", errors.New("no image refers to the uploaded file")
 		}
-		s.mu.Lock()
-		other, busy := s.fetching[digest]
-		if !busy {
-			s.fetching[digest] = make(chan struct{})
-		}
-		s.mu.Unlock()
-		if !busy {
-			return s.path(digest), s.fetch(ctx, digest)
-		}
-		select {
-		case <-other:
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
+		err = s.fetch(ctx, digest)
 	}
-	return s.path(digest), nil
+	return s.path(digest), err
 }
 
-// fetch copies a file from the first member that has it intact, and ends its entry in fetching.
+// fetch copies a file from the first member that has it intact.
 func (s *Store) fetch(ctx context.Context, digest string) error {
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		close(s.fetching[digest])
-		delete(s.fetching, digest)
-	}()
 	members, err := s.Members(ctx)
 	if err != nil || s.Size(digest) > 0 {
 		return err

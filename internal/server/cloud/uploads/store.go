@@ -23,6 +23,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -83,10 +84,11 @@ type Store struct {
 	// that is being replayed after a restart, may not know of that file, and nothing is removed on its word.
 	floor uint64
 
+	fetching loop.Locks[string] // by digest, held while that file is fetched from another member
+
 	mu        sync.Mutex
 	receiving map[spec.Address]*Upload
-	fetching  map[string]chan struct{} // by digest; closed at the end
-	parcels   map[string]*parcel       // by digest
+	parcels   map[string]*parcel // by digest
 }
 
 // The names in the folder, beside those of complete files.
@@ -99,7 +101,7 @@ const (
 func Open(opts Options) (*Store, error) {
 	s := &Store{
 		Options: opts, freeSpace: platform.FreeSpace, receiving: map[spec.Address]*Upload{},
-		fetching: map[string]chan struct{}{}, parcels: map[string]*parcel{},
+		parcels: map[string]*parcel{},
 		client: &http.Client{Transport: &http.Transport{
 			DisableKeepAlives: true, DisableCompression: true,
 			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
