@@ -71,7 +71,7 @@ func (c *Controller) replanAndApprove(ctx context.Context, a planner.Approval) (
 	}
 	a.Options.Decisions = true
 	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return c.recomputePlan(asFollowUp(ctx), a)
+		return c.recomputePlan(ctx, a)
 	})
 }
 
@@ -82,11 +82,11 @@ func (c *Controller) recomputePlan(
 ) (*planner.Plan, *planner.Observed, state.State, error) {
 	afresh := a.Options
 	afresh.Destinations = nil
-	plan, seen, proposed, err := c.computePlan(ctx, a.Spec, afresh)
+	plan, seen, proposed, err := c.computePlan(ctx, forFollowUp, a.Spec, afresh)
 	if err != nil || len(a.Options.Destinations) == 0 || plan.Base != a.Base || a.Covers(proposed, plan) {
 		return plan, seen, proposed, err
 	}
-	return c.computePlan(ctx, a.Spec, a.Options)
+	return c.computePlan(ctx, forFollowUp, a.Spec, a.Options)
 }
 
 // approveLocked commits the plan that compute returns, if it matches the approval. The caller holds c.approving.

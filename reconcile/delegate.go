@@ -48,7 +48,7 @@ func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Ob
 			if err := loops.Sleep(ctx, hypervisor.RedialAfter); err != nil {
 				return nil, err
 			}
-			return c.Observe(context.WithValue(ctx, patientKey{}, true), s)
+			return c.observeFor(ctx, forRetry, s)
 		}
 	}
 	return seen, nil
@@ -140,7 +140,7 @@ func (c *Controller) carry(
 	defer c.approving.Unlock()
 	before := c.rec.State()
 	opts.Decisions = true
-	p.Plan, p.Observed, p.State, err = c.computePlan(ctx, nil, opts)
+	p.Plan, p.Observed, p.State, err = c.computePlan(ctx, forPlan, nil, opts)
 	if err != nil || p.Plan.Blocked() != nil {
 		return p, err
 	}

@@ -82,7 +82,7 @@ func (c *Controller) purgeDownloads(ctx context.Context) {
 		if !isLeft(t) {
 			continue
 		}
-		_, err := c.Observe(asFollowUp(ctx), nil)
+		_, err := c.observeFor(ctx, forFollowUp, nil)
 		if err == nil {
 			err = c.trash.PurgeDueAmong(ctx, isLeft)
 		}

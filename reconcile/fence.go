@@ -63,7 +63,7 @@ func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by stri
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	opts := planner.Options{Evacuate: &e, AllowPartial: true, Decisions: true}
-	plan, seen, st, err := c.computePlan(asFollowUp(ctx), nil, opts)
+	plan, seen, st, err := c.computePlan(ctx, forFollowUp, nil, opts)
 	if err != nil {
 		return nil, err
 	}

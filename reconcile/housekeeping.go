@@ -139,7 +139,7 @@ func isOnly(err error, kinds []error) bool {
 // sweepHosts observes the hosts, and cleans them unless they show that the record is an old copy. No other chore may
 // run then.
 func (c *Controller) sweepHosts(ctx context.Context) error {
-	seen, err := c.Observe(asFollowUp(ctx), nil)
+	seen, err := c.observeFor(ctx, forFollowUp, nil)
 	if err != nil {
 		return task.Halt(err)
 	}
@@ -163,7 +163,7 @@ func (c *Controller) vacate(ctx context.Context, host spec.Address) ([]string, e
 
 // Trash lists the entries of the trash; see [trash.Bin.List].
 func (c *Controller) Trash(ctx context.Context) ([]planner.TrashItem, error) {
-	if _, err := c.Observe(asFollowUp(ctx), nil); err != nil {
+	if _, err := c.observeFor(ctx, forFollowUp, nil); err != nil {
 		return nil, err
 	}
 	return c.trash.List(ctx), nil
@@ -177,7 +177,7 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (pl
 	if level := c.rec.State().Level; level < state.LevelContent {
 		return planner.PurgeResult{}, levelError{level, state.LevelContent}
 	}
-	if _, err := c.Observe(asFollowUp(ctx), nil); err != nil {
+	if _, err := c.observeFor(ctx, forFollowUp, nil); err != nil {
 		return planner.PurgeResult{}, err
 	}
 	if len(c.rec.State().Whole().Hosts) == 0 { // The trash is the last proof that images in shared pools are ours.

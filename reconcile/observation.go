@@ -16,6 +16,25 @@ import (
 // Observe reads the hosts of the spec in force and of desired, which may be nil. It changes nothing on them, and fails
 // only if ctx ends. A tenant's spec adds no hosts or pools, whatever it claims to have.
 func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	return c.observeFor(ctx, forPlan, desired)
+}
+
+// purpose says what an observation is for. That decides how fresh its facts are, and how long it waits for a host.
+type purpose int
+
+const (
+	forPlan purpose = iota
+	// forFollowUp follows a plan in the same command, or serves only the trash. It reads claims, domains and pools
+	// again, but trusts what the last followUpAge has shown of the hosts' hardware and networks.
+	forFollowUp
+	forGlance // doesn't wait for a host that has just fallen silent
+	forRetry  // waits for a host that a user may have just mended
+)
+
+const followUpAge = time.Minute
+
+// observeFor is Observe for a given purpose.
+func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.Spec) (*planner.Observed, error) {
 	defer c.hosts.hold()()
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
@@ -27,10 +46,10 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
 	request.Hosts, request.Topology = c.hostsToObserve(st, desired), needsTopology
-	if ctx.Value(followUpKey{}) != nil {
+	if why == forFollowUp {
 		request.FactsAge = followUpAge
 	}
-	request.Impatient, request.Patient = ctx.Value(glanceKey{}) != nil, ctx.Value(patientKey{}) != nil
+	request.Impatient, request.Patient = why == forGlance, why == forRetry
 	request.Disks, request.CPUs = observe.RecordedDisks(st), cpus
 	request.Copies = observe.RecordedCopies(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
@@ -54,15 +73,10 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	return seen, nil
 }
 
-// patientKey marks an observation as observe.Observer.Patient.
-type patientKey struct{}
-
-type glanceKey struct{}
-
 // Glance is Observe for a status, which doesn't wait for a host that has just fallen silent. That host may only be
 // slow, so nothing may be decided from the result.
 func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
-	return c.Observe(context.WithValue(ctx, glanceKey{}, true), desired)
+	return c.observeFor(ctx, forGlance, desired)
 }
 
 // noteAnswers notes which hosts have answered. One without our claim may have been reinstalled, and so have lost the
@@ -80,17 +94,6 @@ func (c *Controller) noteAnswers(seen *planner.Observed) {
 	if len(unclaimed) > 0 {
 		c.env.ForgetPools(unclaimed)
 	}
-}
-
-type followUpKey struct{}
-
-// followUpAge is how long the observation of a plan answers for the hosts' hardware and networks.
-const followUpAge = time.Minute
-
-// asFollowUp marks the observations that follow a plan in the same command, or that serve only the trash. They read
-// claims, domains and pools again.
-func asFollowUp(ctx context.Context) context.Context {
-	return context.WithValue(ctx, followUpKey{}, true)
 }
 
 // observeBriefly observes some hosts without their pools and CPUs. It skips unknown addresses.

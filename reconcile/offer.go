@@ -156,7 +156,7 @@ func (d offerDecider) planOffer(ctx context.Context, o driftcontrol.Offer) (p *p
 	p = &plannedOffer{Offer: o, before: d.c.rec.State()}
 	p.opts = drift.RepairOptions(p.before.Settings)
 	begun := time.Now()
-	p.plan, _, p.proposed, err = d.c.computePlan(ctx, p.Spec, p.opts)
+	p.plan, _, p.proposed, err = d.c.computePlan(ctx, forPlan, p.Spec, p.opts)
 	if d.meter != nil {
 		d.meter.Planned(driftcontrol.ForOffers, time.Since(begun), err)
 	}

@@ -47,7 +47,7 @@ func (c *Controller) approvePart(
 		return false, nil
 	}
 	a.Options.Exclude, a.Options.EditsOnly = held, true
-	part, _, _, err := c.computePlan(ctx, a.Spec, a.Options)
+	part, _, _, err := c.computePlan(ctx, forPlan, a.Spec, a.Options)
 	if err != nil {
 		return false, err
 	}
@@ -64,7 +64,7 @@ func (c *Controller) approveModes(
 	var part *planner.Plan
 	if !planner.FindModesAhead(whole, policy, func(hosts []spec.Address) *planner.Plan {
 		a.Options.Target = hosts
-		part, _, _, err = c.computePlan(ctx, a.Spec, a.Options)
+		part, _, _, err = c.computePlan(ctx, forPlan, a.Spec, a.Options)
 		return part
 	}) {
 		return false, err

@@ -22,14 +22,14 @@ import (
 func (c *Controller) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, error) {
-	plan, seen, _, err := c.computePlan(ctx, desired, opts)
+	plan, seen, _, err := c.computePlan(ctx, forPlan, desired, opts)
 	return plan, seen, err
 }
 
 // computePlan is Plan, and also returns the state that it planned from: the record with desired applied. It refuses a
 // spec that would leave the fleet empty, whatever its origin, unless opts.Destroy is set.
 func (c *Controller) computePlan(
-	ctx context.Context, desired *spec.Spec, opts planner.Options,
+	ctx context.Context, why purpose, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	trusted := ifOfTenant(desired, opts.Tenant)
@@ -39,7 +39,7 @@ func (c *Controller) computePlan(
 		return nil, nil, state.State{}, err
 	}
 	opts.Rehashed = c.rehashedForPlan(trusted)
-	observation := c.startObserving(ctx, trusted)
+	observation := c.startObserving(ctx, why, trusted)
 	sizes := c.startSizeLookups(ctx, trusted, opts)
 	propose := c.proposeAhead(desired, opts)
 	seen, err := observation()
@@ -115,7 +115,9 @@ func (c *Controller) planWithVerdicts(
 
 // startObserving is Observe in the background. The result waits for it, and passes a panic on to the
 // caller, where it ends one request and not the server.
-func (c *Controller) startObserving(ctx context.Context, desired *spec.Spec) func() (*planner.Observed, error) {
+func (c *Controller) startObserving(
+	ctx context.Context, why purpose, desired *spec.Spec,
+) func() (*planner.Observed, error) {
 	var (
 		observing sync.WaitGroup
 		seen      *planner.Observed
@@ -128,7 +130,7 @@ func (c *Controller) startObserving(ctx context.Context, desired *spec.Spec) fun
 				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
 			}
 		}()
-		seen, err = c.Observe(ctx, desired)
+		seen, err = c.observeFor(ctx, why, desired)
 	})
 	return func() (*planner.Observed, error) {
 		if observing.Wait(); panicked != nil {

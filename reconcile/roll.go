@@ -90,7 +90,7 @@ func (s *rollStep) take(ctx context.Context, req *planner.RollRequest) (event st
 }
 
 func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string, error) {
-	plan, _, st, err := s.c.computePlan(ctx, nil, req.Options)
+	plan, _, st, err := s.c.computePlan(ctx, forPlan, nil, req.Options)
 	switch {
 	case err != nil:
 		return "", err

@@ -74,7 +74,7 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	opts := planner.Options{Unasked: true, Leave: drift.Unrepaired(c.rec.State().Settings)}
-	whole, seen, st, err := c.computePlan(ctx, nil, opts)
+	whole, seen, st, err := c.computePlan(ctx, forPlan, nil, opts)
 	if err != nil {
 		return nil, err
 	}
