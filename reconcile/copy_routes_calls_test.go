@@ -88,9 +88,9 @@ func (h listingHost) CopyVolume(
 }
 
 func (h listingHost) CopyDisk(
-	ctx context.Context, uuid, from, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid, from, to string, bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) (bool, error) {
-	quiesced, err := h.Host.CopyDisk(ctx, uuid, from, to, progress)
+	quiesced, err := h.Host.CopyDisk(ctx, uuid, from, to, bytesPerSecond, progress)
 	h.add("CopyDisk", []string{from}, to, err)
 	return quiesced, err
 }

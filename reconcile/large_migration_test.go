@@ -121,7 +121,8 @@ func (l *lab) leaveBitmap(name string) {
 	h := l.world.OpenDirect(d.Host)
 	to, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: "backup.qcow2", Format: "qcow2", Bytes: 4 << 40})
 	if err == nil {
-		_, err = h.BackUpDisks(ctx, d.UUID, []hypervisor.DiskCopy{{Path: d.Disks[0], To: to.Path}}, name, nil)
+		_, err = h.BackUpDisks(ctx, hypervisor.OfDomain(d.UUID),
+			[]hypervisor.DiskCopy{{Path: d.Disks[0], To: to.Path}}, name, nil)
 	}
 	if err == nil {
 		err = h.DeleteVolume(ctx, pool, to.Name)

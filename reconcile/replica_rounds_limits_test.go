@@ -36,9 +36,9 @@ func (d *gaugedDriver) Open(ctx context.Context, target hypervisor.Target) (hype
 }
 
 func (h gaugedHost) MeasureChanges(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy,
 ) (map[string]int64, error) {
-	changes, err := h.Host.MeasureChanges(ctx, uuid, disks)
+	changes, err := h.Host.MeasureChanges(ctx, of, disks)
 	for path, bytes := range changes {
 		if h.driver.changes != nil {
 			changes[path] = h.driver.changes(path, bytes)

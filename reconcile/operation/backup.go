@@ -71,7 +71,6 @@ func backUp(ctx context.Context, r *Runner) error {
 }
 
 func attemptBackup(ctx context.Context, r *Runner) error {
-	ctx = r.withLoneDisk(ctx)
 	if err := deleteBackupAttempts(ctx, r); err != nil {
 		return err
 	}
@@ -195,7 +194,7 @@ func (r *Runner) dropMarks(ctx context.Context, ids []string) {
 	}
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
-		err = h.DropMarks(r.withLoneDisk(ctx), r.inst.UUID, marks)
+		err = h.DropMarks(ctx, r.diskOwner(), marks)
 	}
 	if err != nil {
 		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)

@@ -79,7 +79,7 @@ func (r *Runner) copyToScratch(
 	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
 	return r.whileRoomLasts(ctx, h, rooms, route == routeBeside && b.Running, func(ctx context.Context) error {
 		b.At = time.Now().UTC()
-		done, err := h.BackUpDisks(ctx, r.inst.UUID, copies, hypervisor.MarkPrefix+b.ID, progress)
+		done, err := h.BackUpDisks(ctx, r.diskOwner(), copies, hypervisor.MarkPrefix+b.ID, progress)
 		if err == nil {
 			r.noteCopied(b, parent, done)
 		}

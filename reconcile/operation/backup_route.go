@@ -124,7 +124,7 @@ func (r *Runner) copiesFit(
 	// The increment of a raw disk leaves a job that goes on saving old blocks if the controller dies. So does a stream,
 	// unless it reads snapshots. That one is the safer way then.
 	if parent != nil && r.streamStep(b) != journal.StepStreamSnapshots {
-		if changes, err = h.MeasureChanges(ctx, r.inst.UUID, copies); err != nil {
+		if changes, err = h.MeasureChanges(ctx, r.diskOwner(), copies); err != nil {
 			return false, err
 		}
 	}

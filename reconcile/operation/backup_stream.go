@@ -117,7 +117,7 @@ func (r *Runner) streamDisks(
 			sums.attach(ctx, n, &streams[n])
 		}
 		b.At = time.Now().UTC()
-		done, err := h.StreamDisks(ctx, r.inst.UUID, streams, hypervisor.MarkPrefix+b.ID)
+		done, err := h.StreamDisks(ctx, r.diskOwner(), streams, hypervisor.MarkPrefix+b.ID)
 		if err == nil {
 			r.noteCopied(b, parent, done)
 		}

@@ -9,12 +9,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// withLoneDisk returns the context in which a host backs up a volume that no guest has.
-func (r *Runner) withLoneDisk(ctx context.Context) context.Context {
-	if v := r.op.Volume; v != nil && r.op.Instance == "" {
-		return hypervisor.WithLoneDisk(ctx, v.UUID, hypervisor.Content{Path: v.Path, Format: v.Format})
+// diskOwner names the subject of a backup to its host: the guest, or a volume that no guest has.
+func (r *Runner) diskOwner() hypervisor.Owner {
+	owner := hypervisor.OfDomain(r.inst.UUID)
+	if v := r.op.Volume; v != nil && r.op.Instance == "" && v.UUID == owner.UUID {
+		owner.Lone = &hypervisor.Content{Path: v.Path, Format: v.Format}
 	}
-	return ctx
+	return owner
 }
 
 // describeSubject notes in b whether a guest runs on the disks, and what it takes to declare their owner again.

@@ -203,7 +203,7 @@ func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 	searches := rd.tops == nil &&
 		(rd.slot.swept != rd.inst.Generation || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }))
 	if searches {
-		found, err := h.ListMarks(ctx, rd.inst.UUID)
+		found, err := h.ListMarks(ctx, hypervisor.OfDomain(rd.inst.UUID))
 		if err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 		}))
 	}
 	if len(marks) > 0 {
-		if err := h.DropMarks(ctx, rd.inst.UUID, marks); err != nil {
+		if err := h.DropMarks(ctx, hypervisor.OfDomain(rd.inst.UUID), marks); err != nil {
 			return err
 		}
 	}
@@ -254,7 +254,7 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 	var done hypervisor.Copied
 	empty, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) (err error) {
-			done, err = h.BackUpDisks(ctx, rd.inst.UUID, copies, mark, func(now hypervisor.JobProgress) {
+			done, err = h.BackUpDisks(ctx, hypervisor.OfDomain(rd.inst.UUID), copies, mark, func(now hypervisor.JobProgress) {
 				rd.reportBytes("reading its disks", now)
 			})
 			return err
@@ -392,7 +392,7 @@ func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []sc
 				}
 			}
 			done, err := timed.UntilAborted(ctx, func(ctx context.Context) (hypervisor.Copied, error) {
-				return h.StreamDisks(ctx, rd.inst.UUID, rd.streamsTo(ctx, partner, copies), mark)
+				return h.StreamDisks(ctx, hypervisor.OfDomain(rd.inst.UUID), rd.streamsTo(ctx, partner, copies), mark)
 			})
 			if err != nil {
 				return err

@@ -3,6 +3,8 @@ package operation
 import (
 	"context"
 	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // placeReplicaSteps copy nothing. The rounds that follow make the copy, so that the guest is free meanwhile.
@@ -27,7 +29,7 @@ func dropReplicaMarks(ctx context.Context, r *Runner) error {
 	}
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
-		err = h.DropMarks(ctx, r.inst.UUID, marks)
+		err = h.DropMarks(ctx, hypervisor.OfDomain(r.inst.UUID), marks)
 	}
 	if err != nil && ctx.Err() == nil {
 		r.warn("the replica's bitmaps may stay in the guest's disks: " + err.Error())

@@ -291,7 +291,7 @@ func (rd *round) measureChanges(
 		}
 		defer func() { rd.endReading(ctx, err) }()
 	}
-	return h.MeasureChanges(ctx, rd.inst.UUID, marked)
+	return h.MeasureChanges(ctx, hypervisor.OfDomain(rd.inst.UUID), marked)
 }
 
 // fingerprintGuest returns a text that stays the same while nothing writes to the guest's disks, and the replica keeps

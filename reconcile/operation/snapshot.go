@@ -115,10 +115,8 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	ctx = hypervisor.WithCopyBandwidth(ctx, r.backupBandwidth())
-	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, image.Path, func(now hypervisor.JobProgress) {
-		r.reportBytes("copying its disk", now)
-	})
+	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disk", now) }
+	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, image.Path, r.backupBandwidth(), progress)
 	if err != nil {
 		return err
 	}

@@ -138,7 +138,7 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 	var quiesced bool
 	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
 	if len(parts) == 1 && instant == 0 && !disk.AreFiles(parts[0].To.Pool) {
-		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, progress)
+		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, 0, progress)
 	} else {
 		quiesced, err = h.SnapshotDisks(ctx, r.inst.UUID, copies, progress)
 	}

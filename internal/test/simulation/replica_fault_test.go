@@ -151,10 +151,11 @@ const (
 )
 
 func (h gatedHost) BackUpDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, mark string,
+	progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
-	defer h.gate.reach(ctx, uuid, afterReading)
-	return h.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
+	defer h.gate.reach(ctx, of.UUID, afterReading)
+	return h.Host.BackUpDisks(ctx, of, disks, mark, progress)
 }
 
 var anyUUID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)

@@ -100,30 +100,31 @@ func (h host) CopyVolume(
 }
 
 func (h host) CopyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid, disk, to string, bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) (bool, error) {
 	if err := h.admit(ctx, disk, to); err != nil {
 		return false, err
 	}
-	return h.Host.CopyDisk(ctx, uuid, disk, to, progress)
+	return h.Host.CopyDisk(ctx, uuid, disk, to, bytesPerSecond, progress)
 }
 
 func (h host) BackUpDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, mark string,
+	progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
 	if err := h.admit(ctx, pathsOf(disks)...); err != nil {
 		return hypervisor.Copied{}, err
 	}
-	return h.Host.BackUpDisks(ctx, uuid, disks, mark, progress)
+	return h.Host.BackUpDisks(ctx, of, disks, mark, progress)
 }
 
 func (h host) StreamDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskStream, mark string,
 ) (hypervisor.Copied, error) {
 	if err := h.admit(ctx, pathsOf(hypervisor.CopiesOf(disks))...); err != nil {
 		return hypervisor.Copied{}, err
 	}
-	return h.Host.StreamDisks(ctx, uuid, disks, mark)
+	return h.Host.StreamDisks(ctx, of, disks, mark)
 }
 
 func (h host) SnapshotDisks(

@@ -21,7 +21,8 @@ func testBackup(t *testing.T, s *suite) {
 	def := s.defineDomain(t, hypervisor.Disk{Path: root, Format: "qcow2", Role: hypervisor.DiskRoot},
 		hypervisor.Disk{Path: raw, Format: "raw", Role: hypervisor.DiskEphemeral})
 	if !s.hasBackupJobs(t) {
-		_, err := s.a.BackUpDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root, To: empty("")}}, first, nil)
+		_, err := s.a.BackUpDisks(ctx, hypervisor.OfDomain(def.UUID),
+			[]hypervisor.DiskCopy{{Path: root, To: empty("")}}, first, nil)
 		wantErr(t, "back up without backup jobs", err, hypervisor.ErrUnsupported)
 		return
 	}
@@ -32,14 +33,14 @@ func testBackup(t *testing.T, s *suite) {
 		disks := []hypervisor.DiskCopy{
 			{Path: root, To: empty(""), Since: since}, {Path: raw, To: empty(""), Since: since, MarkInMemory: inMemory},
 		}
-		changes, err := s.a.MeasureChanges(ctx, def.UUID, disks)
+		changes, err := s.a.MeasureChanges(ctx, hypervisor.OfDomain(def.UUID), disks)
 		must(t, err)
 		for i, d := range disks {
 			if _, measured := changes[d.Path]; measured != want[i] {
 				t.Errorf("since %q the changes are %v; want those of %s: %v", since, changes, d.Path, want[i])
 			}
 		}
-		done, err := s.a.BackUpDisks(ctx, def.UUID, disks, mark, nil)
+		done, err := s.a.BackUpDisks(ctx, hypervisor.OfDomain(def.UUID), disks, mark, nil)
 		must(t, err)
 		if !slices.Equal(done.Incremental, want) {
 			t.Errorf("since %q the copies are incremental: %v, want %v", since, done.Incremental, want)
@@ -51,7 +52,7 @@ func testBackup(t *testing.T, s *suite) {
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	changes := backUp(first, second, true, false)
 	s.wantMarks(t, def.UUID, first, second)
-	must(t, s.a.DropMarks(ctx, def.UUID, []string{first, hypervisor.MarkPrefix + "never"}))
+	must(t, s.a.DropMarks(ctx, hypervisor.OfDomain(def.UUID), []string{first, hypervisor.MarkPrefix + "never"}))
 	s.wantMarks(t, def.UUID, second)
 	inMemory = true
 	backUp(first, third, false, false)
@@ -73,7 +74,7 @@ func testBackup(t *testing.T, s *suite) {
 
 func (s *suite) wantMarks(t *testing.T, uuid string, want ...string) {
 	t.Helper()
-	if marks, err := s.a.ListMarks(t.Context(), uuid); err != nil || !slices.Equal(marks, want) {
+	if marks, err := s.a.ListMarks(t.Context(), hypervisor.OfDomain(uuid)); err != nil || !slices.Equal(marks, want) {
 		t.Errorf("the marks are %q (%v), want %q", marks, err, want)
 	}
 }

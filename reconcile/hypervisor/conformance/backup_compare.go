@@ -41,7 +41,7 @@ func testStreamDifferences(t *testing.T, s *suite) {
 		to := s.createVolume(t, s.a, s.LocalPool,
 			hypervisor.VolumeSpec{Name: volumeName("to.qcow2"), Format: "qcow2", Bytes: size})
 		told = clusterSums{}
-		done, err := s.a.StreamDisks(t.Context(), def.UUID, []hypervisor.DiskStream{{
+		done, err := s.a.StreamDisks(t.Context(), hypervisor.OfDomain(def.UUID), []hypervisor.DiskStream{{
 			DiskCopy: hypervisor.DiskCopy{Path: root.Path, To: to.Path, Since: hypervisor.MarkPrefix + "lost"},
 			Bytes:    size, Scanned: func(int64) {},
 			Save:    func(_ int64, write func(io.Writer) error) error { return write(io.Discard) },

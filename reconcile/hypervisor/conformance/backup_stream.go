@@ -23,7 +23,7 @@ func testStreamDisks(t *testing.T, s *suite) {
 	var file bytes.Buffer
 	stream := func(mark string, failure error) (hypervisor.Copied, error) {
 		file.Reset()
-		return s.a.StreamDisks(ctx, def.UUID, []hypervisor.DiskStream{{
+		return s.a.StreamDisks(ctx, hypervisor.OfDomain(def.UUID), []hypervisor.DiskStream{{
 			DiskCopy: hypervisor.DiskCopy{Path: root, To: empty("").Path, Since: hypervisor.MarkPrefix + "a"},
 			Bytes:    size, Scanned: func(int64) {},
 			Save: func(length int64, write func(io.Writer) error) error {

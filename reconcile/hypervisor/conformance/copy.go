@@ -28,7 +28,7 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 	must(t, s.a.EndCopy(ctx, def.UUID)) // no copy is running
 	into := s.createVolume(t, s.a, s.LocalPool,
 		hypervisor.VolumeSpec{Name: volumeName("copy.qcow2"), Format: "qcow2", Bytes: 16 * mib})
-	quiesced, err := s.a.CopyDisk(ctx, def.UUID, overlay.Path, into.Path, nil)
+	quiesced, err := s.a.CopyDisk(ctx, def.UUID, overlay.Path, into.Path, 0, nil)
 	must(t, err)
 	if quiesced {
 		t.Error("a guest without an agent held its file systems still")
@@ -42,7 +42,7 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 	if s.Compare != nil {
 		s.Compare(t, overlay.Path, into.Path)
 	}
-	_, err = s.a.CopyDisk(ctx, def.UUID, overlay.Path+"x", into.Path, nil)
+	_, err = s.a.CopyDisk(ctx, def.UUID, overlay.Path+"x", into.Path, 0, nil)
 	wantErr(t, "copy a disk that it doesn't have", err, hypervisor.ErrNotFound)
 	must(t, s.a.EndCopy(ctx, def.UUID))
 	s.wantPower(t, s.a, def.UUID, power)

@@ -21,7 +21,8 @@ func (s *suite) createLayer(t *testing.T, host hypervisor.Host, backing string, 
 // wantMark checks whether a disk of a domain can be copied since a mark.
 func wantMark(t *testing.T, host hypervisor.Host, id, disk, mark string, want bool) {
 	t.Helper()
-	changes, err := host.MeasureChanges(t.Context(), id, []hypervisor.DiskCopy{{Path: disk, Since: mark}})
+	changes, err := host.MeasureChanges(t.Context(), hypervisor.OfDomain(id),
+		[]hypervisor.DiskCopy{{Path: disk, Since: mark}})
 	must(t, err)
 	if _, has := changes[disk]; has != want {
 		t.Errorf("%s has the mark %s: %v, want %v", disk, mark, has, want)
@@ -102,7 +103,7 @@ func testLayers(t *testing.T, s *suite) {
 	}
 	wantDisks(t, s.a, id, root.Top, data.Top, swap)
 	wantMark(t, s.a, id, root.Top, before, true)
-	_, err := s.a.BackUpDisks(ctx, id, []hypervisor.DiskCopy{
+	_, err := s.a.BackUpDisks(ctx, hypervisor.OfDomain(id), []hypervisor.DiskCopy{
 		{Path: root.Top, To: s.createLayer(t, s.a, "", layerBytes)},
 		{Path: data.Top, To: s.createLayer(t, s.a, "", layerBytes)},
 	}, between, nil)

@@ -103,7 +103,7 @@ func (s *suite) checkCopyLarge(t *testing.T) {
 	if s.hasBackupJobs(t) {
 		spec.Name = volumeName("backup.qcow2")
 		disks := []hypervisor.DiskCopy{{Path: root.Path, To: s.createVolume(t, s.a, s.LocalPool, spec).Path}}
-		_, err := s.a.BackUpDisks(ctx, def.UUID, disks, hypervisor.MarkPrefix+"a", nil)
+		_, err := s.a.BackUpDisks(ctx, hypervisor.OfDomain(def.UUID), disks, hypervisor.MarkPrefix+"a", nil)
 		must(t, err)
 	}
 	req := s.migrateRequest(t, def)

@@ -214,7 +214,8 @@ func (p poolSuite) checkGuest(t *testing.T) {
 		return text
 	}
 	before := mark()
-	_, err := p.a.BackUpDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root.Path, To: backup.Path}},
+	_, err := p.a.BackUpDisks(ctx, hypervisor.OfDomain(def.UUID),
+		[]hypervisor.DiskCopy{{Path: root.Path, To: backup.Path}},
 		hypervisor.MarkPrefix+"a", nil)
 	if p.hasBackupJobs(t) {
 		must(t, err)
@@ -227,7 +228,7 @@ func (p poolSuite) checkGuest(t *testing.T) {
 	}
 	unstarted := mark()
 	must(t, p.a.StartDomain(ctx, def.UUID))
-	_, err = p.a.CopyDisk(ctx, def.UUID, root.Path, copied.Path, nil)
+	_, err = p.a.CopyDisk(ctx, def.UUID, root.Path, copied.Path, 0, nil)
 	must(t, err)
 	p.wantContent(t, p.a, copied, data)
 	must(t, p.a.AttachDisk(ctx, def.UUID, p.diskOn(copied, hypervisor.DiskVolume)))

@@ -27,7 +27,7 @@ func TestBitmaps(t *testing.T) {
 	backUp := func(since, mark string, want bool) string {
 		t.Helper()
 		copies := []hypervisor.DiskCopy{{Path: disk, To: empty(), Since: hypervisor.MarkPrefix + since}}
-		done, err := host.BackUpDisks(ctx, def.UUID, copies, hypervisor.MarkPrefix+mark, nil)
+		done, err := host.BackUpDisks(ctx, hypervisor.OfDomain(def.UUID), copies, hypervisor.MarkPrefix+mark, nil)
 		must(t, err)
 		if left := strings.TrimSpace(lab.Virsh("kvm1", "checkpoint-list", "--name", def.Name)); left != "" ||
 			done.Incremental[0] != want {
@@ -61,7 +61,8 @@ func TestBitmaps(t *testing.T) {
 	}, nil))
 	lab.Exec("kvm1", "qemu-img", "compare", disk, merged)
 	lab.Exec("kvm1", "qemu-io", "-c", "read -P 0 1M 64k", "-c", "read -P 7 5M 100k", "-c", "read -P 8 1100k 4k", merged)
-	must(t, host.DropMarks(ctx, def.UUID, []string{hypervisor.MarkPrefix + "a", hypervisor.MarkPrefix + "b"}))
+	must(t, host.DropMarks(ctx, hypervisor.OfDomain(def.UUID),
+		[]string{hypervisor.MarkPrefix + "a", hypervisor.MarkPrefix + "b"}))
 	if info := lab.Exec("kvm1", "qemu-img", "info", disk); strings.Count(info, hypervisor.MarkPrefix) != 1 {
 		t.Errorf("one bitmap should be left:\n%s", info)
 	}

@@ -106,7 +106,7 @@ func (g *markedGuest) attempt(ctx context.Context, meanwhile func()) ([]bool, er
 		})
 	}
 	mark := hypervisor.MarkPrefix + rand.Text()
-	done, err := g.host.BackUpDisks(ctx, g.def.UUID, copies, mark, progress)
+	done, err := g.host.BackUpDisks(ctx, hypervisor.OfDomain(g.def.UUID), copies, mark, progress)
 	if err == nil {
 		g.mark, mark = mark, g.mark
 		for n, c := range copies {
@@ -119,7 +119,7 @@ func (g *markedGuest) attempt(ctx context.Context, meanwhile func()) ([]bool, er
 		must(g.T, g.host.EndCopy(g.Context(), g.def.UUID))
 	}
 	if mark != "" {
-		must(g.T, g.host.DropMarks(g.Context(), g.def.UUID, []string{mark}))
+		must(g.T, g.host.DropMarks(g.Context(), hypervisor.OfDomain(g.def.UUID), []string{mark}))
 	}
 	eventually(g.T, "keep nothing but one mark in each disk", func() bool {
 		nodes := g.lab.Virsh("kvm1", "qemu-monitor-command", g.def.Name, `{"execute":"query-named-block-nodes"}`)

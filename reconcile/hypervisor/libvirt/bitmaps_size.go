@@ -11,14 +11,16 @@ import (
 )
 
 // MeasureChanges implements hypervisor.Backups.
-func (h *host) MeasureChanges(ctx context.Context, id string, disks []hypervisor.DiskCopy) (map[string]int64, error) {
+func (h *host) MeasureChanges(
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy,
+) (map[string]int64, error) {
 	var paths []string
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
-	ctx = h.apartIfOnCeph(ctx, id, paths...)
+	ctx = h.apartIfOnCeph(ctx, of.UUID, paths...)
 	measured := make(chan map[string]int64, 1) // The work on a copier outlasts a cancelled call.
-	err := h.withOpenDisks(ctx, "measure the changes of", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+	err := h.withDisksOf(ctx, "measure the changes of", of, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		changes, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (map[string]int64, error) {
 			copies := make([]backupCopy, len(open))
 			for i := range open {

@@ -218,7 +218,7 @@ func (c cephLab) testHoles(t *testing.T) {
 			hypervisor.VolumeSpec{Name: "np-holes", Format: pool.Type().Traits().Format, Bytes: size})
 		must(t, err)
 		early := int64(size)
-		must(t, errorOf(host.CopyDisk(ctx, id, disk, v.Path, func(p hypervisor.JobProgress) {
+		must(t, errorOf(host.CopyDisk(ctx, id, disk, v.Path, 0, func(p hypervisor.JobProgress) {
 			early = min(early, p.BytesDone)
 		})))
 		if pool == c.pool {

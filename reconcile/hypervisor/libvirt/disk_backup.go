@@ -16,14 +16,15 @@ import (
 
 // BackUpDisks implements hypervisor.Backups.
 func (h *host) BackUpDisks(
-	ctx context.Context, id string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, mark string,
+	progress func(hypervisor.JobProgress),
 ) (done hypervisor.Copied, err error) {
 	var paths []string
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
-	ctx = h.apartIfOnCeph(ctx, id, paths...)
-	err = h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+	ctx = h.apartIfOnCeph(ctx, of.UUID, paths...)
+	err = h.withDisksOf(ctx, "back up", of, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		copies := make([]backupCopy, len(open))
 		for i := range open {
 			copies[i] = newBackupCopy(open[i], disks[i])
@@ -72,9 +73,9 @@ func (h *host) keepSparse(ctx context.Context, dom golibvirt.Domain, disk, to st
 }
 
 // ListMarks implements hypervisor.Backups.
-func (h *host) ListMarks(ctx context.Context, id string) ([]string, error) {
+func (h *host) ListMarks(ctx context.Context, of hypervisor.Owner) ([]string, error) {
 	listed := make(chan []string, 1) // The work on a copier outlasts a cancelled call.
-	err := h.withOpenDisks(ctx, "list bitmaps of", id, nil, func(dom golibvirt.Domain, _ []openDisk) error {
+	err := h.withDisksOf(ctx, "list bitmaps of", of, nil, func(dom golibvirt.Domain, _ []openDisk) error {
 		marks, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) ([]string, error) {
 			return bitmaps{rpc, dom}.marks()
 		})
@@ -88,8 +89,8 @@ func (h *host) ListMarks(ctx context.Context, id string) ([]string, error) {
 }
 
 // DropMarks implements hypervisor.Backups.
-func (h *host) DropMarks(ctx context.Context, id string, marks []string) error {
-	return h.withOpenDisks(ctx, "drop bitmaps of", id, nil, func(dom golibvirt.Domain, open []openDisk) (err error) {
+func (h *host) DropMarks(ctx context.Context, of hypervisor.Owner, marks []string) error {
+	return h.withDisksOf(ctx, "drop bitmaps of", of, nil, func(dom golibvirt.Domain, open []openDisk) (err error) {
 		if slices.ContainsFunc(open, openDisk.isMarkableInMemory) {
 			// EndCopy overlooks our jobs if somebody has aborted libvirt's.
 			err = errors.Join(h.endOwnJobs(ctx, dom),
@@ -125,14 +126,21 @@ func (h *host) resizeVolumeRef(ctx context.Context, ref golibvirt.StorageVol, fi
 	return h.do(ctx, resize)
 }
 
+// withDisksOf is withOpenDisks for an owner, which may have a lone disk instead of a domain.
+func (h *host) withDisksOf(
+	ctx context.Context, verb string, of hypervisor.Owner, paths []string, fn func(golibvirt.Domain, []openDisk) error,
+) error {
+	if of.Lone != nil {
+		return h.failChange(verb+" "+of.Lone.Path, h.withLoneDisk(ctx, of.UUID, *of.Lone, paths, fn))
+	}
+	return h.withOpenDisks(ctx, verb, of.UUID, paths, fn)
+}
+
 // withOpenDisks calls fn with an active domain that has the disks at paths, in that order: the domain itself, or a
 // temporary one if it is off. Without paths it takes all disks that can hold a bitmap.
 func (h *host) withOpenDisks(
 	ctx context.Context, verb, id string, paths []string, fn func(golibvirt.Domain, []openDisk) error,
 ) error {
-	if lone, ok := hypervisor.LoneDisk(ctx, id); ok {
-		return h.failChange(verb+" "+lone.Path, h.withLoneDisk(ctx, id, lone, paths, fn))
-	}
 	action := verb + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {

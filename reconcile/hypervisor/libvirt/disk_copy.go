@@ -19,19 +19,20 @@ import (
 // began, regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and
 // ends with the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
 func (h *host) CopyDisk(
-	ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, id, disk, to string, bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	ctx = h.apartIfOnCeph(ctx, id, disk, to)
 	err = h.withOpenDisks(ctx, "copy disk "+disk+" of", id, []string{disk},
 		func(dom golibvirt.Domain, open []openDisk) (err error) {
-			quiesced, err = h.copyActiveDisk(ctx, dom, open[0], to, progress)
+			quiesced, err = h.copyActiveDisk(ctx, dom, open[0], to, bytesPerSecond, progress)
 			return err
 		})
 	return quiesced, err
 }
 
 func (h *host) copyActiveDisk(
-	ctx context.Context, dom golibvirt.Domain, disk openDisk, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, disk openDisk, to string, bytesPerSecond int64,
+	progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	if traits := hypervisor.TypeOf(to).Traits(); !traits.Files { // A backup job can't write there.
 		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
@@ -48,7 +49,7 @@ func (h *host) copyActiveDisk(
 		return false, err
 	}
 	h.keepSparse(ctx, dom, disk.Path, to)
-	limited := []hypervisor.DiskCopy{{To: to, BytesPerSecond: hypervisor.CopyBandwidth(ctx)}}
+	limited := []hypervisor.DiskCopy{{To: to, BytesPerSecond: bytesPerSecond}}
 	defer h.pacePush(ctx, dom, limited)()
 	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
 		return pollBackup(rpc, dom, progress)

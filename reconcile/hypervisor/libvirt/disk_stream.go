@@ -24,16 +24,16 @@ import (
 // StreamDisks implements hypervisor.Backups with a backup job in pull mode: QEMU serves the disks as they were when the
 // job began, and the controller reads them through a tunnel.
 func (h *host) StreamDisks(
-	ctx context.Context, id string, disks []hypervisor.DiskStream, mark string,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskStream, mark string,
 ) (hypervisor.Copied, error) {
-	s := &streaming{h: h, id: id, mark: mark, disks: disks}
+	s := &streaming{h: h, id: of.UUID, mark: mark, disks: disks}
 	var paths []string
 	for _, d := range disks {
 		paths, s.layouts = append(paths, d.Path), append(s.layouts, diskstream.NewLayout(d.Bytes))
 	}
-	ctx = h.apartIfOnCeph(ctx, id, paths...)
+	ctx = h.apartIfOnCeph(ctx, of.UUID, paths...)
 	fromSnapshots := len(disks) > 0 && disks[0].Snapshot != ""
-	err := h.withOpenDisks(ctx, "back up", id, paths, func(dom golibvirt.Domain, open []openDisk) error {
+	err := h.withDisksOf(ctx, "back up", of, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		for i := range open {
 			s.copies = append(s.copies, newBackupCopy(open[i], disks[i].DiskCopy))
 		}

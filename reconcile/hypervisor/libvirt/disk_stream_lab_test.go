@@ -61,7 +61,7 @@ func (g streamedGuest) stream(ctx context.Context, since, mark string, meanwhile
 	if hypervisor.TypeOf(g.disk).Traits().InstantSnapshots {
 		d.Snapshot = g.disk + "@np-" + mark
 	}
-	_, err = g.host.StreamDisks(ctx, g.uuid, []hypervisor.DiskStream{d}, hypervisor.MarkPrefix+mark)
+	_, err = g.host.StreamDisks(ctx, hypervisor.OfDomain(g.uuid), []hypervisor.DiskStream{d}, hypervisor.MarkPrefix+mark)
 	return path.Join(g.lab.Shared.Inside, name), length, err
 }
 

@@ -153,12 +153,12 @@ func (g *replicatedGuest) round(incremental bool) {
 	g.Helper()
 	copied, sent, mark := g.create(g.here, ""), g.create(g.there, ""), hypervisor.MarkPrefix+rand.Text()
 	disks := []hypervisor.DiskCopy{{Path: g.disk, To: copied, Since: g.mark}}
-	done, err := g.here.BackUpDisks(g.Context(), g.def.UUID, disks, mark, nil)
+	done, err := g.here.BackUpDisks(g.Context(), hypervisor.OfDomain(g.def.UUID), disks, mark, nil)
 	if err != nil || done.Incremental[0] != incremental {
 		g.Fatalf("the copy is incremental: %v, %v", done.Incremental, err)
 	}
 	if g.mark != "" {
-		must(g.T, g.here.DropMarks(g.Context(), g.def.UUID, []string{g.mark}))
+		must(g.T, g.here.DropMarks(g.Context(), hypervisor.OfDomain(g.def.UUID), []string{g.mark}))
 	}
 	g.mark = mark
 	if !incremental {
@@ -195,7 +195,8 @@ func (g *replicatedGuest) commit(l hypervisor.Layer) {
 func (g *replicatedGuest) undoMove() {
 	g.write("write -P 4 20M 64k")
 	l := g.addLayer()
-	changes, err := g.here.MeasureChanges(g.Context(), g.def.UUID, []hypervisor.DiskCopy{{Path: l.Top, Since: g.mark}})
+	changes, err := g.here.MeasureChanges(g.Context(), hypervisor.OfDomain(g.def.UUID),
+		[]hypervisor.DiskCopy{{Path: l.Top, Since: g.mark}})
 	if changes[l.Top] != 64<<10 {
 		g.Errorf("the changes below the layer count as %v: %v", changes, err)
 	}
@@ -315,13 +316,14 @@ func TestFullCopySkipsHoles(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		disks := []hypervisor.DiskCopy{{Path: g.disk, To: to, SkipHoles: true}}
-		_, err := g.here.BackUpDisks(ctx, g.def.UUID, disks, mark, nil)
+		_, err := g.here.BackUpDisks(ctx, hypervisor.OfDomain(g.def.UUID), disks, mark, nil)
 		must(t, err)
 		if info, err := os.Stat(g.here.outside(to)); err != nil || info.Size() > 50<<20 {
 			t.Errorf("the copy is too large: %+v, %v", info, err)
 		}
 		g.compare(g.here, to)
-		changes, err := g.here.MeasureChanges(ctx, g.def.UUID, []hypervisor.DiskCopy{{Path: g.disk, Since: mark}})
+		changes, err := g.here.MeasureChanges(ctx, hypervisor.OfDomain(g.def.UUID),
+			[]hypervisor.DiskCopy{{Path: g.disk, Since: mark}})
 		if bytes, has := changes[g.disk]; !has || bytes != 0 {
 			t.Errorf("the changes since the copy are %v: %v", changes, err)
 		}

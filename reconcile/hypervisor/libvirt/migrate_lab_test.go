@@ -137,7 +137,7 @@ func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
 	blank := hypervisor.VolumeSpec{Format: "qcow2", Bytes: 1 << 20}
 	target, err := createTemporary(t, a, pool, blank)
 	must(t, err)
-	_, err = a.CopyDisk(ctx, def.UUID, disk.Path, target.Path, nil)
+	_, err = a.CopyDisk(ctx, def.UUID, disk.Path, target.Path, 0, nil)
 	must(t, err)
 	data, err := createTemporary(t, a, pool, blank)
 	must(t, err)

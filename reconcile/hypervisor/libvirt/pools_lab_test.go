@@ -65,12 +65,12 @@ func TestAwkwardStorage(t *testing.T) {
 		must(t, host.StartDomain(t.Context(), def.UUID))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, createDisk(t, host, local, "").Path,
+		_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, createDisk(t, host, local, "").Path, 0,
 			func(hypervisor.JobProgress) { cancel() })
 		wantError(t, "a copy whose caller has left", err, hypervisor.ErrUnknown)
 		must(t, host.EndCopy(t.Context(), def.UUID))
 		into := createDisk(t, host, local, "")
-		_, err = host.CopyDisk(t.Context(), def.UUID, def.Disks[0].Path, into.Path, nil)
+		_, err = host.CopyDisk(t.Context(), def.UUID, def.Disks[0].Path, into.Path, 0, nil)
 		must(t, err)
 		_, err = lab.Do(t.Context(), "exec", "kvm3", "qemu-img", "compare", "-U", def.Disks[0].Path, into.Path)
 		must(t, err)
@@ -141,7 +141,7 @@ func checkFullPool(t *testing.T, host storageHost, pool hypervisor.Pool) {
 	ctx := t.Context()
 	def := defineWithData(t, host, pool, 18<<20)
 	into := createDisk(t, host, pool, "")
-	_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, into.Path, nil)
+	_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, into.Path, 0, nil)
 	wantError(t, "copy", err, hypervisor.ErrNoSpace)
 	must(t, host.DeleteVolume(ctx, pool, into.Name))
 	v, err := createTemporary(t, host, pool, hypervisor.VolumeSpec{Format: "raw", Bytes: 32 << 20})
@@ -183,6 +183,6 @@ func checkSquashedPool(t *testing.T, lab *labtest.Lab, host storageHost) {
 		t.Error("a disk in an open export isn't reported as exposed")
 	}
 	must(t, host.StartDomain(ctx, def.UUID))
-	_, err = host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, createDisk(t, host, pool, "").Path, nil)
+	_, err = host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, createDisk(t, host, pool, "").Path, 0, nil)
 	must(t, err)
 }

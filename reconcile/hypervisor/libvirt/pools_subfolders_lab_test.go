@@ -43,7 +43,7 @@ func TestSubfoldersOfASquashedShare(t *testing.T) {
 
 	outlasting := openHost(t, "kvm1", lab.Hosts[0].URI) // It removes the domain after host is closed.
 	def := defineWithData(t, outlasting, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside}, 1<<20)
-	_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, subfolder(0).Path+"/a", nil)
+	_, err := host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, subfolder(0).Path+"/a", 0, nil)
 	must(t, err)
 	_, err = host.ChecksumFile(ctx, def.UUID, subfolder(0), "a", 0, func(int64, int64) {})
 	must(t, err)

@@ -14,13 +14,14 @@ import (
 // does. A mark stays with its volume, and no copy of the volume has it. The copies lose their writeMark, because a
 // guest goes back to a backup on purpose.
 func (c *conn) BackUpDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, mark string,
+	progress func(hypervisor.JobProgress),
 ) (hypervisor.Copied, error) {
 	const method = "BackUpDisks"
 	quiesced := false
 	if hypervisor.Quiesces(disks) {
 		var err error
-		if quiesced, err = c.quiesce(ctx, uuid); err != nil {
+		if quiesced, err = c.quiesce(ctx, of.UUID); err != nil {
 			return hypervisor.Copied{}, err
 		}
 	}
@@ -39,7 +40,7 @@ func (c *conn) BackUpDisks(
 		return b, err
 	})
 	for i := 0; i < len(disks) && err == nil; i++ {
-		err = c.copyDisk(ctx, uuid, disks[i].Path, disks[i].To, progress, &capture{begun.data[i], begun.incremental[i]})
+		err = c.copyDisk(ctx, of, disks[i].Path, disks[i].To, progress, &capture{begun.data[i], begun.incremental[i]})
 	}
 	if err != nil {
 		return hypervisor.Copied{}, err
@@ -89,9 +90,9 @@ func (b *backupInstant) add(t *txn, h *host, d hypervisor.DiskCopy, mark string)
 }
 
 // ListMarks returns the marks in the volumes of a domain, and in its memory.
-func (c *conn) ListMarks(ctx context.Context, uuid string) ([]string, error) {
+func (c *conn) ListMarks(ctx context.Context, of hypervisor.Owner) ([]string, error) {
 	return call(ctx, c, "ListMarks", func(t *txn) (marks []string, _ error) {
-		d, err := c.host.findOwner(ctx, uuid)
+		d, err := c.host.findOwner(of)
 		if err != nil {
 			return nil, err
 		}
@@ -109,15 +110,15 @@ func (c *conn) ListMarks(ctx context.Context, uuid string) ([]string, error) {
 }
 
 // DropMarks removes marks from the volumes of a domain.
-func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error {
+func (c *conn) DropMarks(ctx context.Context, of hypervisor.Owner, marks []string) error {
 	_, err := call(ctx, c, "DropMarks", func(t *txn) (none, error) {
-		d, err := c.host.findOwner(ctx, uuid)
+		d, err := c.host.findOwner(of)
 		if err != nil {
 			return none{}, err
 		}
 		if len(d.Marks) > 0 {
 			d.Marks = slices.DeleteFunc(d.Marks, func(m memoryMark) bool { return slices.Contains(marks, m.Name) })
-			t.logDomain(c.host, uuid)
+			t.logDomain(c.host, of.UUID)
 		}
 		for _, disk := range d.currentDef().Disks {
 			if f := t.w.findFile(c.host, disk.Path); f.volume != nil && f.Marks != "" {
@@ -132,12 +133,12 @@ func (c *conn) DropMarks(ctx context.Context, uuid string, marks []string) error
 	return err
 }
 
-// findOwner is findDomain for the calls that heed hypervisor.WithLoneDisk.
-func (h *host) findOwner(ctx context.Context, uuid string) (*domain, error) {
-	lone, ok := hypervisor.LoneDisk(ctx, uuid)
-	if !ok {
-		return h.findDomain(uuid)
+// findOwner returns the domain of an owner, or a stand-in for the owner of a lone disk.
+func (h *host) findOwner(of hypervisor.Owner) (*domain, error) {
+	lone := of.Lone
+	if lone == nil {
+		return h.findDomain(of.UUID)
 	}
-	def := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{{Path: lone.Path, Format: lone.Format}}}
+	def := hypervisor.Definition{UUID: of.UUID, Disks: []hypervisor.Disk{{Path: lone.Path, Format: lone.Format}}}
 	return &domain{Def: def, Power: hypervisor.PowerOff}, nil
 }

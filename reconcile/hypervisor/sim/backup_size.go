@@ -10,9 +10,11 @@ import (
 
 // MeasureChanges returns all that a disk and its backing files have allocated, because a simulated copy of its changes
 // takes that much, unless World.UseExactMarks was called.
-func (c *conn) MeasureChanges(ctx context.Context, uuid string, disks []hypervisor.DiskCopy) (map[string]int64, error) {
+func (c *conn) MeasureChanges(
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy,
+) (map[string]int64, error) {
 	return call(ctx, c, "MeasureChanges", func(t *txn) (map[string]int64, error) {
-		owner, err := c.host.findOwner(ctx, uuid)
+		owner, err := c.host.findOwner(of)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ func roomFor(ctx context.Context, bytes int64) int64 {
 
 // StreamDisks is BackUpDisks and DownloadVolume, and meets the faults of both. Its own strike after the last byte.
 func (c *conn) StreamDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskStream, mark string,
 ) (done hypervisor.Copied, err error) {
 	var snapshots []hypervisor.DiskCopy
 	for _, d := range disks {
@@ -34,7 +34,7 @@ func (c *conn) StreamDisks(
 		_, err = c.takeSnapshots(ctx, "SnapshotDisks", snapshots)
 	}
 	if err == nil {
-		done, err = c.BackUpDisks(context.WithValue(ctx, streamKey{}, true), uuid, hypervisor.CopiesOf(disks), mark,
+		done, err = c.BackUpDisks(context.WithValue(ctx, streamKey{}, true), of, hypervisor.CopiesOf(disks), mark,
 			func(now hypervisor.JobProgress) { disks[0].Scanned(min(now.BytesDone, disks[0].Bytes)) })
 	}
 	for i := 0; i < len(disks) && err == nil; i++ {

@@ -28,17 +28,17 @@ type capture struct {
 
 // CopyDisk copies a disk as it is when the call arrives, or after Options.Freeze.
 func (c *conn) CopyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid, disk, to string, _ int64, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
 	if still, err = c.quiesce(ctx, uuid); err != nil {
 		return false, err
 	}
-	return still, c.copyDisk(ctx, uuid, disk, to, progress, nil)
+	return still, c.copyDisk(ctx, hypervisor.OfDomain(uuid), disk, to, progress, nil)
 }
 
 // copyDisk implements CopyDisk. If instead isn't nil, the copy gets that.
 func (c *conn) copyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress), instead *capture,
+	ctx context.Context, of hypervisor.Owner, disk, to string, progress func(hypervisor.JobProgress), instead *capture,
 ) error {
 	const method = "CopyDisk"
 	admitted := c.admitTransfer(ctx, method)
@@ -46,9 +46,9 @@ func (c *conn) copyDisk(
 		return c.admissionError(method, admitted)
 	}
 	copying, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*diskCopy, error) {
-		copying, err := t.beginCopy(ctx, c.host, uuid, disk, to, instead)
+		copying, err := t.beginCopy(ctx, c.host, of, disk, to, instead)
 		if err != nil {
-			return nil, fmt.Errorf("domain %s: %w", uuid, err)
+			return nil, fmt.Errorf("domain %s: %w", of.UUID, err)
 		}
 		return copying, nil
 	})
@@ -70,7 +70,7 @@ func (c *conn) copyDisk(
 		return fmt.Errorf("copy of %s: %w", disk, err)
 	}
 	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) {
-		return none{}, copying.finish(ctx, t, uuid)
+		return none{}, copying.finish(t, of)
 	})
 	if err == nil && admitted.lost {
 		return c.unknownOutcome(method, "the answer was lost")
@@ -79,8 +79,10 @@ func (c *conn) copyDisk(
 }
 
 // beginCopy captures the state of the source disk and opens the target.
-func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string, instead *capture) (*diskCopy, error) {
-	d, err := h.findOwner(ctx, uuid)
+func (t *txn) beginCopy(
+	ctx context.Context, h *host, of hypervisor.Owner, disk, to string, instead *capture,
+) (*diskCopy, error) {
+	d, err := h.findOwner(of)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +99,7 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string, ins
 	case d.isMigrating():
 		return nil, fmt.Errorf("%w: it is being migrated", hypervisor.ErrState)
 	}
-	if err := cmp.Or(h.requireNoMerge(uuid), t.w.connectDisks(h, disk, to)); err != nil {
+	if err := cmp.Or(h.requireNoMerge(of.UUID), t.w.connectDisks(h, disk, to)); err != nil {
 		return nil, err
 	}
 	copying := &diskCopy{written: t.w.lastWriteOf(h, v), payload: t.w.payloadOf(h, disk), power: d.Power}
@@ -121,10 +123,10 @@ func (t *txn) beginCopy(ctx context.Context, h *host, uuid, disk, to string, ins
 }
 
 // finish completes the copy, unless the guest's QEMU has exited and ended the block job.
-func (c *diskCopy) finish(ctx context.Context, t *txn, uuid string) error {
-	d, err := c.into.host.findOwner(ctx, uuid)
+func (c *diskCopy) finish(t *txn, of hypervisor.Owner) error {
+	d, err := c.into.host.findOwner(of)
 	if err != nil || c.power.Active() && !d.Power.Active() {
-		return fmt.Errorf("domain %s: %w: it ended before the copy was whole", uuid, hypervisor.ErrAborted)
+		return fmt.Errorf("domain %s: %w: it ended before the copy was whole", of.UUID, hypervisor.ErrAborted)
 	}
 	c.into.Incomplete, c.into.Written = false, c.written
 	c.into.setPayload(c.payload)

@@ -81,7 +81,7 @@ func TestDataFollowsChainsAndSurvivesARestart(t *testing.T) {
 func TestDataIsCopiedMirroredAndMigrated(t *testing.T) {
 	g, ctx := newWriter(t, New(Options{})), t.Context()
 	copied := g.create(g.h, "copy", "qcow2")
-	_, err := g.h.CopyDisk(ctx, g.uuid, g.disk, copied, nil)
+	_, err := g.h.CopyDisk(ctx, g.uuid, g.disk, copied, 0, nil)
 	must(t, err)
 	m := hypervisor.Mirror{From: g.disk, To: g.create(g.h, "mirror", "raw")}
 	must(t, g.h.MirrorDisk(ctx, g.uuid, m, nil))
@@ -112,7 +112,8 @@ func TestIncrementalBackupHasOnlyNewBlocks(t *testing.T) {
 	g, ctx := newWriter(t, New(Options{})), t.Context()
 	backUp := func(mark, since string) string {
 		to := g.create(g.h, mark, "qcow2")
-		_, err := g.h.BackUpDisks(ctx, g.uuid, []hypervisor.DiskCopy{{Path: g.disk, To: to, Since: since}}, mark, nil)
+		_, err := g.h.BackUpDisks(ctx, hypervisor.OfDomain(g.uuid),
+			[]hypervisor.DiskCopy{{Path: g.disk, To: to, Since: since}}, mark, nil)
 		must(t, err)
 		return to
 	}

@@ -23,7 +23,7 @@ func (g writer) backUp(h hypervisor.Host, disk, since, mark string) (copied stri
 	g.Helper()
 	copied = g.create(h, mark, "qcow2")
 	disks := []hypervisor.DiskCopy{{Path: disk, To: copied, Since: since}}
-	done, err := h.BackUpDisks(g.Context(), g.uuid, disks, mark, nil)
+	done, err := h.BackUpDisks(g.Context(), hypervisor.OfDomain(g.uuid), disks, mark, nil)
 	must(g.T, err)
 	return copied, done.Incremental[0]
 }

@@ -37,7 +37,7 @@ func (c *conn) CopyRange(
 	if err != nil {
 		return err
 	}
-	return c.copyDisk(ctx, uuid, copied.Path, copied.To, progress, &capture{data, true})
+	return c.copyDisk(ctx, hypervisor.OfDomain(uuid), copied.Path, copied.To, progress, &capture{data, true})
 }
 
 // SumRange implements hypervisor.Ranges.

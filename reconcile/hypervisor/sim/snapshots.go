@@ -28,7 +28,7 @@ func (c *conn) SnapshotDisks(
 		err = c.ResumeDomain(ctx, uuid)
 	}
 	for i := 0; i < len(copies) && err == nil; i++ {
-		err = c.copyDisk(ctx, uuid, copies[i].Path, copies[i].To, progress, &capture{data: data[i]})
+		err = c.copyDisk(ctx, hypervisor.OfDomain(uuid), copies[i].Path, copies[i].To, progress, &capture{data: data[i]})
 		c.world.transact(func(t *txn) {
 			if made := t.w.findFile(c.host, copies[i].To); made.volume != nil {
 				made.Written = untracked // A guest goes back to it on purpose.

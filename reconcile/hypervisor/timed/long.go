@@ -42,20 +42,21 @@ func (t timedHost) Migrate(
 }
 
 func (t timedHost) CopyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
+	ctx context.Context, uuid, disk, to string, bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
 	err = t.doCopy(ctx, "CopyDisk", func(ctx context.Context) (err error) {
-		still, err = t.host.CopyDisk(ctx, uuid, disk, to, progress)
+		still, err = t.host.CopyDisk(ctx, uuid, disk, to, bytesPerSecond, progress)
 		return err
 	})
 	return still, err
 }
 
 func (t timedHost) BackUpDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, mark string, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, mark string,
+	progress func(hypervisor.JobProgress),
 ) (done hypervisor.Copied, err error) {
 	err = t.doCopy(ctx, "BackUpDisks", func(ctx context.Context) (err error) {
-		done, err = t.host.BackUpDisks(ctx, uuid, disks, mark, progress)
+		done, err = t.host.BackUpDisks(ctx, of, disks, mark, progress)
 		return err
 	})
 	return done, err
@@ -102,10 +103,10 @@ func (t timedHost) SendVolume(
 }
 
 func (t timedHost) StreamDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskStream, mark string,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskStream, mark string,
 ) (done hypervisor.Copied, err error) {
 	err = t.doCopy(ctx, "StreamDisks", func(ctx context.Context) (err error) {
-		done, err = t.host.StreamDisks(ctx, uuid, disks, mark)
+		done, err = t.host.StreamDisks(ctx, of, disks, mark)
 		return err
 	})
 	return done, err

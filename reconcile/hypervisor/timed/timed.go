@@ -210,25 +210,25 @@ func (t timedHost) UndefineDomain(ctx context.Context, uuid string) error {
 }
 
 func (t timedHost) MeasureChanges(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy,
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy,
 ) (changes map[string]int64, err error) {
 	err = t.do(ctx, "MeasureChanges", t.call, func(ctx context.Context) (err error) {
-		changes, err = t.host.MeasureChanges(ctx, uuid, disks)
+		changes, err = t.host.MeasureChanges(ctx, of, disks)
 		return err
 	})
 	return changes, err
 }
 
-func (t timedHost) ListMarks(ctx context.Context, uuid string) (marks []string, err error) {
+func (t timedHost) ListMarks(ctx context.Context, of hypervisor.Owner) (marks []string, err error) {
 	err = t.do(ctx, "ListMarks", t.call, func(ctx context.Context) (err error) {
-		marks, err = t.host.ListMarks(ctx, uuid)
+		marks, err = t.host.ListMarks(ctx, of)
 		return err
 	})
 	return marks, err
 }
 
-func (t timedHost) DropMarks(ctx context.Context, uuid string, marks []string) error {
-	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.host.DropMarks(ctx, uuid, marks) })
+func (t timedHost) DropMarks(ctx context.Context, of hypervisor.Owner, marks []string) error {
+	return t.do(ctx, "DropMarks", t.call, func(ctx context.Context) error { return t.host.DropMarks(ctx, of, marks) })
 }
 
 func (t timedHost) EndCopy(ctx context.Context, uuid string) error {

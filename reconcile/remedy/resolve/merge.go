@@ -99,7 +99,7 @@ func (s *survey) mergeDisk(ctx context.Context, in *state.Instance, file string,
 	if d.isActive() {
 		err = h.MirrorDisk(ctx, in.UUID, mirror, unreported)
 	} else {
-		_, err = h.CopyDisk(ctx, in.UUID, file, to.Path, unreported)
+		_, err = h.CopyDisk(ctx, in.UUID, file, to.Path, 0, unreported)
 	}
 	if err == nil { // The copy may have taken hours.
 		_, err = s.repair.Claim(ctx, in.Host)
