@@ -96,13 +96,6 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.reseal(c.Reseal)
 	case c.Refresh != nil:
 		return t.refresh(c.Refresh)
-	}
-	return t.applyNoteCommand(c)
-}
-
-// applyNoteCommand dispatches the commands that note facts beside operations, such as the results of rounds.
-func (t *transition) applyNoteCommand(c Command) *Refusal {
-	switch {
 	case c.NoteFirmware != nil:
 		return t.noteFirmware(c.NoteFirmware)
 	case c.NoteReplicas != nil:
@@ -117,13 +110,6 @@ func (t *transition) applyNoteCommand(c Command) *Refusal {
 		return t.ruleOutAutostart(c.RuleOutAutostart)
 	case c.NoteCommit != nil:
 		return t.noteCommit(c.NoteCommit)
-	}
-	return t.applyAdminCommand(c)
-}
-
-// applyAdminCommand dispatches the commands that administer the cluster, such as those for plans and settings.
-func (t *transition) applyAdminCommand(c Command) *Refusal {
-	switch {
 	case c.SubmitPlan != nil:
 		return t.submitPlan(c.SubmitPlan)
 	case c.DropPlan != nil:
@@ -162,13 +148,6 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.changePool(c.ChangePool)
 	case c.NoteDelivery != nil:
 		return t.noteDelivery(c.NoteDelivery)
-	}
-	return t.applyAccessCommand(c)
-}
-
-// applyAccessCommand applies the commands about credentials.
-func (t *transition) applyAccessCommand(c Command) *Refusal {
-	switch {
 	case c.CreateToken != nil:
 		return t.createToken(c.CreateToken)
 	case c.RevokeToken != nil:

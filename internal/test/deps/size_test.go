@@ -34,16 +34,60 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// countStatements includes those in the heads of other statements, and in function literals.
+// countStatements includes those in the heads of other statements, and in function literals. A flat switch counts as
+// one: it is a table, and splitting it only hides its rows.
 func countStatements(root ast.Node) (n int) {
-	for node := range ast.Preorder(root) {
+	ast.Inspect(root, func(node ast.Node) bool {
 		switch node.(type) {
 		case *ast.BlockStmt:
 		case ast.Stmt:
 			n++
 		}
-	}
+		return !isFlatSwitch(node)
+	})
 	return n
+}
+
+// isFlatSwitch reports whether a node is a switch whose cases have at most one statement each, with no other inside it.
+func isFlatSwitch(node ast.Node) bool {
+	var body *ast.BlockStmt
+	switch s := node.(type) {
+	case *ast.SwitchStmt:
+		body = s.Body
+	case *ast.TypeSwitchStmt:
+		body = s.Body
+	default:
+		return false
+	}
+	for _, clause := range body.List {
+		n := 0
+		for node := range ast.Preorder(clause) {
+			if _, ok := node.(ast.Stmt); ok && node != clause {
+				n++
+			}
+		}
+		if n > 1 {
+			return false
+		}
+	}
+	return true
+}
+
+func TestOnlyAFlatSwitchCountsAsOneStatement(t *testing.T) {
+	for body, want := range map[string]int{
+		"switch x { case 1: return; case 2: f(); default: }": 1,
+		"switch x { case 1: f(); return }":                   4,
+		"switch x { case 1: if y { f() } }":                  4,
+		"switch x { case 1: switch y { case 2: f() } }":      3,
+	} {
+		f, err := parser.ParseExpr("func() { " + body + " }")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := countStatements(f); got != want {
+			t.Errorf("%s counts as %d statements, want %d", body, got, want)
+		}
+	}
 }
 
 // The head of an if or a switch may set variables for its condition. An assignment to a field or an element outlasts
