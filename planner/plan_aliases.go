@@ -11,6 +11,9 @@ type Plan = plan.Plan
 // Change is one line of a plan: an action on one instance, host, volume or other object. See [plan.Change].
 type Change = plan.Change
 
+// Facts repeat for programs what the details of a change say. See [plan.Facts].
+type Facts = plan.Facts
+
 // ChangeAction is the verb that a plan prints for a change. See [plan.ChangeAction].
 type ChangeAction = plan.ChangeAction
 

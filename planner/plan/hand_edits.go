@@ -1,11 +1,6 @@
 package plan
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/novaplan/novaplan/cluster/state"
-)
+import "github.com/novaplan/novaplan/cluster/state"
 
 // ReasonFoundAutostart is drift: libvirt would start a guest that novaplan built whenever its host boots.
 const ReasonFoundAutostart = "found-autostart"
@@ -26,9 +21,7 @@ const CodeHandEdit = "hand-edit"
 const DetailDropsEdits = "drops what was edited by hand: "
 
 // DropsEdits reports whether the change loses edits made by hand as a side effect.
-func (ch *Change) DropsEdits() bool {
-	return slices.ContainsFunc(ch.Details, func(d string) bool { return strings.HasPrefix(d, DetailDropsEdits) })
-}
+func (ch *Change) DropsEdits() bool { return ch.LosesEdits }
 
 // UndoesEdits reports whether an operation is to drop what was edited by hand in its guest's definition.
 func UndoesEdits(op *state.Operation) bool {

@@ -76,6 +76,7 @@ type Change struct {
 	Kind       state.Kind   // the variant of the operation, such as a live migration
 	Reason     state.Reason
 	Details    []string // "flavor m1.small", "disk 20 GiB", "address 10.20.1.5", ...
+	Facts      Facts    `json:",omitzero"`
 	Interrupts bool     // the guest notices
 	Attributes []AttributeChange
 	Bytes      int64    // the estimated bytes of a move or upload; 0 if none or unknown
@@ -85,6 +86,7 @@ type Change struct {
 	Weakens      []string // for each protection that it weakens, the consequence
 	Irreversible string   // why no later plan can take it back, if that is so
 	Anew         bool     // it is created without the data that its address once had
+	LosesEdits   bool     `json:",omitempty"` // see DropsEdits
 }
 
 // Routine reports whether the change is recurring work that the spec asks for, such as a backup, rather than a sign
@@ -193,6 +195,8 @@ type Message struct {
 	Unreached bool `json:",omitempty"`
 	// Remedy repeats the advice in Detail for programs. It is zero for most messages.
 	Remedy Remedy `json:",omitzero"`
+	// Cluster is the ID of the other cluster, for CodeHostForeign and CodeOtherCluster.
+	Cluster string `json:",omitempty"`
 }
 
 // Summary holds the totals of a plan.

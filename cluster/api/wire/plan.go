@@ -67,6 +67,8 @@ type Change struct {
 	Weakens      []string   `json:"weakens,omitempty" doc:"for each protection that it weakens, the consequence"`
 	Irreversible string     `json:"irreversible,omitempty" doc:"why no later plan can take it back"`
 	Anew         bool       `json:"anew,omitempty" doc:"it is created without the data that its address once had"`
+
+	Facts *Facts `json:"facts,omitempty" doc:"what the details say, for programs"` // read it with KnownFacts
 }
 
 // IsBlockEdit reports whether the change is an edit of the spec that causes no work of its own.
@@ -157,7 +159,8 @@ type Message struct {
 	Source  Source   `json:"source,omitzero"`
 	Blocks  bool     `json:"blocks,omitempty"` // the error blocks the whole plan
 
-	Unreached bool `json:"unreached,omitempty" doc:"the warning says that something stays other than the spec says"`
+	Unreached bool   `json:"unreached,omitempty" doc:"the warning says that something stays other than the spec says"`
+	Cluster   string `json:"cluster,omitempty" doc:"the ID of the other cluster that owns the host or the guest"`
 }
 
 // Source is a line of the spec.
@@ -180,6 +183,8 @@ type Operation struct {
 	Phase    string   `json:"phase,omitempty"`  // empty until it is approved
 	Error    string   `json:"error,omitempty"`
 	Forced   bool     `json:"forced,omitempty"` // a guest's power was cut, because it didn't shut down in time
+
+	ByHand bool `json:"by_hand,omitempty" doc:"a user has cancelled it, and it has ended without being done"`
 }
 
 // PlanHost is a host that was considered for the plan. Hosts are listed in spec order.

@@ -92,8 +92,9 @@ func (c *Creator) planCreate(
 	}
 	change := &plan.Change{
 		Address: in.Address, Name: in.Address.Short(), Action: plan.ActCreate, To: h.Address(), Reason: reason,
-		Details: c.describe(in, b), Placement: explained,
+		Placement: explained,
 	}
+	change.Details, change.Facts = c.describe(in, b)
 	if b.RecordedStop != nil && b.Stopped {
 		change.Details = append(change.Details, "it stays off: it was "+b.RecordedStop.String())
 	}
@@ -103,6 +104,7 @@ func (c *Creator) planCreate(
 	}
 	if last != nil && last.UUID != b.UUID && b.RestoredIn == "" {
 		if _, shelved := c.given.State.Shelved.Get(string(in.Address)); !shelved {
+			change.Facts.Undeletable = true
 			change.Details = append(change.Details,
 				"new disks: "+advise.Command("undelete %s", in.Address.Block())+
 					" would bring back those that are in the trash until "+
@@ -139,10 +141,11 @@ func (c *Creator) planCreate(
 
 const emptyDisk = "empty disk"
 
-func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
+func (c *Creator) describe(in *spec.Instance, b *state.Instance) ([]string, plan.Facts) {
 	f := c.given.Index.Flavors[in.Flavor]
-	d := []string{"flavor " + f.Name}
+	d, facts := []string{"flavor " + f.Name}, plan.Facts{Flavor: f.Name}
 	if in.Flavor.IsDerived() {
+		facts.Flavor = ""
 		d = []string{fmt.Sprint("vcpus ", f.VCPUs), "ram " + f.RAM.Written()}
 		if f.Disk > 0 && !b.IsVolumeBacked() {
 			d = append(d, "disk "+f.Disk.Written())
@@ -174,9 +177,10 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	}
 	for _, n := range b.NICs {
 		for ip := range n.IPs {
-			d = append(d, "address "+ip)
+			facts.AddressDetails = append(facts.AddressDetails, "address "+ip)
 		}
 	}
+	d = append(d, facts.AddressDetails...)
 	for _, device := range in.Devices {
 		d = append(d, "device "+device.Source())
 	}
@@ -189,5 +193,5 @@ func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
 	if in.State != spec.Running && in.State != "" {
 		d = append(d, "state "+string(in.State))
 	}
-	return d
+	return d, facts
 }

@@ -2,8 +2,10 @@ package draft
 
 import (
 	"slices"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -156,4 +158,9 @@ func (d *Draft) Warn(m plan.Message) { d.Warnings = append(d.Warnings, m) }
 func (d *Draft) WarnUnreached(m plan.Message) {
 	m.Unreached = true
 	d.Warn(m)
+}
+
+// PromiseTrash returns the words for plan.Facts.TrashPromise.
+func PromiseTrash(retention time.Duration) string {
+	return "kept in the trash for " + phrase.Duration(retention)
 }

@@ -114,6 +114,7 @@ func (u *Updater) confirmResize(inst *fleet.Instance, reason state.Reason) {
 			j.Change.Details = nil
 		}
 		j.Change.Details = append(j.Change.Details, "its room on "+u.given.HostName(source.Host)+" is freed")
+		j.Change.Facts.Migration = true
 	}
 }
 

@@ -179,6 +179,7 @@ func announce(st state.State, j *draft.Job, d *observed.Domain, have *state.Inst
 	}
 	isBoot := j.Op.Action == state.StartUp && !j.Recording || j.Op.Action == state.Reboot
 	if len(dropped) > 0 {
+		j.Change.LosesEdits = true
 		add(plan.DetailDropsEdits + fleet.NameEdits(dropped))
 	}
 	if len(kept) > 0 && (isBoot || definesAnew(&j.Op) || j.Op.Action == state.Migrate) {

@@ -34,6 +34,7 @@ func (u *Updater) revertRebuild(inst *fleet.Instance, ask *plan.Ask) {
 	j := u.draft.Act(inst, state.Revert, plan.ActRevertRebuild, draft.AskReason(ask))
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Op.Kind, j.Change.Kind, j.Change.Details = state.Rebuilt, state.Rebuilt, u.describeSwaps(inst, entries, swaps)
+	j.Change.Facts.Reverts = u.replacedBy(entries[0])
 	u.draft.ReplacedDisks += len(swaps) - 1
 	if at := slices.IndexFunc(entries, (*state.Trash).Replaced); at >= 0 {
 		if was := entries[at].Was.Image; was != inst.Have.Image {

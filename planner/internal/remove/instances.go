@@ -90,11 +90,13 @@ func removeInstance(
 	if given.Options.Destroy {
 		reason = state.Reason{Code: plan.ReasonDestroy, Message: "destroy was asked for"}
 	}
+	promise := draft.PromiseTrash(inst.Have.TrashRetention)
 	change := &plan.Change{
 		Address: inst.Have.Address, Name: inst.Have.Address.Short(), Action: plan.ActTerminate, From: inst.Have.Host,
 		Reason:     reason,
 		Interrupts: true,
-		Details:    []string{"disks kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)},
+		Details:    []string{"disks " + promise},
+		Facts:      plan.Facts{TrashPromise: promise},
 	}
 	if inst.Have.Found != nil {
 		prepareAdopted(out, inst)
@@ -185,7 +187,8 @@ func discardShelved(given *input.Given, holds input.Holds, out *draft.Draft, ins
 	if refuseProtected(given, out, inst) {
 		return
 	}
-	kept := "it is shelved: its images are kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)
+	promise := draft.PromiseTrash(inst.Have.TrashRetention)
+	kept := "it is shelved: its images are " + promise
 	if !inst.Shelved.InReach(inst.Shelved.Host) {
 		kept += ", and can't be undeleted from there"
 	}
@@ -193,7 +196,7 @@ func discardShelved(given *input.Given, holds input.Holds, out *draft.Draft, ins
 	out.AddChange(&plan.Change{
 		Address: a, Name: a.Short(), Action: plan.ActTerminate, From: inst.Shelved.Host, Interrupts: true,
 		Reason:  state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"},
-		Details: []string{kept},
+		Details: []string{kept}, Facts: plan.Facts{TrashPromise: promise},
 	})
 }
 

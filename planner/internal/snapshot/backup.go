@@ -191,7 +191,7 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }),
 	}, &plan.Change{
 		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActBackup, From: b.have.Host,
-		Reason: reason, Details: []string{detail},
+		Reason: reason, Details: []string{detail}, Facts: plan.Facts{Snapshot: op.Snapshot != nil},
 	})
 }
 

@@ -197,10 +197,11 @@ func refuseRootless(
 
 // discard plans to move a snapshot to the trash.
 func discard(out *draft.Draft, s *state.DiskSnapshot, reason state.Reason) {
+	const promise = "kept in the trash for 24h"
 	out.Discard = append(out.Discard, s.Address)
 	out.AddChange(&plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActDiscard, From: s.Host, Reason: reason,
-		Details: []string{"its file is kept in the trash for 24h"},
+		Details: []string{"its file is " + promise}, Facts: plan.Facts{TrashPromise: promise},
 	})
 }
 

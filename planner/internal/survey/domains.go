@@ -141,6 +141,7 @@ func (l *Locator) RefuseStampedDuplicate(in *spec.Instance) bool {
 	}
 	if s.domain.Cluster != l.given.State.ClusterID {
 		l.draft.Fail(plan.Message{Code: plan.CodeOtherCluster, Address: in.Address, Source: in.Source,
+			Cluster: s.domain.Cluster,
 			Summary: fmt.Sprintf("%s exists: domain %s on %s belongs to cluster %s",
 				in.Address, s.domain.Name, s.host.Name(), s.domain.Cluster),
 			Detail: []string{

@@ -67,6 +67,7 @@ func assessHost(
 	case h.Observed.Inventory.Owner != "" && h.Observed.Inventory.Owner != given.State.ClusterID:
 		h.Refusal = "is claimed by another cluster"
 		out.Fail(plan.Message{Code: plan.CodeHostForeign, Address: h.Address(), Source: h.Spec.Source,
+			Cluster: h.Observed.Inventory.Owner,
 			Summary: fmt.Sprintf("%s is claimed by cluster %s, not by this one", h.Name(), h.Observed.Inventory.Owner),
 			Detail: []string{
 				"Nothing is touched there. If this folder is a copy, use the one with the record, " +

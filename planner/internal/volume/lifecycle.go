@@ -122,7 +122,9 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	} else if v.want.CopyOf() != "" { // snapshot.Volumes completes the job.
 		op.Kind, content = state.FromSnapshot, ", a full copy of "+describeSource(v.want)
 	}
-	if last := l.trashOf(v); last != nil && !last.Succeeded && revival == nil {
+	last := l.trashOf(v)
+	undeletable := last != nil && !last.Succeeded && revival == nil
+	if undeletable {
 		if l.given.Missed(address) != nil && !l.skipsSource(v) {
 			reason.Code = plan.ReasonSuccessor
 		}
@@ -134,6 +136,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	}
 	op.Reason = reason
 	j := l.addJob(v, op, plan.ActCreateVolume, detail)
+	j.Change.Facts.Undeletable = undeletable
 	if revival != nil {
 		fillFromBackup(j, revival, l.given.ClusterID())
 	} else if !l.skipsSource(v) {
@@ -200,7 +203,9 @@ func (l *Ledger) delete(v *entry) {
 	if l.given.Options.Destroy && l.given.HasLevel(state.LevelRealSize) {
 		reason = state.Reason{Code: plan.ReasonDestroy, Message: "destroy was asked for"}
 	}
-	l.addJob(v, state.Operation{Action: state.DeleteVolume, From: h.Address(), Volume: v.have, Reason: reason},
-		plan.ActDeleteVolume, "kept in the trash for "+phrase.Duration(v.have.TrashRetention))
+	promise := draft.PromiseTrash(v.have.TrashRetention)
+	j := l.addJob(v, state.Operation{Action: state.DeleteVolume, From: h.Address(), Volume: v.have, Reason: reason},
+		plan.ActDeleteVolume, promise)
+	j.Change.Facts.TrashPromise = promise
 	v.busy = true
 }

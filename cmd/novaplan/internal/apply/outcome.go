@@ -3,7 +3,6 @@ package apply
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -44,7 +43,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	text := fmt.Sprintf("%s done", render.Count(o.Result.Done, "operation"))
 	cancelled := 0
 	for _, op := range failed {
-		if op.Phase == string(state.Revoked) && strings.HasPrefix(op.Error, "cancelled by ") {
+		if op.Phase == string(state.Revoked) && op.WasCancelledByHand() {
 			cancelled++
 		}
 	}
@@ -81,8 +80,7 @@ func cancelledWithCause(r *wire.Result) []wire.Operation {
 		undone[o.ID] = true
 	}
 	return slices.DeleteFunc(slices.Clone(r.Left), func(o wire.Operation) bool {
-		return o.Phase != string(state.Cancelled) || o.Error == "" ||
-			strings.HasPrefix(o.Error, state.CancelledByHand) ||
+		return o.Phase != string(state.Cancelled) || o.Error == "" || o.WasCancelledByHand() ||
 			slices.ContainsFunc(o.After, func(id string) bool { return undone[id] })
 	})
 }

@@ -14,13 +14,9 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 )
-
-// keptInTrash matches the promise in the details of a change that deletes something.
-var keptInTrash = lazy.Regexp(`kept in the trash for [\w.]+`)
 
 // asPurge returns the plan without what it says about keeping trash and snapshots, since a purge deletes these next.
 func asPurge(p *wire.Plan) *wire.Plan {
@@ -31,9 +27,13 @@ func asPurge(p *wire.Plan) *wire.Plan {
 	shown.Changes = slices.Clone(p.Changes)
 	for i := range shown.Changes {
 		c := &shown.Changes[i]
+		promise := c.KnownFacts().TrashPromise
+		if promise == "" {
+			continue
+		}
 		c.Details = slices.Clone(c.Details)
 		for n, detail := range c.Details {
-			c.Details[n] = keptInTrash().ReplaceAllString(detail, "deleted for good")
+			c.Details[n] = strings.ReplaceAll(detail, promise, "deleted for good")
 		}
 	}
 	return &shown

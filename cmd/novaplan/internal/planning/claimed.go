@@ -2,7 +2,6 @@ package planning
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -20,7 +19,7 @@ func offerLogins(plan *wire.Plan) {
 	logins, _ := connect.ReadLogins() // The advice holds without them.
 	for i, m := range plan.Errors {
 		at := slices.IndexFunc(logins.List, func(l *connect.Login) bool {
-			return isClaim(m) && l.Cluster != "" && strings.Contains(m.Summary, "cluster "+l.Cluster)
+			return isClaim(m) && m.IsAboutCluster(l.Cluster)
 		})
 		if at >= 0 {
 			plan.Errors[i].Detail = append([]string{

@@ -45,7 +45,8 @@ func groupChanges(changes []wire.Change, o Options) []*group {
 		case c.Action == "revert-rebuild":
 			k.text += s.word
 		case c.Reason.Code == "new":
-			k.text = flavorOf(c) + fmt.Sprint(slices.ContainsFunc(c.Details, mentionsTrash))
+			facts := c.KnownFacts()
+			k.text = facts.Flavor + fmt.Sprint(facts.Undeletable)
 		case isBackupEdit(c): // One edit of the stack's block reaches all its instances.
 			k.subject, alike = kindOf(c.Address), true
 		case renamedFrom(c) != "":
@@ -89,17 +90,6 @@ func isMove(c *wire.Change) bool {
 // isRestoreElsewhere reports whether a change restores an instance of a dead host on another.
 func isRestoreElsewhere(c *wire.Change) bool {
 	return c.Action == "restore-backup" && c.To != "" && c.To != c.From
-}
-
-func mentionsTrash(detail string) bool { return strings.Contains(detail, "in the trash") }
-
-func flavorOf(c *wire.Change) string {
-	for _, d := range c.Details {
-		if strings.HasPrefix(d, "flavor ") {
-			return d
-		}
-	}
-	return ""
 }
 
 // intersect returns the elements of a that are also in b.

@@ -48,8 +48,9 @@ func (t *planText) writeVariants(g *group) {
 		return
 	}
 	own := func(c *wire.Change) string {
+		addresses := c.KnownFacts().AddressDetails // The end of the apply lists those.
 		return strings.Join(slices.DeleteFunc(slices.Clone(c.Details), func(d string) bool {
-			return slices.Contains(g.details, d) || isAssigned(d)
+			return slices.Contains(g.details, d) || slices.Contains(addresses, d)
 		}), ", ")
 	}
 	variants := slices.DeleteFunc(groupInOrder(g.rows, own), func(rows []*wire.Change) bool {
@@ -67,9 +68,6 @@ func (t *planText) writeVariants(g *group) {
 		t.line("      %s: %s", names, own(rows[0]))
 	}
 }
-
-// isAssigned reports whether a detail is an IP address of a new instance. The end of the apply lists those.
-func isAssigned(detail string) bool { return strings.HasPrefix(detail, "address ") }
 
 // marks returns the sentences of the summary that count weakened protections and irreversible changes.
 func (t *planText) marks() (text string) {

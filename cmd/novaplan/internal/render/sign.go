@@ -94,7 +94,7 @@ func signOf(c *wire.Change) sign {
 		s.word = c.Action + " its migration"
 	}
 	if c.Action == "revert-rebuild" {
-		s.word = "revert its " + revertedAction(c)
+		s.word = "revert its " + c.KnownFacts().Reverts
 	}
 	switch c.Reason.Code {
 	case "returned":
@@ -133,23 +133,12 @@ func OperationName(kind, action string) string {
 
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.
 func isScheduledSnapshot(c *wire.Change) bool {
-	return c.Action == "backup" && len(c.Details) > 0 && strings.Contains(c.Details[0], "copy of its root disk")
+	return c.Action == "backup" && c.KnownFacts().Snapshot
 }
 
 // isAboutMigration reports whether a change confirms or reverts a migration rather than a resize.
 func isAboutMigration(c *wire.Change) bool {
-	return c.Action == "revert" && c.To != "" ||
-		c.Action == "confirm" && len(c.Details) > 0 && strings.HasPrefix(c.Details[len(c.Details)-1], "its room on ")
-}
-
-// revertedAction names the action that a revert-rebuild undoes. Its first detail says so, unless the server is older.
-func revertedAction(c *wire.Change) string {
-	for _, action := range []string{"restore", "resolve", "last revert"} {
-		if len(c.Details) > 0 && strings.Contains(c.Details[0], ", before its "+action+";") {
-			return action
-		}
-	}
-	return "rebuild"
+	return c.Action == "revert" && c.To != "" || c.Action == "confirm" && c.KnownFacts().Migration
 }
 
 func (p Palette) sign(s sign) string {

@@ -1,6 +1,8 @@
 package convert
 
 import (
+	"reflect"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -79,6 +81,9 @@ func FromChange(c *planner.Change) wire.Change {
 		Details: c.Details, Interrupts: c.Interrupts, Bytes: c.Bytes, Operations: c.Operations,
 		Placement: FromPlacement(c.Placement), Weakens: c.Weakens, Irreversible: c.Irreversible, Anew: c.Anew,
 	}
+	if !reflect.ValueOf(&c.Facts).Elem().IsZero() {
+		w.Facts = new(wire.Facts(c.Facts))
+	}
 	if len(c.Attributes) > 0 {
 		w.Attributes = Each(c.Attributes, func(a *planner.AttributeChange) wire.Attribute { return wire.Attribute(*a) })
 		w.Texts = compareTexts(w.Attributes)
@@ -133,7 +138,7 @@ func FromUnplaced(u *planner.Unplaced) wire.Unplaced {
 func FromMessage(m *planner.Message) wire.Message {
 	return wire.Message{
 		Code: m.Code, Address: string(m.Address), Summary: m.Summary,
-		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks, Unreached: m.Unreached,
+		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks, Unreached: m.Unreached, Cluster: m.Cluster,
 	}
 }
 

@@ -16,7 +16,7 @@ func FromOperation(o *state.Operation) wire.Operation {
 		ID: o.ID, Action: string(o.Action), Instance: string(o.Instance), From: string(o.From), To: string(o.To),
 		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase),
 		Error:  spec.WithoutLogins(o.Error),
-		Forced: slices.Contains(o.Steps, state.StepForced),
+		Forced: slices.Contains(o.Steps, state.StepForced), ByHand: o.WasCancelledByHand(),
 	}
 	if o.Volume != nil {
 		w.Volume = string(o.Volume.Address)

@@ -120,6 +120,9 @@ func (s Scope) newPlanRedactor(st state.State) planRedactor { return planRedacto
 
 func (r planRedactor) change(c *wire.Change) {
 	c.Reason.Message, c.Details = r.text(c.Reason.Message), redactAll(r.text, c.Details)
+	if c.Facts != nil { // They must still match the details that they quote.
+		c.Facts.AddressDetails = redactAll(r.text, c.Facts.AddressDetails)
+	}
 	r.placement(c.Placement)
 }
 
