@@ -57,6 +57,9 @@ type Obstacle struct {
 	// tell whether the ability is lacking. Both need LevelDrift.
 	Subject string `json:"subject,omitempty"`
 	Maybe   bool   `json:"maybe,omitempty"`
+	// NetworkDisk is set if the obstacle is a disk that a server outside the declared pools provides. The record holds
+	// nothing else about such a disk, because it has no path. It needs LevelFailover.
+	NetworkDisk bool `json:"network_disk,omitempty"`
 }
 
 // Lack returns what the obstacle prevents: "can't move" or "may not start again".

@@ -94,15 +94,17 @@ func (d Disk) IsBorrowedDevice() bool {
 	return d.Borrowed && (d.IsInCeph() || strings.HasPrefix(d.Path, "/dev/") && !strings.HasPrefix(d.Path, "/dev/shm/"))
 }
 
-// servedBy is in the obstacle of a network disk that has no path. The record holds nothing else about such a disk.
-const servedBy = " is served by "
+// isNetworkDisk reports whether the obstacle is a network disk. Rows from before LevelFailover say so only in words.
+func (o Obstacle) isNetworkDisk() bool {
+	return o.NetworkDisk || o.Prevents == CanSnapshot && strings.Contains(o.Why, " is served by ")
+}
 
 // WriterRisk says why a silent host that may still be on can't be kept from writing to an instance's disks, or returns
 // "". For disks in Ceph that presumes that the host is then blocklisted.
 func (st State) WriterRisk(host spec.Address, in *Instance) string {
 	if in.Found != nil {
 		for _, o := range in.Found.Obstacles {
-			if o.Prevents == CanSnapshot && strings.Contains(o.Why, servedBy) {
+			if o.isNetworkDisk() {
 				return o.Why + ", outside the declared pools"
 			}
 		}

@@ -3,7 +3,6 @@ package drift
 import (
 	"fmt"
 	"path"
-	"strings"
 
 	"github.com/novaplan/novaplan/planner"
 )
@@ -48,10 +47,9 @@ func (f *finder) findLapses() {
 }
 
 // describeMissingNetwork tells a libvirt network that is only stopped from what is gone.
-func (f *finder) describeMissingNetwork(network string, guests int) string {
-	name, isLibvirts := strings.CutPrefix(network, "libvirt network ")
-	if lapse := f.seen.LapseOfNetwork(name); isLibvirts && lapse != nil && f.spec != nil {
+func (f *finder) describeMissingNetwork(network missingNetwork, guests int) string {
+	if lapse := f.seen.LapseOfNetwork(network.libvirt); network.libvirt != "" && lapse != nil && f.spec != nil {
 		return fmt.Sprintf("%s, with %d of our guests plugged into it: %s", lapse, guests, lapse.Fix(f.spec.URI))
 	}
-	return fmt.Sprintf("%s is gone, with %d of our guests plugged into it", network, guests)
+	return fmt.Sprintf("%s is gone, with %d of our guests plugged into it", network.subject, guests)
 }

@@ -77,7 +77,7 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 	for i := range seen.Domains {
 		domains[seen.Domains[i].UUID] = &seen.Domains[i]
 	}
-	missing := map[string]int{} // guests, by network
+	missing := map[missingNetwork]int{} // numbers of guests
 	for _, a := range b.State.Residents(address) {
 		switch in, ok := b.State.Instances.Get(string(a)); {
 		case !ok || in.Host != address:
@@ -278,8 +278,14 @@ func (f *finder) reportPool(dir, problem string) {
 	f.add(Pool, f.host, dir, fmt.Sprintf("pool %s, which has disks of ours, %s", dir, problem))
 }
 
+// missingNetwork is something that guests are plugged into, and that their host lacks.
+type missingNetwork struct {
+	subject string // as a finding names it
+	libvirt string // its name, if it is a libvirt network
+}
+
 // countMissingNetworks counts the NICs of an instance under each bridge or libvirt network that is missing.
-func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int) {
+func (f *finder) countMissingNetworks(in *state.Instance, missing map[missingNetwork]int) {
 	if f.State.Desired == nil {
 		return
 	}
@@ -288,10 +294,10 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 		switch {
 		case n == nil:
 		case n.LibvirtNetwork != "" && f.seen.Gaps.NoNetworks:
-			missing["libvirt's network driver"]++
+			missing[missingNetwork{subject: "libvirt's network driver"}]++
 		case n.LibvirtNetwork != "":
 			if !slices.Contains(f.seen.Inventory.Networks, n.LibvirtNetwork) {
-				missing["libvirt network "+n.LibvirtNetwork]++
+				missing[missingNetwork{"libvirt network " + n.LibvirtNetwork, n.LibvirtNetwork}]++
 			}
 		default:
 			bridge := n.Bridge
@@ -301,20 +307,21 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 			if n.Unfiltered() != "" {
 				device := cmp.Or(n.Macvtap, bridge)
 				if device != "" && f.seen.Devices != nil && !slices.Contains(f.seen.Devices, device) {
-					missing["device "+device]++
+					missing[missingNetwork{subject: "device " + device}]++
 				}
 				continue
 			}
 			if bridge != "" && !f.seen.Gaps.UnlistedBridges && !slices.Contains(f.seen.Inventory.Bridges, bridge) {
-				missing["bridge "+bridge]++
+				missing[missingNetwork{subject: "bridge " + bridge}]++
 			}
 		}
 	}
 }
 
-func (f *finder) reportMissingNetworks(missing map[string]int) {
-	for _, network := range slices.Sorted(maps.Keys(missing)) {
-		f.add(Network, f.host, network, f.describeMissingNetwork(network, missing[network]))
+func (f *finder) reportMissingNetworks(missing map[missingNetwork]int) {
+	bySubject := func(a, b missingNetwork) int { return cmp.Compare(a.subject, b.subject) }
+	for _, network := range slices.SortedFunc(maps.Keys(missing), bySubject) {
+		f.add(Network, f.host, network.subject, f.describeMissingNetwork(network, missing[network]))
 	}
 }
 

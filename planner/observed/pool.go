@@ -16,6 +16,8 @@ type IdlePool struct {
 	Why string
 	// Lost means that recorded files are missing, together with the storage that they were on.
 	Lost bool
+	// NoFolder means that the folder of the pool is missing, and so has to be built before the pool can start.
+	NoFolder bool `json:",omitempty"`
 	// Hung means that its storage hangs, and with it any guest that has a disk there.
 	Hung bool
 	// Cure is set if the storage is there but unusable, for the reason in Why. It tells the operator what to do.
@@ -50,7 +52,7 @@ func (p *IdlePool) Fix(uri string) string {
 	if !p.IsOwn() {
 		start += " && " + Lapse{Kind: "pool", Name: p.Name}.Fix(uri)
 	}
-	if strings.Contains(p.Why, "missing") {
+	if p.NoFolder {
 		return fmt.Sprintf("virsh -c %s pool-build %s && %s", uri, p.Name, start)
 	}
 	return start

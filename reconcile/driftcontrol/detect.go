@@ -112,7 +112,7 @@ func (c *driftController) reportResolved(gone []*difference) {
 			c.env.Log.Info("as it should be again", "kind", string(e.finding.Kind),
 				"address", string(e.finding.Address),
 				"host", string(e.finding.Host))
-			c.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: no longer so: %s", e.finding.Kind, e.finding.Message))
+			c.ledger.addNote(e.finding.Address, string(e.finding.Kind), "no longer so: "+e.finding.Message)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (c *driftController) reportConfirmed(st state.State, now time.Time) {
 		e.reported = true
 		c.env.Log.Warn("not as recorded", "kind", string(e.finding.Kind), "address", string(e.finding.Address),
 			"host", string(e.finding.Host), "found", e.finding.Message, "policy", string(policy))
-		c.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: %s (%s)", e.finding.Kind, e.finding.Message, policy))
+		c.ledger.addNote(e.finding.Address, string(e.finding.Kind), fmt.Sprintf("%s (%s)", e.finding.Message, policy))
 	}
 }
 

@@ -88,8 +88,8 @@ func (l *ledger) replace(host spec.Address, found []drift.Finding, now time.Time
 	return fresh, gone
 }
 
-func (l *ledger) addNote(about spec.Address, text string) {
-	l.notes = append(l.notes, commit.Note{Address: about, Text: text})
+func (l *ledger) addNote(about spec.Address, kind, text string) {
+	l.notes = append(l.notes, commit.Note{Address: about, Kind: kind, Text: kind + ": " + text})
 }
 
 // requeueNotes puts notes that could not be written back at the front of the queue.

@@ -418,7 +418,7 @@ func describeChanges(plan *planner.Plan) (all []commit.Note) {
 		ch := &plan.Changes[i]
 		if len(ch.Operations) > 0 && ch.Action != planner.ActContinue && !ch.Routine() {
 			all = append(all, commit.Note{
-				Address: ch.Address, Text: fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message),
+				Address: ch.Address, Kind: string(ch.Action), Text: fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message),
 			})
 		}
 	}

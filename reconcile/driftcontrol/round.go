@@ -179,10 +179,10 @@ func (c *driftController) updateCutOff() {
 	switch {
 	case reason != "" && c.cutOff == "":
 		c.env.Log.Error("cut off", "silent", silent, "hosts", total)
-		c.ledger.addNote("", "cut off: "+reason)
+		c.ledger.addNote("", "cut off", reason)
 	case reason == "" && c.cutOff != "":
 		c.env.Log.Info("no longer cut off", "hosts", total)
-		c.ledger.addNote("", "cut off: no longer so")
+		c.ledger.addNote("", "cut off", "no longer so")
 	}
 	if reason != c.cutOff {
 		c.last.statusDirty, c.gapsAt = true, time.Now()

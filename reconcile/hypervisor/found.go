@@ -174,6 +174,8 @@ type Obstacle struct {
 	// Subject is the part of the guest that it is about, such as "vdb" or "tpm". Obstacles to a start have one.
 	Subject string `json:"subject,omitempty"`
 	Maybe   bool   `json:"maybe,omitempty"` // the host can't tell whether the ability is lacking
+	// NetworkDisk is set if the obstacle is a disk without a path, such as one that QEMU reaches through iSCSI.
+	NetworkDisk bool `json:"network_disk,omitempty"`
 }
 
 // AdviseMounting is the cure for a host that lacks a file to which a guest writes, and which no migration copies.

@@ -173,6 +173,11 @@ func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *planner.Inspe
 		seen.Found.Obstacles = slices.DeleteFunc(seen.Found.Obstacles,
 			func(o state.Obstacle) bool { return o.Subject != "" })
 	}
+	if ob.Adoptions.record.Level < state.LevelFailover {
+		for i := range seen.Found.Obstacles {
+			seen.Found.Obstacles[i].NetworkDisk = false
+		}
+	}
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
 		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.

@@ -49,7 +49,7 @@ func (ob Observer) checkPoolMounted(
 		return nil
 	}
 	s.idle = &planner.IdlePool{
-		Path: s.pool.Path, Why: s.doubt,
+		Path: s.pool.Path, Why: s.doubt, NoFolder: s.doubt == noFolder,
 		Lost: s.doubt != "" && len(e.recordedFiles) > 0 && (s.info.Idle == nil || !s.info.Idle.Mounts),
 	}
 	if idle := s.info.Idle; idle != nil {
@@ -93,6 +93,8 @@ func (e *mountEvidence) isOnRoot() bool {
 	return max(e.size-e.root, e.root-e.size) <= min(64, e.root/1024)
 }
 
+const noFolder = "its folder is missing"
+
 // reasonForDoubt returns a clause that explains why the storage may be missing, or "" if it is present.
 func (e *mountEvidence) reasonForDoubt() string {
 	switch {
@@ -101,7 +103,7 @@ func (e *mountEvidence) reasonForDoubt() string {
 	case e.isConclusive(), e.hasOwnFile(), e.crowded, e.size > 0 && e.root > 0 && !e.isOnRoot():
 		return ""
 	case e.size == 0:
-		return "its folder is missing"
+		return noFolder
 	case len(e.recordedFiles) > 0 && e.before != nil && e.isOnRoot():
 		return fmt.Sprintf("%s there, and its folder is on the host's system disk: something isn't mounted",
 			describeMissingFiles(len(e.recordedFiles)))

@@ -36,6 +36,9 @@ func (r *review) linesOf(a spec.Address) []*plan.Change {
 // isMentioned reports whether the plan has a line for an address, or says why it has none.
 func (r *review) isMentioned(a spec.Address) bool { return r.linesOf(a) != nil }
 
+// FromNextStart ends the name of an attribute whose edit a running guest doesn't get at once.
+const FromNextStart = ", from its next start"
+
 // lineShowing returns the line that shows the edit of an attribute, or nil.
 func (r *review) lineShowing(b specdiff.Block, path string) *plan.Change {
 	address, name := shownAs(b, path)
@@ -45,7 +48,7 @@ func (r *review) lineShowing(b specdiff.Block, path string) *plan.Change {
 		}
 		if name == "" || slices.Contains(actionsFor[path], ch.Action) ||
 			slices.ContainsFunc(ch.Attributes, func(a plan.AttributeChange) bool {
-				shown := strings.TrimSuffix(a.Name, ", from its next start")
+				shown := strings.TrimSuffix(a.Name, FromNextStart)
 				return shown == name || name == "update" && strings.HasPrefix(shown, "update.")
 			}) {
 			return ch

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -23,7 +24,7 @@ func (u *Updater) updateBuses(inst *fleet.Instance) {
 		if want := inst.Want.DiskBusOf(has.Address); want != has.Bus && inst.Want.Attaches(has.Address) {
 			buses[has.UUID] = want
 			diffs = append(diffs, plan.AttributeChange{
-				Name: "disk_bus of " + string(has.Address) + ", from its next start",
+				Name: "disk_bus of " + string(has.Address) + edits.FromNextStart,
 				Old:  cmp.Or(has.Bus, "virtio"), New: cmp.Or(want, "virtio"),
 			})
 		}

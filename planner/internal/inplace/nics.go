@@ -64,7 +64,7 @@ func (u *Updater) plugChanges(inst *fleet.Instance) (diffs []plan.AttributeChang
 		n, old := u.given.Index.Networks[nic.Network], u.given.BaseNetwork(nic.Network)
 		if old != nil && n != nil && old.MTU != n.MTU {
 			diffs = append(diffs, plan.AttributeChange{
-				Name: nic.Name + " mtu, from its next start", Old: edits.FormatMTU(old), New: edits.FormatMTU(n),
+				Name: nic.Name + " mtu" + edits.FromNextStart, Old: edits.FormatMTU(old), New: edits.FormatMTU(n),
 			})
 		}
 		want, known := fleet.WantedPlug(n, inst.Host.Spec)
@@ -105,11 +105,11 @@ func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChan
 			build.NICs = slices.Clone(build.NICs)
 		}
 		if was != now {
-			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " model, from its next start", Old: was, New: now})
+			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " model" + edits.FromNextStart, Old: was, New: now})
 			build.NICs[i].Model = n.Model
 		}
 		if has.Slot != n.Slot {
-			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " slot, from its next start",
+			diffs = append(diffs, plan.AttributeChange{Name: has.Name + " slot" + edits.FromNextStart,
 				Old: cmp.Or(formatNumber(has.Slot), "none"), New: cmp.Or(formatNumber(n.Slot), "none")})
 			build.NICs[i].Slot, what = n.Slot, "slot"
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/port"
@@ -178,7 +179,7 @@ func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeCh
 		was, model := have.NICs[from[i]], "model"
 		before.NICs, after.NICs = append(before.NICs, was), append(after.NICs, now)
 		if was.IsSameCard(now) {
-			model = "model, from its next start"
+			model = "model" + edits.FromNextStart
 		}
 		for _, d := range []plan.AttributeChange{
 			{Name: "network", Old: string(was.Network), New: string(now.Network)},
@@ -186,7 +187,7 @@ func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeCh
 			{Name: "mac", Old: was.MAC, New: now.MAC},
 			{Name: "address", Old: was.IP, New: now.IP}, {Name: "IPv6 address", Old: was.IPv6, New: now.IPv6},
 			{Name: "extra_ips", Old: was.Extra, New: now.Extra}, {Name: model, Old: was.Model, New: now.Model},
-			{Name: "slot, from its next start", Old: formatNumber(was.Slot), New: formatNumber(now.Slot)},
+			{Name: "slot" + edits.FromNextStart, Old: formatNumber(was.Slot), New: formatNumber(now.Slot)},
 		} {
 			if d.Old != d.New {
 				d.Name, d.Old, d.New = now.Name+" "+d.Name, cmp.Or(d.Old, none), cmp.Or(d.New, none)

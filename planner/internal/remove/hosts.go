@@ -186,15 +186,18 @@ func warnTrash(
 		names[i] = h.Name()
 	}
 	noun := phrase.Plural(len(kept), "host", "hosts")
+	command := "an apply"
+	if given.Options.Destroy {
+		command = "a destroy"
+	}
 	m := plan.Message{Code: plan.CodeHostHoldsTrash,
 		Summary: fmt.Sprintf("%s left the spec with %s in the trash", phrase.List(names, 8), describeTrash(trashed)),
 		Detail: []string{
-			fmt.Sprintf("%s claimed till these are deleted, from %s on: an apply after that deletes them,",
-				phrase.Plural(len(kept), "It stays", "They stay"), phrase.Time(last)),
+			fmt.Sprintf("%s claimed till these are deleted, from %s on: %s after that deletes them,",
+				phrase.Plural(len(kept), "It stays", "They stay"), phrase.Time(last), command),
 			"and the one after it gives the " + noun + " back.",
 		}}
 	if given.Options.Destroy {
-		m.Detail[0] = strings.Replace(m.Detail[0], "an apply", "a destroy", 1)
 		m.Detail = append(m.Detail, "To have the "+noun+" back now, `novaplan destroy -purge` deletes them at once.")
 	}
 	if held > 0 {

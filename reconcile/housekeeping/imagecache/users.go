@@ -182,8 +182,8 @@ func (c *Cache) reportUnreachableUsers(ctx context.Context, st state.State, u *i
 			advice = "see `novaplan doctor`"
 		}
 		notes = append(notes, commit.Note{
-			Address: a,
-			Text:    "images: unused ones are kept, for it can't be asked whether it uses them: " + advice,
+			Address: a, Kind: "images",
+			Text: "images: unused ones are kept, for it can't be asked whether it uses them: " + advice,
 		})
 	}
 	if _, err := commit.Notes(ctx, c.Record, c.Log, notes); err != nil {

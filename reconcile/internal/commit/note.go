@@ -15,6 +15,7 @@ import (
 // Note is a sentence for the history and the address that it concerns.
 type Note struct {
 	Address spec.Address
+	Kind    string // a word or two, under which a summary counts the note
 	Text    string
 }
 
@@ -54,12 +55,11 @@ func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwri
 	return nil, nil
 }
 
-// summarizeNotes counts notes by kind, which is their text up to the first colon.
+// summarizeNotes counts notes by kind.
 func summarizeNotes(all []Note) string {
 	counts := map[string]int{}
 	for _, n := range all {
-		kind, _, _ := strings.Cut(n.Text, ":")
-		counts[kind]++
+		counts[n.Kind]++
 	}
 	parts := make([]string, 0, len(counts))
 	for kind, n := range counts {

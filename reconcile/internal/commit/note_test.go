@@ -17,7 +17,7 @@ func TestNoteOfALongAddress(t *testing.T) {
 	rec := cluster.NewMemory(state.Sim)
 	about := spec.NewAddress("instance", "vm").Key(strings.Repeat("k", 500))
 	if unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
-		[]Note{{about, strings.Repeat("ü", 600)}}); err != nil || len(unwritten) != 0 {
+		[]Note{{Address: about, Text: strings.Repeat("ü", 600)}}); err != nil || len(unwritten) != 0 {
 		t.Fatal(unwritten, err)
 	}
 	for _, e := range rec.State().History.All() {
@@ -56,7 +56,7 @@ func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Comma
 func TestRefusedNoteIsDropped(t *testing.T) {
 	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
 	unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
-		[]Note{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
+		[]Note{{Text: "a"}, {Text: "b"}, {Text: "c"}})
 	if err != nil || len(unwritten) != 0 || rec.refused != 1 {
 		t.Errorf("unwritten %v, error %v, refused %d times", unwritten, err, rec.refused)
 	}

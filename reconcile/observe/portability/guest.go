@@ -178,6 +178,7 @@ func ToRecord(obstacles []hypervisor.Obstacle) (all []state.Obstacle) {
 	for _, o := range obstacles {
 		all = append(all, state.Obstacle{
 			Prevents: state.Ability(o.Prevents), Why: o.Why, Cure: o.Cure, Subject: o.Subject, Maybe: o.Maybe,
+			NetworkDisk: o.NetworkDisk,
 		})
 	}
 	return all

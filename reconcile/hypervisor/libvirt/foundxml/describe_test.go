@@ -128,8 +128,8 @@ func TestDisks(t *testing.T) {
 		"vdb/root qcow2[/mid /base] false", "sda/a.iso raw[] true", "vda/data raw[] false", "vdcrbd:p/v raw[] false",
 		"vdd raw[] false",
 	}
-	if !slices.Equal(got, want) || prevented(found) != "snapshot" ||
-		found.Obstacles[0].Why != "vdd is served by iscsi" { // State.WriterRisk relies on these words.
+	if !slices.Equal(got, want) || prevented(found) != "snapshot" || !found.Obstacles[0].NetworkDisk ||
+		found.Obstacles[0].Why != "vdd is served by iscsi" { // Below LevelFailover, State.WriterRisk reads these words.
 		t.Errorf("got %q and %v", got, found.Obstacles)
 	}
 }

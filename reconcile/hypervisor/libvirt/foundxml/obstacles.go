@@ -48,10 +48,12 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 		}
 	case "block": // Package portability judges these, and RBD images.
 	case "network":
-		// State.WriterRisk finds such a disk by these words.
 		if !isRemovable(e) && source.Attr("protocol") != "rbd" {
-			o.add(target+" is served by "+source.Attr("protocol"), "take snapshots on that storage",
-				hypervisor.CanSnapshot)
+			// A record below state.LevelFailover has only these words to tell such a disk by.
+			*o = append(*o, hypervisor.Obstacle{
+				Prevents: hypervisor.CanSnapshot, NetworkDisk: true,
+				Why: target + " is served by " + source.Attr("protocol"), Cure: "take snapshots on that storage",
+			})
 		}
 	default:
 		o.add(target+" is a disk of type "+kind+" that only its host has", "copy it into a file",
