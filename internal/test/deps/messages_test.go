@@ -34,7 +34,7 @@ var messageReaders = map[string]string{
 // libvirt translates its messages, so neither the driver nor its callers may inspect them.
 func TestNoDecisionOnMessages(t *testing.T) {
 	loader := newLoader(t, module+"reconcile", module+"reconcile", module+"reconcile/hypervisor/libvirt/...")
-	checkMessageUses(t, loader, "testdata/messages.go", messageReaders, nil)
+	checkMessageUses(t, loader, "testdata/messages.go", messageReaders, taint{})
 }
 
 // proseFields are the names of the fields in which plans, the record and the log hold text for people.
@@ -54,21 +54,73 @@ func TestSimulationReadsCodes(t *testing.T) {
 	loader := newLoader(t, path, slices.Concat(p.Imports, p.TestImports)...)
 	loader.check(t, path, names)
 	readers := map[string]string{"simulation.findsBug": "it reads the simulation's own findings, and fails if none fits"}
-	checkMessageUses(t, loader, "testdata/prose.go", readers, proseFields)
+	checkMessageUses(t, loader, "testdata/prose.go", readers, taint{prose: proseFields})
+}
+
+// The reasons why a function of the product may read the words of a message.
+const (
+	readsStoredRow = "released records hold this fact only in words, so these words are fixed"
+	readsConstant  = "it compares with a public constant, which is a code that happens to be readable"
+	onlyLaysOut    = "it only lays the text out, or avoids saying something twice"
+)
+
+// proseReaders are the functions that may read the words of a message, by the folder whose packages have them.
+var proseReaders = map[string]map[string]string{
+	"cluster/state": {
+		"state.GaveWay":            readsStoredRow,
+		"state.WasCancelledByHand": readsStoredRow,
+		"state.isNetworkDisk":      readsStoredRow,
+		"state.trashFile":          readsConstant,
+		"state.recordFailure":      onlyLaysOut,
+	},
+	"planner": {
+		"drift.isAttempt":    readsStoredRow,
+		"drift.gapOfMessage": onlyLaysOut,
+	},
+	"cmd/novaplan": {
+		"notify.addEvents":             readsStoredRow,
+		"roll.awaitEarlier":            readsConstant,
+		"roll.awaitReturn":             readsConstant,
+		"roll.pause":                   readsConstant,
+		"main.eventText":               onlyLaysOut,
+		"reload.ToWire":                onlyLaysOut,
+		"render.causeOf":               onlyLaysOut,
+		"render.containsAddress":       onlyLaysOut,
+		"render.folderSection":         onlyLaysOut,
+		"render.mentions":              onlyLaysOut,
+		"render.mentionsBytes":         onlyLaysOut,
+		"render.sourceSuffix":          onlyLaysOut,
+		"render.writeMessages":         onlyLaysOut,
+		"render.writeRestoreElsewhere": onlyLaysOut,
+		"connect.explainOpenError":     "it looks for a path, to choose between two explanations",
+		"main.newSnapshot":             "it looks for the user's own argument, to add a hint",
+	},
+}
+
+// Facts travel as fields, so that novaplan's sentences can be reworded. What a client must still read from the words of
+// an older server belongs in cluster/api/wire/facts.go.
+func TestProductReadsFields(t *testing.T) {
+	rules := taint{nearby: true, prose: slices.Concat(proseFields, []string{"Details", "Problem", "CancelReason"})}
+	for root, readers := range proseReaders {
+		t.Run(root, func(t *testing.T) {
+			loader := newLoader(t, module+root, module+root+"/...", module+"planner", "log/slog", "regexp")
+			checkMessageUses(t, loader, "testdata/prose.go", readers, rules)
+		})
+	}
 }
 
 // checkMessageUses fails if a loaded function that isn't among readers inspects a message, or if the findings in the
 // file plants are not exactly its marked lines.
-func checkMessageUses(t *testing.T, loader *loader, plants string, readers map[string]string, prose []string) {
+func checkMessageUses(t *testing.T, loader *loader, plants string, readers map[string]string, rules taint) {
 	loader.check(t, "planted", []string{plants})
 	found, used := map[int]bool{}, map[string]bool{}
-	for _, use := range findMessageUses(loader.info, loader.files, prose) {
+	for _, use := range findMessageUses(loader.info, loader.files, rules) {
 		switch at := loader.fset.Position(use.pos); {
 		case at.Filename == plants:
 			found[at.Line] = true
 		case readers[use.function] == "":
-			t.Errorf("%s: %s depends on a message's text or libvirt's raw code; use a code, a sentinel or package "+
-				"reply, or look at the host again", at, use.function)
+			t.Errorf("%s: %s depends on a message's text or libvirt's raw code; use a field, a code, a sentinel or "+
+				"package reply, or look at the host again", at, use.function)
 		}
 		used[use.function] = true
 	}
@@ -160,8 +212,8 @@ type messageUse struct {
 
 // findMessageUses follows the text of errors through variables, fields, parameters and results, regardless of the order
 // of statements. It returns the places that compare, search or parse such text.
-func findMessageUses(info *types.Info, files []*ast.File, prose []string) (uses []messageUse) {
-	a := &taint{Info: info, prose: prose, holders: map[types.Object]bool{}}
+func findMessageUses(info *types.Info, files []*ast.File, a taint) (uses []messageUse) {
+	a.Info, a.holders = info, map[types.Object]bool{}
 	for known := -1; known < len(a.holders); {
 		known, uses = len(a.holders), nil
 		for _, file := range files {
@@ -185,7 +237,11 @@ func findMessageUses(info *types.Info, files []*ast.File, prose []string) (uses 
 // taint knows the variables and fields that may hold an error's text, and the functions that may return it.
 type taint struct {
 	*types.Info
-	prose   []string // the names of fields that always hold a message
+	prose []string // the names of fields that always hold a message
+	// nearby follows text only through local variables and the parameters of private functions. Where messages are
+	// printed, they share tables and helpers with every name and address, which would all count as messages.
+	// It also allows what doesn't depend on the wording: to compare two messages, and to mend white space.
+	nearby  bool
 	holders map[types.Object]bool
 }
 
@@ -203,7 +259,11 @@ func (a *taint) objectOf(e ast.Expr) types.Object {
 
 // flow notes an assignment. It doesn't follow text into the record, whose steps hold both errors and names of files.
 func (a *taint) flow(to types.Object, from ast.Expr) {
-	if to != nil && to.Pkg() != nil && a.isMessage(from) && to.Pkg().Path() != module+"cluster/state" {
+	if to == nil || to.Pkg() == nil || !a.isMessage(from) {
+		return
+	}
+	v, isVariable := to.(*types.Var)
+	if a.nearby && isVariable && !v.IsField() || !a.nearby && to.Pkg().Path() != module+"cluster/state" {
 		a.holders[to] = true
 	}
 }
@@ -227,6 +287,9 @@ func (a *taint) propagate(node ast.Node, function types.Object) {
 			a.flow(function, result)
 		}
 	case *ast.CallExpr:
+		if callee := a.objectOf(n.Fun); a.nearby && (callee == nil || callee.Exported()) {
+			return
+		}
 		if signature, ok := a.TypeOf(n.Fun).(*types.Signature); ok && signature.Params().Len() > 0 {
 			for i, arg := range n.Args {
 				a.flow(signature.Params().At(min(i, signature.Params().Len()-1)).Origin(), arg)
@@ -290,6 +353,9 @@ func (a *taint) isMessage(e ast.Expr) bool {
 
 // inspects reports whether a node's result depends on the words of a message. A test for "" doesn't.
 func (a *taint) inspects(node ast.Node) bool {
+	if a.nearby && a.ignoresWording(node) {
+		return false
+	}
 	switch n := node.(type) {
 	case *ast.BinaryExpr:
 		return n.Op != token.ADD && types.ExprString(n.Y) != `""` && (a.isMessage(n.X) || a.isMessage(n.Y))
@@ -311,6 +377,21 @@ func (a *taint) inspects(node ast.Node) bool {
 		case "strings", "bytes", "path", "strconv": // a string that they return is followed further
 			return a.TypeOf(n) != types.Typ[types.String] && !strings.HasPrefix(a.objectOf(n.Fun).Name(), "Write")
 		}
+	}
+	return false
+}
+
+// ignoresWording reports whether a node at most compares whole texts, none of them a constant, or splits one at spaces.
+func (a *taint) ignoresWording(node ast.Node) bool {
+	isConstant := func(e ast.Expr) bool { return a.Types[e].Value != nil }
+	switch n := node.(type) {
+	case *ast.BinaryExpr:
+		return !isConstant(n.X) && !isConstant(n.Y)
+	case *ast.IndexExpr:
+		return true
+	case *ast.CallExpr:
+		name := types.ExprString(n.Fun)
+		return name == "strings.Fields" || name == "slices.Contains" && !isConstant(n.Args[1])
 	}
 	return false
 }

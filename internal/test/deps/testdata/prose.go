@@ -1,4 +1,4 @@
-// Package planted has decisions on text that is meant for people. TestSimulationReadsCodes must find exactly the marked
+// Package planted has decisions on text that is meant for people. The tests that use it must find exactly the marked
 // lines.
 package planted
 
