@@ -54,15 +54,16 @@ func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Comma
 
 // A refused note is dropped rather than retried forever, and the other notes are written once.
 func TestRefusedNoteIsDropped(t *testing.T) {
+	const host = "host.kvm1"
 	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
 	unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
-		[]Note{{Text: "a"}, {Text: "b"}, {Text: "c"}})
+		[]Note{{Address: host, Text: "a"}, {Address: host, Text: "b"}, {Address: host, Text: "c"}})
 	if err != nil || len(unwritten) != 0 || rec.refused != 1 {
 		t.Errorf("unwritten %v, error %v, refused %d times", unwritten, err, rec.refused)
 	}
 	var written []string
 	for _, e := range rec.State().History.All() {
-		if e.Address == "host.kvm1" {
+		if e.Address == host {
 			written = append(written, e.Message)
 		}
 	}
