@@ -39,6 +39,16 @@ const (
 	notIgnorable
 )
 
+// Names returns the attributes that have all effects in a set.
+func Names(e Effect) (names []string) {
+	for _, r := range table {
+		if r.effect&e == e {
+			names = append(names, r.name)
+		}
+	}
+	return names
+}
+
 // Ignorable returns the words that ignore_changes accepts.
 func Ignorable() []string {
 	names := []string{"all"}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/images"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -140,9 +141,12 @@ func (r *review) predictFromEdits(
 				}
 			}
 			action = plan.ActUpdate
-		case "host", "zone", "group", "security_groups", "cdrom", "boot_order", "properties", "xml_patch",
-			"smbios_uuid":
+		case "host", "zone", "group", "security_groups":
 			action = plan.ActUpdate
+		default:
+			if slices.Contains(attribute.Names(attribute.Planned|attribute.Hardware), root) {
+				action = plan.ActUpdate
+			}
 		}
 	}
 	return action
