@@ -52,6 +52,22 @@ func (t Tuning) All(yield func(key string, limit int64) bool) {
 // IsZero reports whether nothing is limited.
 func (t Tuning) IsZero() bool { return t == Tuning{} }
 
+// LimitSpecs returns the extra specs that set some limits. It is the inverse of ParseIOLimits and ParseTuning.
+func LimitSpecs(io IOLimits, tuning Tuning) map[string]string {
+	extraSpecs := map[string]string{}
+	for name, limit := range io.All {
+		if limit > 0 {
+			extraSpecs[IOLimitPrefix+name] = fmt.Sprint(limit)
+		}
+	}
+	for key, limit := range tuning.All {
+		if limit > 0 {
+			extraSpecs[key] = fmt.Sprint(limit)
+		}
+	}
+	return extraSpecs
+}
+
 // ParseTuning returns the limits among a flavor's extra specs. It refuses what libvirt would.
 func ParseTuning(extraSpecs map[string]string) (t Tuning, err error) {
 	for i, field := range t.fields() {

@@ -48,19 +48,10 @@ func limitChanges(have, want *state.Setup) []plan.AttributeChange {
 		return nil
 	}
 	describe := func(s *state.Setup) map[string]string {
-		set := map[string]string{"tpm": s.Security.TPM.String()}
+		set := spec.LimitSpecs(s.IO, s.Tuning)
+		set["tpm"] = s.Security.TPM.String()
 		if s.Security.SecureBoot {
 			set["os:secure_boot"] = "required"
-		}
-		for name, limit := range s.IO.All {
-			if limit > 0 {
-				set[spec.IOLimitPrefix+name] = fmt.Sprint(limit)
-			}
-		}
-		for key, limit := range s.Tuning.All {
-			if limit > 0 {
-				set[key] = fmt.Sprint(limit)
-			}
 		}
 		return set
 	}

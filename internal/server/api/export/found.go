@@ -170,14 +170,33 @@ func (f *Folder) flavorOf(have *state.Instance) spec.Address {
 		f.mayUse(have.Flavor, flavor.Sharing) {
 		return have.Flavor
 	}
-	a, isNew := f.standIn("flavor", have.Flavor.Short(), size)
+	extras := f.extraSpecsOf(have)
+	a, isNew := f.standIn("flavor", have.Flavor.Short(), size, extras)
 	if isNew {
 		f.Spec.Flavors = append(f.Spec.Flavors, spec.Flavor{
 			Address: a, VCPUs: size.VCPUs, RAM: spec.MiB(size.MemoryMiB), Disk: spec.MiB(size.DiskMiB),
-			Ephemeral: spec.MiB(size.EphemeralMiB), Swap: spec.MiB(size.SwapMiB),
+			Ephemeral: spec.MiB(size.EphemeralMiB), Swap: spec.MiB(size.SwapMiB), ExtraSpecs: extras,
 		})
 	}
 	return a
+}
+
+// extraSpecsOf returns the extra specs with which a flavor leaves a guest its limits, secure boot and TPM, or nil.
+func (f *Folder) extraSpecsOf(have *state.Instance) map[string]string {
+	setup := have.Setup.OrNone()
+	extras := spec.LimitSpecs(setup.IO, setup.Tuning)
+	if setup.Security.SecureBoot {
+		extras["os:secure_boot"] = "required"
+	}
+	// If the properties ask for a TPM, the flavor needn't, and must not contradict them.
+	properties := spec.MergeProperties(have.InheritedProperties(f.st.WantedImage(have.Image)), setup.Properties)
+	if tpm := have.TPM(); !tpm.IsZero() && properties[spec.PropertyTPMVersion]+properties[spec.PropertyTPMModel] == "" {
+		extras["hw:tpm_version"], extras["hw:tpm_model"] = tpm.Version, tpm.Model
+	}
+	if len(extras) == 0 {
+		return nil
+	}
+	return extras
 }
 
 // imageOf returns an image for a guest, and whether it is known to be the guest's source image.
