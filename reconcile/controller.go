@@ -50,7 +50,13 @@ type Controller struct {
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
 
-	mu     sync.Mutex
+	// The controller has three locks, and takes them in the order approving, frozen, mu.
+	//
+	// approving comes first because it is held longest, across observations and commits. A takeover takes frozen while
+	// it holds approving, so a worker that holds frozen must not wait for approving. Both sides only try frozen, because
+	// either may hold it for as long as a host hangs. Every observation takes mu, under the other two or alone, so its
+	// holder takes no other lock and calls neither a host nor the record.
+	mu     sync.Mutex        // guards seen and halted
 	seen   *planner.Observed // the last observation
 	halted bool
 

@@ -8,5 +8,5 @@
 //
 // Begin with state.go for the data, command.go for the commands and apply.go for their dispatch. An operation passes
 // through approve.go, start.go and then finish.go or withdraw.go. The stored formats are in encoding.go (log entries),
-// revision.go (specs) and snapshot.go (the whole State).
+// revision.go (specs) and snapshot.go (the whole State). DESIGN.md explains levels, indexes and how to add a command.
 package state
