@@ -248,7 +248,7 @@ func TestOutdatedNeedsItsLevel(t *testing.T) {
 func TestOutdatedKeepsTheStopsOfNow(t *testing.T) {
 	m := NewMemory(state.Sim)
 	defer m.Close()
-	do := func(c state.Restore) {
+	do := func(c state.RecordFound) {
 		t.Helper()
 		if r, err := m.Propose(t.Context(), state.Command{Restore: &c}); err != nil || r.Refused != nil {
 			t.Fatal(err, r.Refused)
@@ -264,11 +264,11 @@ func TestOutdatedKeepsTheStopsOfNow(t *testing.T) {
 		nil); err != nil || r.Refused != nil {
 		t.Fatal(err, r.Refused)
 	}
-	do(state.Restore{Instances: []state.Instance{guest("stays"), guest("lifted"), guest("later")}})
-	do(state.Restore{Stops: []state.SetStop{set("stays", false), set("lifted", false)}, By: "ann"})
+	do(state.RecordFound{Instances: []state.Instance{guest("stays"), guest("lifted"), guest("later")}})
+	do(state.RecordFound{Stops: []state.SetStop{set("stays", false), set("lifted", false)}, By: "ann"})
 	archive := m.State()
-	do(state.Restore{Instances: []state.Instance{guest("new")}})
-	do(state.Restore{Stops: []state.SetStop{set("lifted", true), set("later", false), set("new", false)}, By: "bob"})
+	do(state.RecordFound{Instances: []state.Instance{guest("new")}})
+	do(state.RecordFound{Stops: []state.SetStop{set("lifted", true), set("later", false), set("new", false)}, By: "bob"})
 	now := m.State()
 	for range 2 { // The second restore replaces the first.
 		st, err := prepareRestored(archive, &now)

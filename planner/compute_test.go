@@ -407,7 +407,7 @@ func (w *testFleet) convergeInBulk(s *spec.Spec) {
 			made = append(made, in)
 		}
 	}
-	w.must(state.Command{Restore: &state.Restore{Instances: made}})
+	w.must(state.Command{Restore: &state.RecordFound{Instances: made}})
 	for i := range made {
 		w.define(&made[i], PowerRunning)
 	}

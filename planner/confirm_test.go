@@ -97,7 +97,7 @@ func TestForgetsNoCopies(t *testing.T) {
 	kept := *in.Kept
 	kept.Disks = []state.Disk{{Role: "root", Path: "/p/before"}}
 	next.Kept, next.Generation = &kept, in.Generation+1
-	w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{next}}})
+	w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{next}}})
 	w.domain(&next).Generation = next.Generation
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances, s.Removed = nil, []spec.Removed{{From: "instance.a"}}

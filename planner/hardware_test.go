@@ -368,7 +368,7 @@ func TestGuestsReturnToOtherHardware(t *testing.T) {
 			t.Fatalf("the stamp %s", stamp)
 		}
 		stamped.Disks = []state.Disk{{Role: "root", Path: built.Pool.Dir() + "/g0.qcow2", Format: "qcow2"}}
-		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{stamped}}})
+		w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{stamped}}})
 		with := func(words string) *spec.Spec { return edit(s, func(s *spec.Spec) { s.Instances = guests(words) }) }
 		var o Options
 		for _, others := range []string{"huge", "huge pin2"} {

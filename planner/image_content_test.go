@@ -171,7 +171,7 @@ func TestOldSimulatedRecords(t *testing.T) {
 		old := *in
 		path := sha256.Sum256([]byte("/home/a/fleet/os.qcow2\n"))
 		old.ImageDigest, old.ImageWritten = "sha256:"+hex.EncodeToString(path[:]), ""
-		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{old}}})
+		w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{old}}})
 		next := edit(s, func(s *spec.Spec) {
 			c.image.Address, c.image.Name, c.image.Format = cmp.Or(c.image.Address, "image.i"),
 				cmp.Or(c.image.Name, "i"), "qcow2"

@@ -219,7 +219,7 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 			in, _ := w.st.Instances.Get("instance.a")
 			next := *in
 			next.ImageDigest = c.built
-			w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{next}}})
+			w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{next}}})
 		}
 		w.obs.Hosts["host.h2"].Images = []CachedImage{{Pool: "/p", Digest: c.seen}, {Pool: "/other", Digest: ones}}
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("b", "host.h2")) }),

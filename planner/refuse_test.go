@@ -217,7 +217,7 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	for _, in := range w.st.Instances.All() {
 		disks := *in
 		disks.Disks = []state.Disk{{Role: "root", Path: "/p/" + in.UUID}}
-		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{disks}}})
+		w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{disks}}})
 		w.domain(in).Disks = []string{"/p/" + in.UUID}
 	}
 	w.obs.Hosts["host.h3"].Reachable = false

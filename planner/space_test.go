@@ -26,7 +26,7 @@ func (w *testFleet) wrote(mib int64) {
 		disks := []state.Disk{{Role: "root", Path: "/p/" + in.UUID, Format: "qcow2", Bytes: in.Size.DiskMiB << 20}}
 		next := *in
 		next.Disks, next.Generation = disks, in.Generation+1
-		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{next}}})
+		w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{next}}})
 		w.domain(&next).Generation = next.Generation
 		w.obs.Written[disks[0].Path] = mib
 	}

@@ -121,7 +121,7 @@ func TestGuestsOfAStackWithoutASpecAreLeftAlone(t *testing.T) {
 	w, base, _ := sharedFleet(t)
 	lost := newTestFleet(t, base)
 	lost.obs = w.obs
-	restore := &state.Restore{}
+	restore := &state.RecordFound{}
 	for _, in := range w.st.Instances.All() {
 		restore.Instances = append(restore.Instances, *in)
 	}

@@ -220,7 +220,7 @@ func TestTrashInUse(t *testing.T) {
 		l.wantInstances(0)
 		l.apply()
 		result, err := l.rec.Propose(t.Context(),
-			state.Command{Restore: &state.Restore{Instances: []state.Instance{back}}})
+			state.Command{Restore: &state.RecordFound{Instances: []state.Instance{back}}})
 		if err != nil || result.Refused != nil {
 			t.Fatal(err, result.Refused)
 		}

@@ -22,7 +22,7 @@ func (c *Controller) relocateInstance(ctx context.Context, found state.Instance,
 }
 
 // relocateCommand returns the command that moves the instance, as it is recorded now, to where it was found.
-func (c *Controller) relocateCommand(found state.Instance) *state.Restore {
+func (c *Controller) relocateCommand(found state.Instance) *state.RecordFound {
 	st := c.rec.State()
 	in := found
 	for _, now := range st.Instances.All() {
@@ -34,5 +34,5 @@ func (c *Controller) relocateCommand(found state.Instance) *state.Restore {
 			break
 		}
 	}
-	return &state.Restore{Instances: []state.Instance{in}, By: "recovery", Known: st.Level >= state.LevelLifecycle}
+	return &state.RecordFound{Instances: []state.Instance{in}, By: "recovery", Known: st.Level >= state.LevelLifecycle}
 }

@@ -136,7 +136,7 @@ func TestPurgeOfADiskAndItsLayer(t *testing.T) {
 			}
 			left.Files = append(left.Files, state.ReplicaFile{Host: in.Host, Pool: in.Pool, Path: below.Path})
 		}
-		restore := &state.Restore{Known: true, Leftovers: []state.ReplicaLeftovers{left}}
+		restore := &state.RecordFound{Known: true, Leftovers: []state.ReplicaLeftovers{left}}
 		if err := commit.One(t.Context(), l.rec, state.Command{Restore: restore}); err != nil {
 			t.Fatal(err)
 		}

@@ -79,7 +79,7 @@ func (t *transition) applyCommand(c Command) *Refusal {
 	case c.Purge != nil:
 		return t.purge(c.Purge)
 	case c.Restore != nil:
-		return t.restore(c.Restore)
+		return t.recordFound(c.Restore)
 	case c.Survey != nil:
 		return t.survey(c.Survey)
 	case c.NoteImages != nil:

@@ -35,7 +35,7 @@ type Command struct {
 	Revoke       *Revoke       `json:"revoke,omitempty"`
 	Freeze       *Freeze       `json:"freeze,omitempty"`
 	Purge        *Purge        `json:"purge,omitempty"`
-	Restore      *Restore      `json:"restore,omitempty"`
+	Restore      *RecordFound  `json:"restore,omitempty"`
 	Survey       *Survey       `json:"survey,omitempty"`
 	NoteImages   *NoteImages   `json:"note_images,omitempty"`
 	RaiseLevel   *RaiseLevel   `json:"raise_level,omitempty"`
@@ -258,8 +258,9 @@ type Purge struct {
 	Abandoned bool `json:"abandoned,omitempty"`
 }
 
-// Restore records the instances, snapshots and volumes that a takeover found on hosts.
-type Restore struct {
+// RecordFound records the instances, snapshots and volumes that a takeover or a recovery has found on hosts. Its field
+// in Command keeps the name Restore, under which logs store it.
+type RecordFound struct {
 	Instances []Instance `json:"instances"`
 	By        string     `json:"by,omitempty"`
 	// Since LevelServed:

@@ -10,6 +10,11 @@ type Cargo = PoolReservation
 // Deprecated: Use [ImageMatch].
 type Likeness = ImageMatch
 
+// Restore is the former name of [RecordFound].
+//
+// Deprecated: Use [RecordFound].
+type Restore = RecordFound
+
 // TakeUp is the former name of [BeginEpoch].
 //
 // Deprecated: Use [BeginEpoch].

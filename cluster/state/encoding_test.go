@@ -18,7 +18,7 @@ var rewrite = flag.String("rewrite-golden", "",
 
 func TestCommandsSurviveEncoding(t *testing.T) {
 	want := Entry{
-		At: time.Date(2026, 11, 23, 9, 0, 0, 5, time.UTC), ClockStepped: true, Command: Command{Restore: &Restore{
+		At: time.Date(2026, 11, 23, 9, 0, 0, 5, time.UTC), ClockStepped: true, Command: Command{Restore: &RecordFound{
 			Instances: []Instance{{Address: web0, UUID: "u", Host: h0,
 				CreatedAt: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}, By: "me",
 		}},
@@ -212,7 +212,7 @@ func exerciseMain(t *testing.T) *machine {
 	m.now = m.now.Add(27 * time.Hour)
 	m.must(Command{Purge: &Purge{Trash: []string{gone.ID}}})
 	m.must(Command{
-		Restore: &Restore{
+		Restore: &RecordFound{
 			Instances: []Instance{
 				{Address: "instance.lost", UUID: InstanceUUID(testCluster, "instance.lost", 3), Incarnation: 3,
 					Generation: 7, Host: h1, Size: small},

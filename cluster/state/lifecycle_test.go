@@ -282,8 +282,8 @@ func (m *machine) exerciseRenames(s *spec.Spec) {
 	known, _ := m.st.Instances.Get("instance.app[0]")
 	elsewhere := *known
 	elsewhere.Host, elsewhere.Generation = h0, known.Generation+1
-	m.must(Command{Restore: &Restore{By: "takeover", Known: true, Instances: []Instance{elsewhere}}})
-	m.must(Command{Restore: &Restore{By: "takeover",
+	m.must(Command{Restore: &RecordFound{By: "takeover", Known: true, Instances: []Instance{elsewhere}}})
+	m.must(Command{Restore: &RecordFound{By: "takeover",
 		Snapshots: []DiskSnapshot{{Address: "snapshot.found", Host: h0, Disk: Disk{Path: "/p/snapshot"}}},
 		Shelved: []Shelved{
 			{Instance: lost("instance.found", "22222222-2222-4222-8222-222222222222"), Host: h0, Images: file},

@@ -25,7 +25,7 @@ func (t *transition) abandonAsks(reason string) {
 }
 
 // adoptFound makes the objects of the instances and volumes that a takeover has found want them as they are.
-func (t *transition) adoptFound(c *Restore) {
+func (t *transition) adoptFound(c *RecordFound) {
 	tenants := map[string]bool{}
 	adopt := func(a spec.Address, was spec.Power) {
 		old, ok := t.Objects.Get(string(a))

@@ -96,7 +96,7 @@ func TestOutdateOfAMove(t *testing.T) {
 func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 1)
 	m.must(Command{
-		Restore: &Restore{
+		Restore: &RecordFound{
 			Instances: []Instance{{Address: web0, UUID: "u", Host: h0, Phase: Frozen, Why: "it may be elsewhere"}},
 		},
 	})
@@ -135,7 +135,7 @@ func TestRestoreOfALaterLife(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 1)
 	life := func(uuid string, incarnation uint32, generation uint64) Command {
 		return Command{
-			Restore: &Restore{
+			Restore: &RecordFound{
 				Instances: []Instance{
 					{Address: web0, UUID: uuid, Host: h0, Incarnation: incarnation, Generation: generation},
 				},

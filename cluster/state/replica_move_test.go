@@ -117,7 +117,7 @@ func TestTakeoverKeepsTheLayers(t *testing.T) {
 	stamped := *m.guest()
 	stamped.Generation++
 	m.addLayer("np-root", "np-top")
-	m.must(Command{Restore: &Restore{Instances: []Instance{stamped}}})
+	m.must(Command{Restore: &RecordFound{Instances: []Instance{stamped}}})
 	if layers := m.guest().Layers; len(layers) != 1 {
 		t.Errorf("its layers are %v", layers)
 	}

@@ -290,7 +290,7 @@ func TestRevokedFailoverLeavesNoReplicaOnTheDisks(t *testing.T) {
 	m.wantTrash(time.Hour, wholeReplica...)
 	arrived := m.withFiles("np-root-base", "np-eph-base")
 	arrived.Host = h1
-	m.must(Command{Restore: &Restore{Instances: []Instance{*arrived}, Known: true}})
+	m.must(Command{Restore: &RecordFound{Instances: []Instance{*arrived}, Known: true}})
 	m.wantTrash(time.Hour, "np-layer", "np-next")
 }
 
@@ -358,7 +358,7 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 			do: func(m replicaMachine) {
 				found := m.withFiles("np-root-base", "np-eph-base")
 				found.Host = h1
-				m.must(Command{Restore: &Restore{Instances: []Instance{*found}}})
+				m.must(Command{Restore: &RecordFound{Instances: []Instance{*found}}})
 			},
 			unusable: "has no replica", retention: time.Hour, trash: []string{"np-layer", "np-next"},
 		},

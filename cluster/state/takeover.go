@@ -32,11 +32,11 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 }
 
 // Found returns the number of snapshots, shelved instances and volumes in the command.
-func (c *Restore) Found() int { return len(c.Snapshots) + len(c.Shelved) + len(c.Volumes) }
+func (c *RecordFound) Found() int { return len(c.Snapshots) + len(c.Shelved) + len(c.Volumes) }
 
-// restore records instances that were found by their stamps. Each may replace an earlier incarnation whose end the
+// recordFound records instances that were found by their stamps. Each may replace an earlier incarnation whose end the
 // record missed.
-func (t *transition) restore(c *Restore) *Refusal {
+func (t *transition) recordFound(c *RecordFound) *Refusal {
 	if c.Known {
 		if refused := t.requireLevel(LevelLifecycle); refused != nil {
 			return refused
@@ -58,7 +58,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 			return refuse(WrongPhase, "%s of %s is %s", op.Action, in.Address, op.Phase)
 		}
 	}
-	if refused := cmp.Or(t.checkRestoredFiles(c), t.setStops(c.Stops, Event{By: c.By})); refused != nil {
+	if refused := cmp.Or(t.checkFoundFiles(c), t.setStops(c.Stops, Event{By: c.By})); refused != nil {
 		return refused
 	}
 	for i := range c.Instances {
@@ -95,7 +95,7 @@ func (t *transition) restore(c *Restore) *Refusal {
 		})
 	}
 	t.trashLeftovers(c.Leftovers)
-	if t.restoreFiles(c); !c.Known {
+	if t.recordFoundFiles(c); !c.Known {
 		t.adoptFound(c)
 	}
 	return nil
@@ -109,9 +109,9 @@ func (t *transition) isSameOrNewer(old, found *Instance) bool {
 	return t.Level >= LevelServed && old.Incarnation < found.Incarnation
 }
 
-// checkRestoredFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
+// checkFoundFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
 // have a shelved instance on a host.
-func (t *transition) checkRestoredFiles(c *Restore) *Refusal {
+func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
 	if c.Found() == 0 {
 		return nil
 	}
@@ -173,8 +173,8 @@ func (t *transition) checkRestoredShelved(s *Shelved) *Refusal {
 	return nil
 }
 
-// restoreFiles records the snapshots, shelved instances and volumes that a takeover found in pools.
-func (t *transition) restoreFiles(c *Restore) {
+// recordFoundFiles records the snapshots, shelved instances and volumes that a takeover found in pools.
+func (t *transition) recordFoundFiles(c *RecordFound) {
 	for i := range c.Snapshots {
 		s := c.Snapshots[i]
 		t.Snapshots = t.Snapshots.With(string(s.Address), &s)

@@ -13,7 +13,7 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 	image := []DiskImage{{Disk: Disk{Role: "root", Path: "/p/image"}}}
 	shelved := func(uuid string, generation uint64) Command {
 		return Command{
-			Restore: &Restore{
+			Restore: &RecordFound{
 				Shelved: []Shelved{
 					{Instance: Instance{Address: web0, UUID: uuid, Incarnation: 1, Generation: generation}, Host: h0,
 						Images: image},
@@ -23,7 +23,7 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 	}
 	placed := func(generation uint64) Command {
 		return Command{
-			Restore: &Restore{
+			Restore: &RecordFound{
 				Instances: []Instance{
 					{Address: web0, UUID: "u", Incarnation: 1, Generation: generation, Host: h0, Size: small},
 				},
@@ -32,13 +32,13 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 	}
 	snapshot := func(file string) Command {
 		return Command{
-			Restore: &Restore{Snapshots: []DiskSnapshot{{Address: "snapshot.s", Host: h0, Disk: Disk{Path: file}}}},
+			Restore: &RecordFound{Snapshots: []DiskSnapshot{{Address: "snapshot.s", Host: h0, Disk: Disk{Path: file}}}},
 		}
 	}
 	m.mustRefuse(NotReady, shelved("u", 1)) // a member of an older version would halt
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.mustRefuse(Invalid, Command{
-		Restore: &Restore{Shelved: []Shelved{{Instance: Instance{Address: web0, UUID: "u"}, Host: h0}}},
+		Restore: &RecordFound{Shelved: []Shelved{{Instance: Instance{Address: web0, UUID: "u"}, Host: h0}}},
 	})
 	m.must(placed(3))
 	m.mustRefuse(Invalid, shelved("u", 2))

@@ -34,8 +34,8 @@ func (t *takeover) noteDomain(host spec.Address, d *hypervisor.Domain) {
 // selectLabelled decides from the labels which snapshots, volumes and shelved instances to record. It takes nothing
 // that might be out of date: nothing at all while a host is unread, and no shelved instance that also has a domain.
 // Skipped files are noted.
-func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
-	var found state.Restore
+func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
+	var found state.RecordFound
 	if !t.hasReadAllHosts() || t.st.Level < state.LevelLifecycle {
 		t.survey.Pools = nil // No conclusions were drawn from the pools.
 		return found
@@ -82,7 +82,7 @@ func (t *takeover) checkReplica(s *state.Shelved) {
 }
 
 // addTo adds the label's subject to found, on the host that listed it.
-func (l *foundLabel) addTo(found *state.Restore) {
+func (l *foundLabel) addTo(found *state.RecordFound) {
 	switch {
 	case l.Snapshot != nil:
 		s := *l.Snapshot

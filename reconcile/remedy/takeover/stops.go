@@ -14,7 +14,7 @@ func (t *takeover) liftStopsOfRunning(seen *planner.Observed, by string) []state
 			running[d.UUID] = running[d.UUID] || h.Reachable && d.Power.Active()
 		}
 	}
-	lift := &state.Restore{By: by, Known: true}
+	lift := &state.RecordFound{By: by, Known: true}
 	for _, in := range t.st.RecordedStops() {
 		if running[in.UUID] && t.recorded[in.UUID] != nil && t.st.HasArchivedStop(in) {
 			lift.Stops = append(lift.Stops, in.LiftStop())

@@ -171,7 +171,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 		}
 		inst.Generation++
 		commands = append(commands, t.keepLayerCommands(inst)...)
-		commands = append(commands, state.Command{Restore: &state.Restore{Instances: []state.Instance{*inst}, By: by}})
+		commands = append(commands, state.Command{Restore: &state.RecordFound{Instances: []state.Instance{*inst}, By: by}})
 	}
 	commands = append(commands, t.thawCommands()...)
 	images.By = by

@@ -23,7 +23,7 @@ var instanceFile = lazy.Regexp(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.(qcow2|img)$`)
 const maxNamedFiles = 5
 
 // noteUnlabelled adds a note about the files that are neither recorded nor labelled.
-func (t *takeover) noteUnlabelled(found state.Restore) {
+func (t *takeover) noteUnlabelled(found state.RecordFound) {
 	for _, key := range slices.Sorted(maps.Keys(t.pools)) {
 		p := t.pools[key]
 		used := t.usedFiles(key, found)
@@ -51,7 +51,7 @@ func (t *takeover) noteUnlabelled(found state.Restore) {
 }
 
 // usedFiles returns the names of the files in a pool that the record has, or will have.
-func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
+func (t *takeover) usedFiles(key string, found state.RecordFound) map[string]bool {
 	used := map[string]bool{}
 	note := func(at string, disks ...state.Disk) {
 		for _, d := range disks {

@@ -103,7 +103,7 @@ func (t *takeover) isDetached(v *state.Volume) bool {
 }
 
 // noteLostVolumes adds a note for each recorded volume that has no file, and no successor among those found.
-func (t *takeover) noteLostVolumes(found state.Restore) {
+func (t *takeover) noteLostVolumes(found state.RecordFound) {
 	succeeded := map[spec.Address]bool{}
 	for i := range found.Volumes {
 		succeeded[found.Volumes[i].Address] = true
