@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// LackIn returns which block a spec lacks to read the files in the store, with the remedy, or "".
-func (s BackupStore) LackIn(whole *spec.Spec) string {
+// DescribeMissingBlock says which block a spec lacks to read the store's files, and the remedy. It returns "" if none.
+func (s BackupStore) DescribeMissingBlock(whole *spec.Spec) string {
 	switch {
 	case s.Bucket != "" && whole.BucketAt(s.Bucket) == nil:
 		return fmt.Sprintf("no bucket block leads to %s: add one to the folder with the hosts, and apply it", s.Bucket)

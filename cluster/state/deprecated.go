@@ -1,5 +1,7 @@
 package state
 
+import "github.com/novaplan/novaplan/spec"
+
 // Cargo is the former name of [PoolReservation].
 //
 // Deprecated: Use [PoolReservation].
@@ -29,3 +31,8 @@ type Want = PutObjects
 //
 // Deprecated: Use [Revertible].
 const Keeping = Revertible
+
+// LackIn is the former name of [BackupStore.DescribeMissingBlock].
+//
+// Deprecated: Use [BackupStore.DescribeMissingBlock].
+func (s BackupStore) LackIn(whole *spec.Spec) string { return s.DescribeMissingBlock(whole) }

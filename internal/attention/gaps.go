@@ -37,7 +37,7 @@ func (f *finder) addGaps() {
 		}
 	}
 	for _, g := range gaps {
-		if g.Drains == "" && !f.addReason(g) && !slices.ContainsFunc(listed[g.Address], explains(g)) {
+		if g.Drains == "" && !f.addReason(g) && !slices.ContainsFunc(listed[g.Address], coversGap(g)) {
 			f.addGap(cmp.Or(g.Address, "fleet"), describeGap(g), g)
 		}
 		if g.Drains != "" && g.Address.Tenant() != "" && g.Class == drift.Refused { // It can't see the host's item.
@@ -90,8 +90,8 @@ func (f *finder) hasJustMoved(a spec.Address) bool {
 	})
 }
 
-// explains returns a test for an item of a gap's subject that makes the gap needless to list.
-func explains(g drift.Gap) func(*Item) bool {
+// coversGap returns a test for whether an item about the gap's subject already says what the gap would say.
+func coversGap(g drift.Gap) func(*Item) bool {
 	return func(item *Item) bool {
 		switch item.Kind {
 		case Frozen, DiskLost, HostSilent, Evacuation, NotReady:

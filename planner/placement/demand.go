@@ -13,7 +13,7 @@ type Demand struct {
 	live  *hardware.Assignment
 	other *hardware.Needs
 
-	key   string // the same for demands that every host answers alike
+	key   string // equal for two demands only if each host would meet either both or neither
 	least counts // what it takes on any host
 }
 

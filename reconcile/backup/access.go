@@ -22,7 +22,7 @@ type Access struct {
 
 // OpenBucket returns the store with a spec.Bucket.URL.
 func (a Access) OpenBucket(url string) (Store, error) {
-	if lack := (state.BackupStore{Bucket: url}).LackIn(a.Spec); lack != "" {
+	if lack := (state.BackupStore{Bucket: url}).DescribeMissingBlock(a.Spec); lack != "" {
 		return nil, errors.New(lack)
 	}
 	if a.Folders.Simulated {

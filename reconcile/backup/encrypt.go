@@ -52,7 +52,7 @@ func (a Access) FindKey(ctx context.Context, s Store, id string) (string, error)
 func (a Access) identity(recipient string) (*age.X25519Identity, error) {
 	k := a.Spec.KeyOf(recipient)
 	if k == nil {
-		return nil, errors.New(state.BackupStore{Key: recipient}.LackIn(a.Spec))
+		return nil, errors.New(state.BackupStore{Key: recipient}.DescribeMissingBlock(a.Spec))
 	}
 	text, err := a.Unseal(k.PrivateKey)
 	if err != nil {

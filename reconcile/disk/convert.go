@@ -49,7 +49,8 @@ func (s *Store) converterOf(source File, image spec.Image, disk string) converte
 	if image.IsAppliance() {
 		key += " disk " + cmp.Or(disk, "1")
 	}
-	if image.IsOfVolume() { // Each volume has its own, which it discards.
+	// A volume discards its converted file after the import, so it must not share that file with another.
+	if image.IsOfVolume() {
 		key += " for " + string(image.Address)
 	}
 	c := conversion{

@@ -97,8 +97,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 	}
 }
 
-// tieOf returns what an adopted guest has on its host besides disks, or nil. Elsewhere its block device would be
-// another one.
+// tieOf returns what ties a guest to its host besides its local disks, or nil. A borrowed block device counts, because
+// its path may name a different device on another host.
 func tieOf(inst *fleet.Instance) *state.Obstacle {
 	tie := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
 	if tie == nil && inst.Want != nil && len(inst.Want.Devices) > 0 {

@@ -334,7 +334,7 @@ func (g *Given) Revive(f *Former) (*Revival, error) {
 		}
 		chain, _ := g.State.Chain(b)
 		for _, link := range chain { // An older backup is no substitute for one that only lacks its key.
-			if lack := link.StoreNear(store).LackIn(g.Spec); lack != "" {
+			if lack := link.StoreNear(store).DescribeMissingBlock(g.Spec); lack != "" {
 				return nil, fmt.Errorf("%s can't be read: %s", link.ID, lack)
 			}
 		}

@@ -61,7 +61,7 @@ func NewRules(st state.State, s *spec.Spec, obs *observed.Fleet) *Rules {
 		}
 	}
 	r.storage = listMonitors(s)
-	r.loadVirtual(st, s)
+	r.collectVirtualAddresses(st, s)
 	if len(r.overlaps) > 0 {
 		r.loadUses(st, s)
 	}

@@ -19,7 +19,8 @@ type virtualAddresses struct {
 	lengths  []int                            // of all prefixes, the shortest first
 }
 
-func (r *Rules) loadVirtual(st state.State, s *spec.Spec) {
+// collectVirtualAddresses notes the allowed addresses of all NICs and ports, in the record and in a spec.
+func (r *Rules) collectVirtualAddresses(st state.State, s *spec.Spec) {
 	r.virtual.networks = map[netip.Prefix][]*spec.Network{}
 	for _, in := range st.Instances.All() {
 		for i := range in.NICs {

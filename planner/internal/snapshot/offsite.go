@@ -76,7 +76,7 @@ func warnUnreadable(given *input.Given, out *draft.Draft) {
 	isReadable := true
 	for b := range given.State.DistinctBackups() {
 		for _, store := range b.Places() {
-			isReadable = isReadable && store.LackIn(given.Spec) == ""
+			isReadable = isReadable && store.DescribeMissingBlock(given.Spec) == ""
 		}
 	}
 	if isReadable {
@@ -85,7 +85,7 @@ func warnUnreadable(given *input.Given, out *draft.Draft) {
 	needing := map[string][]string{}
 	for _, b := range given.State.Backups.All() {
 		for _, store := range b.Places() {
-			lack := store.LackIn(given.Spec)
+			lack := store.DescribeMissingBlock(given.Spec)
 			if ids := needing[lack]; lack != "" && (!given.IsTenant() || given.Owns(b.Instance)) &&
 				(ids == nil || ids[len(ids)-1] != b.ID) {
 				needing[lack] = append(ids, b.ID)

@@ -245,7 +245,7 @@ func (r *restorer) findBackup() bool {
 	r.source, _ = st.Backups.Get(chosen.ID)
 	chain, _ := st.Chain(r.source)
 	for _, link := range chain { // An older backup is no substitute for one that only lacks its key.
-		if lack := link.StoreNear(r.job.Store).LackIn(r.given.Spec); lack != "" {
+		if lack := link.StoreNear(r.job.Store).DescribeMissingBlock(r.given.Spec); lack != "" {
 			return r.refuse(plan.CodeUnsupported, link.ID+" can't be read: "+lack)
 		}
 	}

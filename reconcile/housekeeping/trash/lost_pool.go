@@ -27,14 +27,16 @@ func (p *purge) ensurePool(ctx context.Context, h hypervisor.Host, at hostPool) 
 	return err
 }
 
-// isInDeadPool reports whether that is why no host can reach an entry.
+// isInDeadPool reports whether an entry is in a pool that has left the spec, and that a host can't open although the
+// host itself answers; see ensurePool.
 func (p *purge) isInDeadPool(trash *state.Trash) bool {
 	return slices.ContainsFunc(p.bin.HostsReaching(p.st, trash.Host, trash.Pool), func(host spec.Address) bool {
 		return p.dead[hostPool{host, disk.HostPool(trash.Pool)}]
 	})
 }
 
-// isLost reports whether a user has purged such an entry. The record forgets it, and no file is touched.
+// isLost reports whether a user has purged an entry in a dead pool. The record then forgets the entry, and no file is
+// touched.
 func (p *purge) isLost(trash *state.Trash) bool {
 	now, ok := p.st.Trash.Get(trash.ID) // The caller's copy may predate the confirmation.
 	return ok && now.Purged != nil && p.isInDeadPool(trash)

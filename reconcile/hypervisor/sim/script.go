@@ -141,14 +141,15 @@ func (w *World) doToHost(verb string, args []string) error {
 		}
 		w.SetNetworkMissing(args[0], rest, verb == "unplug")
 	case "switch", "lease", "watchdog", "ceph", "edit":
-		return w.doToDevice(verb, args[0], rest)
+		return w.runDeviceCommand(verb, args[0], rest)
 	default:
 		return fmt.Errorf("unknown verb; the language is:\n%s", Usage)
 	}
 	return nil
 }
 
-func (w *World) doToDevice(device, host, word string) error {
+// runDeviceCommand carries out a script's command for a host's power switch, lease, watchdog or Ceph, or an edit.
+func (w *World) runDeviceCommand(device, host, word string) error {
 	faults := []SwitchFault{SwitchWorks, SwitchSilent, SwitchDies, SwitchStuck, SwitchLate, SwitchLies}
 	switch {
 	case device == "edit":
