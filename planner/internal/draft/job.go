@@ -49,16 +49,6 @@ func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Act
 // Shrinks reports whether the job is a resize whose room the plan gives to others.
 func (j *Job) Shrinks() bool { return j.Early && j.Op.Action == state.Resize }
 
-// MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
-func (j *Job) MayBoot() bool {
-	switch j.Op.Action {
-	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
-		state.MoveDisks, state.Rewire, state.PutBack, state.PlaceReplica, state.DeliverKey:
-		return false
-	}
-	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)
-}
-
 // Fits reports whether a host of f can take the job's instance now, judged by its resources and the group policy.
 func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 	occ := j.Occupant

@@ -182,37 +182,24 @@ func announce(st state.State, j *draft.Job, d *observed.Domain, have *state.Inst
 		j.Change.LosesEdits = true
 		add(plan.DetailDropsEdits + fleet.NameEdits(dropped))
 	}
-	if len(kept) > 0 && (isBoot || definesAnew(&j.Op) || j.Op.Action == state.Migrate) {
+	if len(kept) > 0 && (isBoot || j.DefinesAnew() || j.Op.Action == state.Migrate) {
 		add("keeps what was edited by hand: " + fleet.NameEdits(kept))
 	}
-	if d.EditsGuessed && (isBoot || definesAnew(&j.Op)) {
+	if d.EditsGuessed && (isBoot || j.DefinesAnew()) {
 		add("defined anew, so it loses any other edit by hand: not all can be seen in a guest of an earlier version")
 	}
 	// A definition from before baselines has no edits for these differences.
 	isListed := slices.ContainsFunc(d.Edits, func(e observed.HandEdit) bool {
 		return !e.Live && (e.Patch == spec.XMLEdit{} || strings.Contains(e.Path, "/interface["))
 	})
-	if diffs := fleet.DefinitionDrift(d, have); !isListed && len(diffs) > 0 && (isBoot || definesAnew(&j.Op)) &&
+	if diffs := fleet.DefinitionDrift(d, have); !isListed && len(diffs) > 0 && (isBoot || j.DefinesAnew()) &&
 		j.Op.Reason.Code != plan.ReasonMoved {
 		add("defined as recorded again: " + strings.Join(diffs, ", "))
 	}
 	if d.Autostart && !st.AsksAutostart(have.Address) && j.Op.Action != state.Redefine &&
-		(definesAnew(&j.Op) || j.Op.Action == state.Migrate) {
+		(j.DefinesAnew() || j.Op.Action == state.Migrate) {
 		add("libvirt's autostart is off from then on")
 	}
-}
-
-// definesAnew reports whether an operation replaces its guest's definition whatever edits that has. A start and a
-// reboot leave a definition alone if they would lose any.
-func definesAnew(op *state.Operation) bool {
-	switch op.Action {
-	case state.Resize, state.Rebuild, state.Rescue, state.Unrescue, state.Revert, state.Rewire, state.Attach,
-		state.Detach, state.Shelve:
-		return true
-	case state.Redefine:
-		return !plan.KeepsDefinition(op)
-	}
-	return op.Action == state.Migrate && op.Kind != state.Live
 }
 
 // drops reports whether a job loses an edit.
@@ -227,7 +214,7 @@ func drops(st state.State, j *draft.Job, e observed.HandEdit) bool {
 	case op.Action == state.Shelve, op.Action == state.Migrate && e.Tied:
 		return true
 	}
-	return definesAnew(&j.Op) && e.Patch == spec.XMLEdit{}
+	return j.DefinesAnew() && e.Patch == spec.XMLEdit{}
 }
 
 // isResetLive reports whether a redefinition sets what an edit has set in the running guest: its media, and the limits

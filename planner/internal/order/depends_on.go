@@ -19,7 +19,7 @@ func applyDependsOn(given *input.Given, out *draft.Draft, checks checks) {
 		return
 	}
 	blocks := instancesByBlock(given)
-	ups, downs := jobsByInstance(out, startsGuest), jobsByInstance(out, func(j *draft.Job) bool {
+	ups, downs := jobsByInstance(out, (*draft.Job).StartsGuest), jobsByInstance(out, func(j *draft.Job) bool {
 		return j.Op.Action == state.Terminate
 	})
 	stops := jobsByInstance(out, stopsGuest)
@@ -62,7 +62,7 @@ func restartAfterDependencies(given *input.Given, out *draft.Draft, checks check
 	var earlier map[*draft.Job]bool
 	for _, j := range out.Jobs {
 		in := given.Index.Instances[j.Op.Instance]
-		if j.Approved || in == nil || !takesGuestAway(j) || !j.Op.WatchesGuest() {
+		if j.Approved || in == nil || !j.TakesGuestAway() || !j.Op.WatchesGuest() {
 			continue
 		}
 		if !slices.Equal(names, in.DependsOn) {
@@ -85,11 +85,6 @@ func restartAfterDependencies(given *input.Given, out *draft.Draft, checks check
 func anyDependsOn(given *input.Given) bool {
 	has := func(in spec.Instance) bool { return len(in.DependsOn) > 0 }
 	return slices.ContainsFunc(given.Spec.Instances, has) || slices.ContainsFunc(given.Base().Spec.Instances, has)
-}
-
-func startsGuest(j *draft.Job) bool {
-	return j.Op.Action == state.Create || j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain ||
-		j.Op.Action == state.Resume
 }
 
 // jobsByInstance returns the new jobs of a kind, by instance.

@@ -78,7 +78,7 @@ func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
 		return firstRank
 	case j.Op.Action == state.Redefine && paused[j.Op.Instance] != nil:
 		return -2
-	case j.Early && startsGuest(j):
+	case j.Early && j.StartsGuest():
 		return -1
 	case j.Early:
 		return 2

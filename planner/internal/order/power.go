@@ -15,7 +15,7 @@ import (
 func sortStartsByPriority(given *input.Given, out *draft.Draft) {
 	priorities := map[*draft.Job]int{}
 	for _, j := range out.Jobs {
-		if in := given.Index.Instances[j.Op.Instance]; in != nil && in.Priority != 0 && startsGuest(j) {
+		if in := given.Index.Instances[j.Op.Instance]; in != nil && in.Priority != 0 && j.StartsGuest() {
 			priorities[j] = in.Priority
 		}
 	}

@@ -23,10 +23,10 @@ func addChecks(given *input.Given, out *draft.Draft) checks {
 	last, needed := checks{}, map[spec.Address]bool{}
 	for _, j := range slices.Clone(out.Jobs) {
 		want := given.Index.Instances[j.Op.Instance]
-		if want == nil || !j.Op.WatchesGuest() && !bootsGuest(j) && j.Op.Action != state.Stop {
+		if want == nil || !j.Op.WatchesGuest() && !j.BootsGuest() && j.Op.Action != state.Stop {
 			continue
 		}
-		if !j.Approved && takesGuestAway(j) {
+		if !j.Approved && j.TakesGuestAway() {
 			needed[j.Op.Block] = true
 		}
 		switch watch := given.Desired.WatchOf(want.Address); {
@@ -91,33 +91,6 @@ func isDueForCheck(given *input.Given, out *draft.Draft, in *state.Instance) boo
 
 func isMeantToRun(want *spec.Instance) bool { return want.State == spec.Running || want.State == "" }
 
-// bootsGuest reports whether a guest boots in a job. One that is evacuated is left out, because nothing may wait for it.
-func bootsGuest(j *draft.Job) bool {
-	switch j.Op.Action {
-	case state.Create, state.RestoreDomain:
-		return true
-	case state.StartUp:
-		return !j.Recording && j.Change != nil && j.Change.Action == plan.ActStart
-	case state.Migrate, state.Rebuild, state.Revert, state.Unrescue:
-		return j.Op.Block != "" && j.Change != nil && j.Change.Interrupts
-	}
-	return false
-}
-
-// takesGuestAway reports whether a job interrupts a guest that is meant to go on serving.
-func takesGuestAway(j *draft.Job) bool {
-	if j.Op.Block == "" || j.Change == nil || !j.Change.Interrupts {
-		return false
-	}
-	switch j.Op.Action {
-	case state.Stop:
-		return j.Op.Reason.Code == plan.ReasonRoll
-	case state.Reboot, state.Resize, state.Migrate:
-		return true
-	}
-	return j.Op.Action == state.Rebuild && j.Op.Kind == "" // A restore or a revert must never wait for another guest.
-}
-
 // mendFirst lets no guest of a scope be interrupted until those that are away are ready, and until the one that has
 // halted the rollout has passed.
 func mendFirst(given *input.Given, out *draft.Draft, last checks) {
@@ -138,7 +111,7 @@ func mendFirst(given *input.Given, out *draft.Draft, last checks) {
 		}
 	}
 	for _, j := range out.Jobs {
-		if !j.Approved && takesGuestAway(j) && !isFirst[j.Op.Instance] && !earlier[j] {
+		if !j.Approved && j.TakesGuestAway() && !isFirst[j.Op.Instance] && !earlier[j] {
 			link([]*draft.Job{j}, first[j.Op.Block])
 		}
 	}

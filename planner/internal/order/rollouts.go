@@ -18,7 +18,7 @@ func Rollouts(given *input.Given, out *draft.Draft) (all []plan.Rollout) {
 	guests, listed := map[spec.Address][]spec.Address{}, map[spec.Address]bool{}
 	for _, j := range out.Jobs {
 		a, scope := j.Op.Instance, j.Op.Block
-		if j.Dropped || !takesGuestAway(j) || j.Op.Action == state.Stop || listed[a] || !given.Owns(a) {
+		if j.Dropped || !j.TakesGuestAway() || j.Op.Action == state.Stop || listed[a] || !given.Owns(a) {
 			continue
 		}
 		listed[a], guests[scope] = true, append(guests[scope], a)
@@ -87,7 +87,7 @@ func describeHalt(given *input.Given, out *draft.Draft, in *state.Instance, want
 		next = fmt.Sprintf("It goes on once %s is ready.", in.Address)
 	case given.LeavesHalted(want):
 		next = "It is left out here. `novaplan apply` tries it again."
-	case slices.ContainsFunc(out.JobsOf(in.Address), takesGuestAway):
+	case slices.ContainsFunc(out.JobsOf(in.Address), (*draft.Job).TakesGuestAway):
 		next = fmt.Sprintf("An apply tries it again, on %s first.", in.Address)
 	}
 	return plan.Message{Code: plan.CodeHalted, Address: in.Address, Source: want.Source,

@@ -39,7 +39,7 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return true
 	}
 	want := given.Index.Instances[op.Instance]
-	if want != nil && want.Locked != "" && disturbsGuest(op) && !overridesLock(op) && !isFleetsStop(given, op) {
+	if want != nil && want.Locked != "" && draft.DisturbsGuest(op) && !overridesLock(op) && !isFleetsStop(given, op) {
 		return true // The instance was locked after the approval.
 	}
 	if op.Reason.Code == plan.ReasonRoll && (op.Action == state.Stop || !given.IsRolling(op.From)) {

@@ -238,15 +238,9 @@ func setOccupant(given *input.Given, j *draft.Job, shrink *state.Operation) bool
 func MarkInterruptions(given *input.Given, locator *survey.Locator, out *draft.Draft) {
 	for _, j := range out.Jobs {
 		in, ok := given.State.Instances.Get(string(j.Op.Instance))
-		if !j.Approved || j.Op.Phase != state.Pending || !ok || !disturbsGuest(&j.Op) {
+		if !j.Approved || j.Op.Phase != state.Pending || !ok || !draft.DisturbsGuest(&j.Op) {
 			continue
 		}
 		j.Change.Interrupts = locator.IsRunning(in)
 	}
-}
-
-// disturbsGuest reports whether a running guest notices an operation.
-func disturbsGuest(op *state.Operation) bool {
-	return op.Action.Interrupts() || op.Action == state.Resize && op.Kind != state.Hot ||
-		op.Action == state.Migrate && op.Kind == state.Cold || op.Action == state.Rewire && op.Block != ""
 }
