@@ -1,9 +1,11 @@
 package state
 
+import "slices"
+
 // Action is the type of an operation.
 type Action string
 
-// The actions. Each has a row in actionTable, and its steps in reconcile/operation.
+// The actions. Each has its rows in actionTable, and its steps in reconcile/operation.
 const (
 	Create        Action = "create"    // build and start (or leave off) at To
 	Terminate     Action = "terminate" // stop, undefine, disks to the trash, at From
@@ -70,82 +72,6 @@ const (
 	TendBackups Action = "backups"
 )
 
-// actionTraits is a row of actionTable. The methods of Action explain the columns.
-type actionTraits struct {
-	action     Action
-	level      uint32 // the level that introduced it
-	domain     domainEffect
-	interrupts interruption
-	rolling    rollingUpdate
-	disks      diskUse
-	activity   string
-}
-
-// Each column has a type of its own, so that a value can't land in the wrong one.
-type (
-	domainEffect  int
-	interruption  bool
-	rollingUpdate bool
-	diskUse       int
-)
-
-const (
-	noRedefinition domainEffect = iota
-	redefines
-	exchangesDisks // and redefines
-
-	checksDisks       diskUse = iota // an adopted guest's disks are compared with the record first
-	usesRecordedDisks                // likewise, and again when the domain is read
-	ignoresDisks
-
-	interrupts interruption  = true
-	rolling    rollingUpdate = true
-)
-
-// actionTable has a row for each action. The rows have no keys, so that the compiler asks for every column.
-var actionTable = []actionTraits{
-	{Create, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "creating"},
-	{Terminate, LevelMain, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "terminating"},
-	{Migrate, LevelMain, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "migrating"},
-	{StartUp, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "starting"},
-	{Stop, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "stopping"},
-	{Pause, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "pausing"},
-	{Resume, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "resuming"},
-	{Suspend, LevelMain, noRedefinition, interrupts, !rolling, ignoresDisks, "suspending"},
-	{Redefine, LevelMain, redefines, !interrupts, !rolling, ignoresDisks, ""},
-	{RestoreDomain, LevelMain, redefines, !interrupts, !rolling, ignoresDisks, "restoring"},
-	{CacheImage, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{ClaimHost, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{Unclaim, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{Forget, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
-	// The adopt attribute raises the level of this one.
-	{Adopt, LevelMain, noRedefinition, !interrupts, !rolling, ignoresDisks, "being adopted"},
-	{Reboot, LevelLifecycle, noRedefinition, interrupts, rolling, ignoresDisks, "rebooting"},
-	{Resize, LevelLifecycle, redefines, !interrupts, rolling, usesRecordedDisks, "resizing"},
-	{TakeSnapshot, LevelLifecycle, noRedefinition, !interrupts, !rolling, usesRecordedDisks, "being copied"},
-	{Rebuild, LevelLifecycle, exchangesDisks, interrupts, rolling, checksDisks, "rebuilding"},
-	{Rescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being rescued"},
-	{Unrescue, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "ending its rescue"},
-	{Shelve, LevelLifecycle, noRedefinition, interrupts, !rolling, checksDisks, "shelving"},
-	{Replicate, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{Confirm, LevelLifecycle, redefines, !interrupts, !rolling, checksDisks, ""},
-	{Revert, LevelLifecycle, exchangesDisks, interrupts, !rolling, checksDisks, "being reverted"},
-	{Rewire, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "rewiring"},
-	{CreateVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{DeleteVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{GrowVolume, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "growing"},
-	{Attach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "attaching"},
-	{Detach, LevelLifecycle, noRedefinition, !interrupts, !rolling, ignoresDisks, "detaching"},
-	{RestoreVolume, LevelTeams, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-	{MoveDisks, LevelAdoption, redefines, !interrupts, !rolling, checksDisks, "moving disks"},
-	{PlaceReplica, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
-	{PutBack, LevelDrift, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
-	{DeliverKey, LevelFailover, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
-	{CheckReady, LevelRealSize, noRedefinition, !interrupts, !rolling, ignoresDisks, ""},
-	// levelOfFeatures raises the level of this one.
-	{TendBackups, LevelMain, noRedefinition, !interrupts, !rolling, checksDisks, ""},
-}
-
 // Actions returns all actions.
 func Actions() (all []Action) {
 	for _, row := range actionTable {
@@ -154,36 +80,29 @@ func Actions() (all []Action) {
 	return all
 }
 
-// traits returns the action's row, which is zero for an unknown action.
-func (a Action) traits() actionTraits {
-	for i := range actionTable {
-		if actionTable[i].action == a {
-			return actionTable[i]
-		}
-	}
-	return actionTraits{}
-}
-
 // Redefines reports whether an action redefines an instance's domain on the same host, which raises its generation.
-func (a Action) Redefines() bool { return a.traits().domain != noRedefinition }
+func (a Action) Redefines() bool { return a.row().domain != noRedefinition }
 
 // ExchangesDisks reports whether an action replaces disks of an instance. The recorded instance keeps its old disks
 // until the operation is done.
-func (a Action) ExchangesDisks() bool { return a.traits().domain == exchangesDisks }
+func (a Action) ExchangesDisks() bool { return a.row().domain == exchangesDisks }
 
-// Interrupts reports whether every kind of an action interrupts a running guest that remains in the spec.
-func (a Action) Interrupts() bool { return bool(a.traits().interrupts) }
+// Interrupts reports whether every variant of an action interrupts a running guest that remains in the spec.
+func (a Action) Interrupts() bool {
+	all := a.row().variants
+	return len(all) > 0 && !slices.ContainsFunc(all, func(v variantRow) bool { return !v.guest.Interrupts() })
+}
 
 // isRolling reports whether an action is applied to a block a few instances at a time, until the first failure.
-func (a Action) isRolling() bool { return bool(a.traits().rolling) }
+func (a Action) isRolling() bool { return bool(a.row().rolling) }
 
 // IgnoresDisks reports whether an action works whichever disks of its own an adopted guest has.
-func (a Action) IgnoresDisks() bool { return a.traits().disks == ignoresDisks }
+func (a Action) IgnoresDisks() bool { return a.row().disks == ignoresDisks }
 
 // UsesRecordedDisks reports whether an action copies, grows or trashes the disks that the record has for an adopted
 // guest, without replacing them by new disks on the same host. The domain must then still use those disks.
-func (a Action) UsesRecordedDisks() bool { return a.traits().disks == usesRecordedDisks }
+func (a Action) UsesRecordedDisks() bool { return a.row().disks == usesRecordedDisks }
 
 // Activity returns the state that an instance shows during an action, or "" for the state of its domain. That state
 // can mislead: a guest that is being created is paused for a moment, although no user paused it.
-func (a Action) Activity() string { return a.traits().activity }
+func (a Action) Activity() string { return a.row().activity }

@@ -35,24 +35,24 @@ func TestEveryActionHasOneRow(t *testing.T) {
 func TestTablesNeedNoUnknownLevel(t *testing.T) {
 	var s spec.Spec
 	filltest.Fill(&s.Instances)
-	for _, a := range Actions() {
-		if level := LevelOf(&s, []Operation{{Action: a}}); level > Level {
-			t.Fatalf("an attribute or the action %s needs level %d: raise Level", a, level)
+	for _, v := range Variants() {
+		if level := max(LevelOf(&s, nil), v.Level); level > Level {
+			t.Fatalf("an attribute or the operation %q needs level %d: raise Level", v.Name, level)
 		}
 	}
 }
 
-// A member that knows only an earlier level could not run a new action.
+// A member that knows only an earlier level could not run a new variant.
 func TestEarlierLevelsGetNoNewActions(t *testing.T) {
 	got := map[uint32]int{}
-	for _, row := range actionTable {
-		if row.level < Level {
-			got[row.level]++
+	for _, v := range Variants() {
+		if v.Level < Level {
+			got[v.Level]++
 		}
 	}
-	want := map[uint32]int{LevelMain: 15, LevelLifecycle: 15, LevelAdoption: 2, LevelTeams: 2, LevelRealSize: 1,
-		LevelDrift: 2}
+	want := map[uint32]int{LevelMain: 19, LevelLifecycle: 26, LevelContent: 1, LevelAdoption: 2, LevelIdentity: 1,
+		LevelTeams: 4, LevelRealSize: 2, LevelDrift: 8}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("a new action needs an unreleased level; actions by level (-want +got):\n%s", diff)
+		t.Errorf("a new variant needs an unreleased level; variants by level (-want +got):\n%s", diff)
 	}
 }

@@ -100,9 +100,8 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		}
 	}
 	for i := range ops {
-		level = max(level, ops[i].Action.traits().level, ops[i].Kind.level())
-		if ops[i].Action == Stop && ops[i].Kind == Hard || ops[i].Revives() || len(ops[i].Buses) > 0 ||
-			ops[i].OntoReplica {
+		level = max(level, ops[i].Variant().Level)
+		if len(ops[i].Buses) > 0 {
 			level = max(level, LevelDrift)
 		}
 		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" || ops[i].Named ||
@@ -154,18 +153,6 @@ func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
 		return LevelContent
 	case len(s.Snapshots) > 0, len(s.Volumes) > 0, len(s.SecurityGroups) > 0, s.Migration.Hard(),
 		slices.ContainsFunc(s.Pools, limitsCache), slices.ContainsFunc(s.Images, isPrecached):
-		return LevelLifecycle
-	}
-	return LevelMain
-}
-
-func (k Kind) level() uint32 {
-	switch {
-	case k == OfDisks, k == FromSnapshot:
-		return LevelTeams
-	case k == Rebuilt:
-		return LevelContent
-	case k.FromDead(), k.Returns():
 		return LevelLifecycle
 	}
 	return LevelMain

@@ -150,8 +150,8 @@ func (o *Operation) lastStepWith(prefix string) (string, bool) {
 
 // WatchesGuest reports whether an operation waits by itself until its guest is ready. Any other boot needs a CheckReady.
 func (o *Operation) WatchesGuest() bool {
-	return o.Action == CheckReady || o.Action == Reboot || o.Action == Rebuild && o.Kind == "" ||
-		o.Action == Resize && o.Kind != Hot && o.Block != ""
+	isOff := o.Action == Resize && o.Block == "" // Only a resize of a running guest is under an update limit.
+	return o.Variant().Readiness == ReadyWatched && !isOff
 }
 
 // Renews returns what a rebuild or a resize gives its guest: "disks" or "size".

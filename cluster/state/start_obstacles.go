@@ -69,15 +69,7 @@ func (o Obstacle) IsIgnoredBy(want *spec.Instance) bool {
 }
 
 // ShutsDown reports whether an operation ends the QEMU process of a running guest that is to run again some day.
-func (o *Operation) ShutsDown() bool {
-	switch o.Action {
-	case Resize:
-		return o.Kind != Hot
-	case Migrate:
-		return o.Kind == Cold
-	}
-	return o.Action.Interrupts() && o.Action != Pause
-}
+func (o *Operation) ShutsDown() bool { return o.Variant().Guest.ShutsDown() }
 
 // OnlyWarns reports whether the obstacle is a doubt about the host of a tenant's guest, whose block may be nil. The
 // host's operator can't settle that with ignore_obstacles, and would never get to roll the host.

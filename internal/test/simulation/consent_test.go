@@ -118,9 +118,10 @@ func (r *recorder) newConsent(st state.State, op *state.Operation) judge.Consent
 		Name:       fmt.Sprintf("operation %s (%s of %s)", op.ID, sequenceName(op.Action, op.Kind), op.Subject()),
 		Interrupts: shown.Interrupts,
 	}
-	starts := op.Kind.FromDead() ||
-		slices.Contains([]state.Action{state.Create, state.StartUp, state.RestoreDomain}, op.Action)
-	if starts || op.ShutsDown() || op.Action.Interrupts() { // It may undo a start, or needs its guest to be off.
+	effect := op.Variant().Guest
+	c.Moves = effect == state.GuestMoved
+	// It may undo a start, or needs its guest to be off.
+	if effect == state.GuestStarted || effect == state.GuestRecovered || effect.Interrupts() {
 		c.InterruptsFrom = shown.looked
 	}
 	in, _ := st.Instances.Get(string(op.Instance))
@@ -150,8 +151,6 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 		return all
 	}
 	switch {
-	case op.Action == state.Migrate && op.Kind == state.Live:
-		c.Moves = true
 	case op.Kind == state.OfDisks:
 		isInstant := func(d state.NamedDisk) bool { return in.PoolOf(d.Disk).Traits().InstantSnapshots }
 		c.Pauses = slices.ContainsFunc(in.BackedUpDisks(), isInstant)

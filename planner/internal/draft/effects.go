@@ -7,13 +7,13 @@ import (
 
 // DisturbsGuest reports whether a running guest notices an operation.
 func DisturbsGuest(op *state.Operation) bool {
-	return op.Action.Interrupts() || op.Action == state.Resize && op.Kind != state.Hot ||
-		op.Action == state.Migrate && op.Kind == state.Cold || op.Action == state.Rewire && op.Block != ""
+	losesNIC := op.Action == state.Rewire && op.Block != ""
+	return op.Variant().Guest.Interrupts() || losesNIC
 }
 
 // TakesGuestAway reports whether a job interrupts a guest that is meant to go on serving.
 func (j *Job) TakesGuestAway() bool {
-	if j.Op.Block == "" || j.Change == nil || !j.Change.Interrupts {
+	if !j.isLimited() {
 		return false
 	}
 	switch j.Op.Action {
@@ -26,23 +26,24 @@ func (j *Job) TakesGuestAway() bool {
 }
 
 // StartsGuest reports whether the job makes a guest run that was not running.
-func (j *Job) StartsGuest() bool {
-	return j.Op.Action == state.Create || j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain ||
-		j.Op.Action == state.Resume
+func (j *Job) StartsGuest() bool { return j.Op.Variant().Guest.Starts() }
+
+// NeedsCheck reports whether a guest boots in the job, and the job doesn't wait until it is ready. An evacuation is
+// under no update limit and so needs none, because nothing may wait for it.
+func (j *Job) NeedsCheck() bool {
+	switch v := j.Op.Variant(); {
+	case v.Readiness != state.ReadyChecked:
+		return false
+	case v.Action == state.StartUp: // It may also resume a suspended guest, or only record one that runs.
+		return !j.Recording && j.Change != nil && j.Change.Action == plan.ActStart
+	case v.Guest == state.GuestStarted:
+		return true
+	}
+	return j.isLimited()
 }
 
-// BootsGuest reports whether a guest boots in a job. One that is evacuated is left out, because nothing may wait for it.
-func (j *Job) BootsGuest() bool {
-	switch j.Op.Action {
-	case state.Create, state.RestoreDomain:
-		return true
-	case state.StartUp:
-		return !j.Recording && j.Change != nil && j.Change.Action == plan.ActStart
-	case state.Migrate, state.Rebuild, state.Revert, state.Unrescue:
-		return j.Op.Block != "" && j.Change != nil && j.Change.Interrupts
-	}
-	return false
-}
+// isLimited reports whether the plan shows the job as an interruption under its block's update limit.
+func (j *Job) isLimited() bool { return j.Op.Block != "" && j.Change != nil && j.Change.Interrupts }
 
 // MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
 func (j *Job) MayBoot() bool {
@@ -57,13 +58,6 @@ func (j *Job) MayBoot() bool {
 // DefinesAnew reports whether an operation replaces its guest's definition whatever edits that has. A start and a
 // reboot leave a definition alone if they would lose any.
 func (j *Job) DefinesAnew() bool {
-	op := &j.Op
-	switch op.Action {
-	case state.Resize, state.Rebuild, state.Rescue, state.Unrescue, state.Revert, state.Rewire, state.Attach,
-		state.Detach, state.Shelve:
-		return true
-	case state.Redefine:
-		return !plan.KeepsDefinition(op)
-	}
-	return op.Action == state.Migrate && op.Kind != state.Live
+	return j.Op.Variant().Definition == state.DefinitionReplaced &&
+		(j.Op.Action != state.Redefine || !plan.KeepsDefinition(&j.Op))
 }

@@ -28,7 +28,7 @@ var predicates = []struct {
 	{"starts", (*Job).StartsGuest},
 	{"may-boot", (*Job).MayBoot},
 	{"watches", func(j *Job) bool { return j.Op.WatchesGuest() }},
-	{"checked-after", func(j *Job) bool { return j.BootsGuest() && !j.Op.WatchesGuest() }},
+	{"checked-after", (*Job).NeedsCheck},
 	{"defines-anew", (*Job).DefinesAnew},
 	{"redefines", func(j *Job) bool { return j.Op.Action.Redefines() }},
 	{"exchanges-disks", func(j *Job) bool { return j.Op.Action.ExchangesDisks() }},
@@ -44,7 +44,8 @@ var predicates = []struct {
 // shows the operation as a start, or as an interruption under its block's update limit.
 func TestWhatEachVariantDoes(t *testing.T) {
 	var got strings.Builder
-	for _, op := range everyVariant() {
+	for _, v := range state.Variants() {
+		op := state.Operation{Action: v.Action, Kind: v.Kind, OntoReplica: v.OntoReplica}
 		plain, limited := &Job{Op: op}, &Job{Op: op, Change: &plan.Change{Action: plan.ActStart, Interrupts: true}}
 		limited.Op.Block, limited.Op.Reason.Code = "instance.web", plan.ReasonRoll
 		key := strings.TrimSpace(fmt.Sprint(op.Action, " ", op.Kind))
@@ -75,33 +76,4 @@ func TestWhatEachVariantDoes(t *testing.T) {
 	if diff := cmp.Diff(string(want), got.String()); diff != "" {
 		t.Errorf("check each answer, and accept them with -update (-want +got):\n%s", diff)
 	}
-}
-
-func everyVariant() (all []state.Operation) {
-	kinds := map[state.Action][]state.Kind{
-		state.Create:       {"", state.FromBackup, state.Undelete, state.Unshelve},
-		state.Migrate:      {state.Live, state.Cold, state.Evacuate, state.RebuildElsewhere, state.RestoreElsewhere},
-		state.Stop:         {"", state.Hard},
-		state.Adopt:        {"", state.Again},
-		state.Reboot:       {state.Soft, state.Hard},
-		state.Resize:       {"", state.Hot, state.Revertible},
-		state.TakeSnapshot: {"", state.OfDisks, state.Elsewhere},
-		state.Rebuild:      {"", state.FromBackup},
-		state.Revert:       {"", state.Rebuilt},
-		state.CreateVolume: {"", state.Undelete, state.FromImage, state.FromSnapshot, state.FromBackup},
-		state.CheckReady:   {"", state.Lenient},
-		state.TendBackups:  {state.VerifyBackups, state.DiscardBackups, state.ScanBackups},
-	}
-	for _, a := range state.Actions() {
-		if kinds[a] == nil {
-			kinds[a] = []state.Kind{""}
-		}
-		for _, k := range kinds[a] {
-			all = append(all, state.Operation{Action: a, Kind: k})
-			if k == state.Live || k == state.Cold || k == state.RestoreElsewhere {
-				all = append(all, state.Operation{Action: a, Kind: k, OntoReplica: true})
-			}
-		}
-	}
-	return all
 }

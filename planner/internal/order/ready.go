@@ -23,7 +23,7 @@ func addChecks(given *input.Given, out *draft.Draft) checks {
 	last, needed := checks{}, map[spec.Address]bool{}
 	for _, j := range slices.Clone(out.Jobs) {
 		want := given.Index.Instances[j.Op.Instance]
-		if want == nil || !j.Op.WatchesGuest() && !j.BootsGuest() && j.Op.Action != state.Stop {
+		if want == nil || !j.Op.WatchesGuest() && !j.NeedsCheck() && j.Op.Action != state.Stop {
 			continue
 		}
 		if !j.Approved && j.TakesGuestAway() {
