@@ -114,7 +114,7 @@ func (l *loop) startReady(ctx context.Context) {
 		return
 	}
 	for {
-		it := l.queue.nextWithin(l.c.opts.Parallelism, l.c.rec.State().Desired)
+		it := l.queue.next(l.c.opts.Parallelism, l.c.rec.State().Desired)
 		if it == nil {
 			if !l.resolveStall(ctx) {
 				return

@@ -13,16 +13,11 @@ import (
 type queue struct {
 	items      map[string]*item
 	dependents map[string][]string // IDs of the operations that wait for each operation
-	ready      readyHeap
-	urgent     readyHeap                        // ready evacuations; they have workers of their own
-	evacuating int                              // those of running that are evacuations
-	backups    readyHeap                        // ready backups that share the fleet's turns; they have workers too
-	streams    readyHeap                        // as backups, for those that stream to buckets
-	backingUp  map[*item]bool                   // those of running that have such a turn
-	checks     readyHeap                        // ready readiness checks; they only wait, so they have workers too
-	checking   int                              // those of running that are readiness checks
-	released   readyHeap                        // ready backups that have let their guests go; they limit themselves
-	atStage    [stages]int                      // those of running that are such backups, by their stage
+	ready      [lanes]readyHeap
+	evacuating int                              // those of running in laneEvacuations
+	checking   int                              // those of running in laneChecks
+	backingUp  map[*item]bool                   // those of running that have a turn in laneBackups or laneStreams
+	atStage    [stages]int                      // those of running that are backups and have let their guests go, by their stage
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int
@@ -139,70 +134,94 @@ func (q *queue) add(st state.State, op *state.Operation) {
 	}
 }
 
-func (q *queue) makeReady(it *item) {
-	it.status, it.stage = ready, max(it.stage, stageOf(it.op))
-	switch {
+// lane is a state.Lane as the queue divides it further. Each has workers and a limit of its own.
+type lane int
+
+// The lanes, in the order in which they get workers.
+const (
+	laneEvacuations lane = iota
+	laneReleased         // backups that have let their guests go; they limit themselves
+	laneBackups          // backups that share the fleet's turns
+	laneStreams          // likewise, for those that stream to buckets
+	laneChecks
+	laneMain
+	lanes
+)
+
+func (it *item) lane() lane {
+	switch of := it.op.Variant().Lane; {
 	case it.stage != holding:
-		heap.Push(&q.released, it)
-	case it.op.Kind == state.Evacuate:
-		heap.Push(&q.urgent, it)
-	case it.op.SharesFleetsTurns() && it.toBucket:
-		heap.Push(&q.streams, it)
-	case it.op.SharesFleetsTurns():
-		heap.Push(&q.backups, it)
-	case it.op.Action == state.CheckReady:
-		heap.Push(&q.checks, it)
-	default:
-		heap.Push(&q.ready, it)
+		return laneReleased
+	case of == state.LaneEvacuation:
+		return laneEvacuations
+	case of == state.LaneCheck:
+		return laneChecks
+	case of != state.LaneBackup || !it.op.SharesFleetsTurns():
+		return laneMain
+	case it.toBucket:
+		return laneStreams
 	}
+	return laneBackups
 }
 
-func (q *queue) countReady() int {
-	return q.ready.Len() + q.urgent.Len() + q.backups.Len() + q.streams.Len() + q.checks.Len() + q.released.Len()
+func (q *queue) makeReady(it *item) {
+	it.status, it.stage = ready, max(it.stage, stageOf(it.op))
+	heap.Push(&q.ready[it.lane()], it)
+}
+
+func (q *queue) countReady() (n int) {
+	for _, waiting := range q.ready {
+		n += waiting.Len()
+	}
+	return n
 }
 
 // maxChecks limits the readiness checks that run at once for each stack, so that no tenant holds up another's.
 const maxChecks = 200
 
-// nextWithin is next for a limit on the running evacuations, and the same limit on all other operations.
-// Scheduled backups have the limit of the spec instead.
-func (q *queue) nextWithin(limit int, wanted *state.Desired) *item {
-	if q.evacuating < limit {
-		if it := q.pop(&q.urgent, wanted); it != nil {
-			q.evacuating++
+// next marks the first operation that may start as running and returns it, or nil if there is none. limit applies to
+// evacuations, and again to the main lane. Backups have the limit of wanted, the spec in force.
+func (q *queue) next(limit int, wanted *state.Desired) *item {
+	for l := range lanes {
+		if q.ready[l].Len() == 0 || !q.hasWorker(l, limit, wanted) {
+			continue
+		}
+		if it := q.pop(&q.ready[l], wanted); it != nil {
+			q.enterLane(it, l)
 			return it
 		}
 	}
-	if it := q.pop(&q.released, wanted); it != nil {
-		q.atStage[it.stage]++
-		return it
-	}
-	for _, from := range []*readyHeap{&q.backups, &q.streams} {
-		if from.Len() == 0 {
-			continue
-		}
-		// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
-		first := (*from)[0]
-		if _, total := q.countBackups(first); !first.resumed && total >= wanted.Spec.Backup.WithDefaults().ParallelTotal {
-			continue
-		}
-		if it := q.pop(from, wanted); it != nil {
-			q.backingUp[it] = true
-			return it
-		}
-	}
-	if it := q.pop(&q.checks, wanted); it != nil {
-		q.checking++
-		return it
-	}
-	if q.running-q.evacuating-q.checking-len(q.backingUp)-q.atStage[storing]-q.atStage[stored] >= limit {
-		return nil
-	}
-	return q.next(wanted)
+	return nil
 }
 
-// next marks the first ready operation as running and returns it, or nil if there is none. wanted is the spec in force.
-func (q *queue) next(wanted *state.Desired) *item { return q.pop(&q.ready, wanted) }
+// hasWorker reports whether the first ready operation of a lane may start.
+func (q *queue) hasWorker(l lane, limit int, wanted *state.Desired) bool {
+	switch l {
+	case laneEvacuations:
+		return q.evacuating < limit
+	case laneBackups, laneStreams:
+		// A backup that has begun never waits for others, because the evacuation of its guest may be waiting for it.
+		first := q.ready[l][0]
+		_, total := q.countBackups(first)
+		return first.resumed || total < wanted.Spec.Backup.WithDefaults().ParallelTotal
+	case laneMain:
+		return q.running-q.evacuating-q.checking-len(q.backingUp)-q.atStage[storing]-q.atStage[stored] < limit
+	}
+	return true
+}
+
+func (q *queue) enterLane(it *item, l lane) {
+	switch l {
+	case laneEvacuations:
+		q.evacuating++
+	case laneReleased:
+		q.atStage[it.stage]++
+	case laneBackups, laneStreams:
+		q.backingUp[it] = true
+	case laneChecks:
+		q.checking++
+	}
+}
 
 func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 	for from.Len() > 0 {
@@ -211,8 +230,8 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 			continue
 		}
 		block := limitOf(it.op)
-		if it.op.Action == state.CheckReady && q.interrupts[block] >= maxChecks ||
-			it.op.Action != state.CheckReady && block != "" && !it.resumed && q.interrupts[block] >= wanted.UpdateLimit(block) {
+		if isCheck := it.lane() == laneChecks; isCheck && q.interrupts[block] >= maxChecks ||
+			!isCheck && block != "" && !it.resumed && q.interrupts[block] >= wanted.UpdateLimit(block) {
 			// The record enforces this limit too, but would admit concurrent starts in any order.
 			q.lineUp(it, block)
 			continue
@@ -234,7 +253,7 @@ func (q *queue) pop(from *readyHeap, wanted *state.Desired) *item {
 
 // limitOf returns the line in which an operation waits. Only the record counts readiness checks against their scope.
 func limitOf(op *state.Operation) spec.Address {
-	if op.Action == state.CheckReady {
+	if op.Variant().Lane == state.LaneCheck {
 		return spec.Address("checks of " + op.Owner())
 	}
 	return op.Block
@@ -262,7 +281,7 @@ func (q *queue) advanceLine(block spec.Address) {
 // freeSlot stops counting an operation that next returned as running.
 func (q *queue) freeSlot(it *item) {
 	q.running--
-	q.leaveClass(it)
+	q.leaveLane(it)
 	block := limitOf(it.op)
 	q.interrupts[block]--
 	if q.interrupts[block] == 0 {
@@ -271,17 +290,17 @@ func (q *queue) freeSlot(it *item) {
 	q.advanceLine(block)
 }
 
-// leaveClass stops counting a running operation among those that have workers of their own.
-func (q *queue) leaveClass(it *item) {
-	switch {
-	case it.stage != holding:
-		q.atStage[it.stage]--
-	case it.op.Kind == state.Evacuate:
+// leaveLane undoes enterLane.
+func (q *queue) leaveLane(it *item) {
+	switch it.lane() {
+	case laneEvacuations:
 		q.evacuating--
-	case it.op.SharesFleetsTurns():
+	case laneReleased:
+		q.atStage[it.stage]--
+	case laneBackups, laneStreams:
 		delete(q.backingUp, it)
 		q.advanceLine(it.hostLine())
-	case it.op.Action == state.CheckReady:
+	case laneChecks:
 		q.checking--
 	}
 }
@@ -424,7 +443,7 @@ func (q *queue) drop(id string) {
 		delete(q.refused[key], id)
 	}
 	delete(q.items, id)
-	if it.op.Action == state.CheckReady { // It may have held a place under the update limit.
+	if it.lane() == laneChecks { // It may have held a place under the update limit.
 		q.release(it)
 	}
 	q.advanceLine(limitOf(it.op))

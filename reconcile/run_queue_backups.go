@@ -55,7 +55,7 @@ func (q *queue) advanceStage(it *item, to stage) bool {
 	if to <= it.stage || it.status != running {
 		return false
 	}
-	q.leaveClass(it)
+	q.leaveLane(it)
 	it.stage = to
 	q.atStage[to]++
 	q.release(it)

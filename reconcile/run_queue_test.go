@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -28,13 +29,13 @@ func TestAnEndTouchesOneOtherOperation(t *testing.T) {
 	const n = 2000
 	st, q := rollingUpdate(n)
 	for i := range n {
-		it := q.next(nil)
-		if it == nil || it.op.ID != state.OperationID(st, i+1) || q.next(nil) != nil {
+		it := q.next(math.MaxInt, nil)
+		if it == nil || it.op.ID != state.OperationID(st, i+1) || q.next(math.MaxInt, nil) != nil {
 			t.Fatalf("turn %d is not that of its operation alone: %+v", i+1, it)
 		}
 		st = withPhase(st, it.op.ID, state.Done)
 		q.done(st, it)
-		if scanned, tried := len(q.changedOperations(st)), q.ready.Len(); scanned != 1 || tried > 1 {
+		if scanned, tried := len(q.changedOperations(st)), q.countReady(); scanned != 1 || tried > 1 {
 			t.Fatalf("after the end of %s, %d operations are scanned and %d tried", it.op.ID, scanned, tried)
 		}
 	}
@@ -45,7 +46,7 @@ func TestAnEndTouchesOneOtherOperation(t *testing.T) {
 
 func TestWithdrawnWhileItsStartIsRefused(t *testing.T) {
 	st, q := rollingUpdate(1)
-	it := q.next(nil)
+	it := q.next(math.MaxInt, nil)
 	st = withPhase(st, it.op.ID, state.Cancelled)
 	q.scan(st)
 	q.hold(it)
@@ -56,20 +57,20 @@ func TestWithdrawnWhileItsStartIsRefused(t *testing.T) {
 
 func TestAnEndThatWasNotCommittedIsTriedAgain(t *testing.T) {
 	st, q := rollingUpdate(1)
-	q.done(st, q.next(nil))
-	if q.scan(st); q.next(nil) == nil {
+	q.done(st, q.next(math.MaxInt, nil))
+	if q.scan(st); q.next(math.MaxInt, nil) == nil {
 		t.Error("a pending operation is forgotten")
 	}
 }
 
 func TestALineGoesOnWhenItsFirstIsWithdrawn(t *testing.T) {
 	st, q := rollingUpdate(3)
-	first := q.next(nil)
-	q.next(nil)
+	first := q.next(math.MaxInt, nil)
+	q.next(math.MaxInt, nil)
 	st = withPhase(st, "1-1", state.Done)
 	q.done(st, first)
 	q.scan(withPhase(st, "1-2", state.Cancelled))
-	if it := q.next(nil); it == nil || it.op.ID != "1-3" {
+	if it := q.next(math.MaxInt, nil); it == nil || it.op.ID != "1-3" {
 		t.Errorf("the next one is %+v", it)
 	}
 }
@@ -80,8 +81,8 @@ func BenchmarkQueue(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				st, q := rollingUpdate(n)
-				for it := q.next(nil); it != nil; it = q.next(nil) {
-					q.next(nil)
+				for it := q.next(math.MaxInt, nil); it != nil; it = q.next(math.MaxInt, nil) {
+					q.next(math.MaxInt, nil)
 					st = withPhase(st, it.op.ID, state.Done)
 					q.done(st, it)
 					q.scan(st)

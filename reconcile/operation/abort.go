@@ -12,67 +12,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// bindingStep is a step whose effect no undo reverses. An aborted operation is finished once that effect is there,
-// although a failure may still end it. Operations with a final step need none.
-type bindingStep struct {
-	name string
-	// passed reports whether the effect is there. If it is nil, the step's own Is does. If that is nil too, it is
-	// enough that the step may have begun.
-	passed func(context.Context, *Runner) (bool, error)
-}
-
-func onceBegun(context.Context, *Runner) (bool, error) { return true, nil }
-
-// bindingSteps lists them by action. The first that a sequence has counts.
-var bindingSteps = map[state.Action][]bindingStep{
-	state.Create:        {{name: "start"}},
-	state.Migrate:       {{name: "start"}},
-	state.RestoreDomain: {{name: "start"}},
-	state.StartUp:       {{name: "start"}},
-	state.Terminate:     {{name: "undefine"}},
-	state.Shelve:        {{"undefine", isGone}},
-	state.Stop:          {{name: "cut"}},
-	state.Reboot:        {{"redefine", onceBegun}},
-	state.Resize:        {{"plug", onceBegun}, {"grow", onceBegun}},
-	state.Confirm:       {{name: "stamp"}},
-	state.TakeSnapshot:  {{name: "backup"}},
-	state.TendBackups:   {{name: "discard"}},
-	state.Pause:         {{name: "pause"}},
-	state.Resume:        {{name: "resume"}},
-	state.Suspend:       {{name: "save"}},
-	state.CreateVolume:  {{name: "make"}},
-	state.GrowVolume:    {{name: "grow"}},
-	state.Attach:        {{"plug", onceBegun}}, // A late call could plug in a volume that another guest has by then.
-	state.Detach:        {{name: "unplug"}},
-	state.Redefine:      {{"define", onceBegun}},
-	state.Rewire:        {{"stamp", onceBegun}},
-	state.ClaimHost:     {{name: "claim"}},
-	state.Unclaim:       {{name: "release"}},
-	state.Forget:        {{"autostart", onceBegun}},
-	state.Adopt:         {{name: "stamp"}},
-}
-
 // isPastReturn reports whether it is too late to abort the operation.
 func (r *Runner) isPastReturn(ctx context.Context, seq Sequence) (bool, error) {
 	if r.isPastFinalStep(seq.Steps) {
 		return true, nil
 	}
-	for _, binding := range bindingSteps[seq.Action] {
-		i := slices.IndexFunc(seq.Steps, func(s Step) bool { return s.Name == binding.name })
-		switch {
-		case i < 0:
-			continue
-		case !r.resumed && !r.begun[binding.name],
-			slices.ContainsFunc(seq.Steps[:i], func(s Step) bool { return s.Committed && !r.isCommitted(s.Name) }):
-			return false, nil
-		case binding.passed != nil:
-			return binding.passed(ctx, r)
-		case seq.Steps[i].Is != nil:
-			return seq.Steps[i].Is(ctx, r)
-		}
-		return true, nil
+	i := slices.IndexFunc(seq.Steps, func(s Step) bool { return s.Name == seq.Binding.Step })
+	switch {
+	case i < 0, !r.resumed && !r.begun[seq.Binding.Step],
+		slices.ContainsFunc(seq.Steps[:i], func(s Step) bool { return s.Committed && !r.isCommitted(s.Name) }):
+		return false, nil
+	case seq.Binding.Passed != nil:
+		return seq.Binding.Passed(ctx, r)
+	case seq.Steps[i].Is != nil:
+		return seq.Steps[i].Is(ctx, r)
 	}
-	return false, nil
+	return true, nil
 }
 
 // runAbortable calls work with a context in which an abort interrupts long copies. If the abort comes too late, the run

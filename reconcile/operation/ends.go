@@ -248,3 +248,27 @@ func (r *Runner) abortMigration(ctx context.Context) {
 	}
 	r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
 }
+
+// rollForward finishes a migration that was to be undone but whose guest has arrived. Moving the guest back would be a
+// separate migration.
+func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
+	r.log.Warn("it has arrived already and is finished instead")
+	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
+	// guest has moved before it deletes the source's disks. Below LevelRealSize, the others end as revoked.
+	if level := r.env.Record.State().Level; level >= state.LevelRealSize ||
+		level >= state.LevelIdentity && (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) {
+		if err := r.stopRevoking(ctx); err != nil {
+			return Outcome{End: Lost, Err: err}
+		}
+	}
+	for _, s := range seq.Steps {
+		if err := r.runStep(ctx, s); err != nil {
+			if ctx.Err() != nil || errors.Is(err, ErrLost) {
+				return Outcome{End: Lost, Err: err}
+			}
+			return Outcome{End: Parked, Err: fmt.Errorf("%s: %w", s.Name, err), Frozen: true}
+		}
+	}
+	moved := r.migratedInstance()
+	return r.complete(Outcome{Build: r.result(), Moved: &moved})
+}

@@ -110,11 +110,7 @@ func saveFirmwareStep() Step {
 
 // saveFirmwareAtEnd follows the last step of an operation, which doesn't depend on it: housekeeping tries again.
 func (r *Runner) saveFirmwareAtEnd(ctx context.Context) {
-	switch r.op.Action {
-	case state.Terminate, state.Shelve, state.Replicate, state.Forget, state.TendBackups, state.CheckReady:
-		return
-	}
-	if r.op.IsReleased() {
+	if r.rules().SkipsFirmware || r.op.IsReleased() {
 		return
 	}
 	if err := onNewHost((*firmware.Guest).Save)(ctx, r); err != nil && !errors.Is(err, firmware.ErrBooting) {

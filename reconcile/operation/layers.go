@@ -70,9 +70,7 @@ func (r *Runner) layersBy(layerOf func(i int) (state.Layer, bool)) (all []state.
 // mergeLeftLayers begins an operation by merging the layers that an earlier one has left, unless it needs no disks. A
 // guest is started on those that can't be merged.
 func (r *Runner) mergeLeftLayers(ctx context.Context) error {
-	needsNoDisks := []state.Action{state.Stop, state.Pause, state.Resume, state.Suspend, state.PlaceReplica}
-	if r.op.Instance == "" || r.journal().HasSteps() || r.op.Kind.FromDead() ||
-		slices.Contains(needsNoDisks, r.op.Action) {
+	if r.op.Instance == "" || r.journal().HasSteps() || r.op.Kind.FromDead() || r.rules().NeedsNoDisks {
 		return nil
 	}
 	if err := r.mergeLayers(ctx); r.op.Action != state.StartUp || !errors.Is(err, errStaysOnLayer) {

@@ -97,7 +97,7 @@ func (r *Runner) runSteps(ctx context.Context, seq Sequence) Outcome {
 }
 
 func (r *Runner) checkBeforeSteps(ctx context.Context) error {
-	if r.op.Action == state.CheckReady {
+	if r.rules().SkipsChecks {
 		return nil
 	}
 	if err := r.retryUnanswered(ctx, func() error { return r.mergeLeftLayers(ctx) }); err != nil {
@@ -133,39 +133,6 @@ func wrapStepError(name string, err error) error {
 		return err
 	}
 	return fmt.Errorf("%s: %w", name, err)
-}
-
-// result returns the instance to record when the operation is complete, or nil if the record can derive it. The
-// generation of a redefined instance was raised when the operation started.
-func (r *Runner) result() *state.Instance {
-	switch r.op.Action {
-	case state.Redefine:
-		inst := *r.inst
-		inst.Autostart = inst.Autostart && inst.Found != nil // The definition has switched it off.
-		return &inst
-	case state.Create, state.RestoreDomain, state.Rebuild, state.Rescue, state.Unrescue, state.Revert:
-		return r.inst
-	case state.Rewire:
-		return r.inst
-	case state.Resize:
-		return r.resizedInstance()
-	case state.MoveDisks:
-		return r.withMovedDisks()
-	case state.Migrate:
-		if len(r.journal().Attempts()) == 0 && !r.op.Reverts {
-			return nil
-		}
-		inst := *r.env.Record.State().Restored(r.inst, r.op.Backup) // The record sets the host and the generation.
-		inst.Disks = r.journal().DestDisks()
-		return &inst
-	case state.Terminate:
-		inst := *r.inst
-		inst.Disks = slices.DeleteFunc(r.journal().Disks(), func(d state.Disk) bool {
-			return d.Role == string(hypervisor.DiskConfig) || d.IsVolume()
-		})
-		return &inst
-	}
-	return nil
 }
 
 // Revoke undoes a revoking operation, however far it got.
@@ -270,11 +237,10 @@ func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 	}
 }
 
-// commitStep commits that a step is done. For a create or an exchange of disks it includes the working copy of the
-// instance.
+// commitStep commits that a step is done.
 func (r *Runner) commitStep(ctx context.Context, step string) error {
 	cmd := &state.Step{Operation: r.op.ID, Epoch: r.op.Epoch, Step: step}
-	if r.op.Action == state.Create || r.op.Action.ExchangesDisks() {
+	if r.rules().CommitsBuild {
 		cmd.Build = r.inst
 	}
 	if err := r.commit(ctx, state.Command{Step: cmd}); err != nil {
@@ -319,12 +285,12 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Parked, Err: cause}
 	case isSilent(cause) && r.isOnFencedHost():
 		return r.abandonOnFencedHost(ctx, cause)
-	case r.op.Action == state.Attach && errors.Is(cause, hypervisor.ErrUnknown):
-		return Outcome{End: Parked, Err: cause} // Undone, the volume could go to another guest before the call arrives.
+	case seq.ParksIfUnknown && errors.Is(cause, hypervisor.ErrUnknown):
+		return Outcome{End: Parked, Err: cause}
 	case !canUndo(reached) && isUnanswered(cause) && r.mayHaveChangedHost(reached):
 		return Outcome{End: Parked, Err: cause}
 	}
-	if mutant.PlaceBeforeRevoke && r.op.Action == state.Create && isHostSpecific(cause) {
+	if mutant.PlaceBeforeRevoke && r.op.Brings() && isHostSpecific(cause) {
 		return Outcome{End: Undone, Err: cause, TryOtherHost: true}
 	}
 	return r.undo(ctx, seq, reached, cause)
@@ -336,14 +302,10 @@ func (r *Runner) keepsInstanceOnFailure() bool {
 	return recorded && !r.op.Brings()
 }
 
-// commitUndoing commits that a create, a resize, a rewire or an exchange of disks is being undone. A later run must not
-// go forward again: a late deletion would hit new disks with the same names, a resize's definition may be gone, and old
-// NICs may be back. The same goes for a snapshot with parts and for a replica, some of which may be gone.
+// commitUndoing commits that an operation is being undone, if its rules say so or it fills an empty volume.
 func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 	isEmptyVolume := func(f journal.File) bool { return f.Is(journal.StartsBlank) }
-	creates := r.op.Action == state.Create || slices.ContainsFunc(r.journal().FilledFiles(), isEmptyVolume)
-	if !creates && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() &&
-		r.op.Action != state.Rewire && r.op.Kind != state.OfDisks && r.op.Action != state.Replicate {
+	if !r.rules().CommitsUndo && !slices.ContainsFunc(r.journal().FilledFiles(), isEmptyVolume) {
 		return nil
 	}
 	return r.commitUndoCause(ctx, cause)
@@ -387,7 +349,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 		r.report(planner.Progress{Step: "undoing " + s.Name, Message: cause.Error()})
 		r.trace("undo "+s.Name, Before)
 		err := unabortable.undoStep(ctx, s, cause)
-		if errors.Is(err, errArrived) && r.op.Action != state.Migrate {
+		if errors.Is(err, errArrived) && !seq.Moves {
 			return unabortable.finishInstead(ctx, seq, cause)
 		}
 		if errors.Is(err, errArrived) {
@@ -426,30 +388,6 @@ func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
 	}
 	r.undoErr = cause
 	return s.Undo(ctx, r)
-}
-
-// rollForward finishes a migration that was to be undone but whose guest has arrived. Moving the guest back would be a
-// separate migration.
-func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
-	r.log.Warn("it has arrived already and is finished instead")
-	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
-	// guest has moved before it deletes the source's disks. Below LevelRealSize, the others end as revoked.
-	if level := r.env.Record.State().Level; level >= state.LevelRealSize ||
-		level >= state.LevelIdentity && (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) {
-		if err := r.stopRevoking(ctx); err != nil {
-			return Outcome{End: Lost, Err: err}
-		}
-	}
-	for _, s := range seq.Steps {
-		if err := r.runStep(ctx, s); err != nil {
-			if ctx.Err() != nil || errors.Is(err, ErrLost) {
-				return Outcome{End: Lost, Err: err}
-			}
-			return Outcome{End: Parked, Err: fmt.Errorf("%s: %w", s.Name, err), Frozen: true}
-		}
-	}
-	moved := r.migratedInstance()
-	return r.complete(Outcome{Build: r.result(), Moved: &moved})
 }
 
 // undoFailed stands between the cause of an undo and the error that holds it up.

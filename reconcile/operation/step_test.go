@@ -34,30 +34,35 @@ func TestSequencesAreWellFormed(t *testing.T) {
 	}
 }
 
-// TestEveryActionHasASequence: every action that the planner can emit has steps.
-func TestEveryActionHasASequence(t *testing.T) {
-	for _, a := range state.Actions() {
-		if !slices.ContainsFunc(Steps(), func(s Sequence) bool { return s.Action == a }) {
-			t.Errorf("the action %s needs its steps in step.go", a)
+func TestEveryVariantHasASequence(t *testing.T) {
+	for _, v := range state.Variants() {
+		if _, err := sequenceOf(state.Operation{Action: v.Action, Kind: v.Kind, OntoReplica: v.OntoReplica}); err != nil {
+			t.Errorf("%q needs a row in sequence.go: %v", v.Name, err)
 		}
 	}
-	for _, op := range []state.Operation{
-		{Action: state.Create}, {Action: state.Terminate}, {Action: state.Migrate, Kind: state.Live},
-		{Action: state.Migrate, Kind: state.Cold}, {Action: state.Migrate, Kind: state.Evacuate},
-		{Action: state.Migrate, Kind: state.RebuildElsewhere}, {Action: state.Create, Kind: state.Undelete},
-		{Action: state.StartUp}, {Action: state.Stop},
-		{Action: state.Pause}, {Action: state.Resume}, {Action: state.Suspend}, {Action: state.Redefine},
-		{Action: state.Reboot, Kind: state.Soft}, {Action: state.Reboot, Kind: state.Hard},
-		{Action: state.Resize}, {Action: state.Resize, Kind: state.Hot}, {Action: state.Resize, Kind: state.Revertible},
-		{Action: state.Confirm}, {Action: state.Revert}, {Action: state.Rebuild}, {Action: state.Rescue},
-		{Action: state.Unrescue},
-		{Action: state.Shelve}, {Action: state.Create, Kind: state.Unshelve}, {Action: state.TakeSnapshot},
-		{Action: state.CreateVolume}, {Action: state.DeleteVolume}, {Action: state.GrowVolume}, {Action: state.Attach},
-		{Action: state.Detach}, {Action: state.MoveDisks},
-		{Action: state.RestoreDomain}, {Action: state.ClaimHost}, {Action: state.Unclaim}, {Action: state.Forget},
-	} {
-		if _, err := sequenceOf(op); err != nil {
-			t.Error(err)
+	for _, seq := range Steps() {
+		if !slices.ContainsFunc(state.Variants(), func(v state.Variant) bool {
+			return v.Action == seq.Action && v.Kind == seq.Kind && v.OntoReplica == seq.OntoReplica
+		}) {
+			t.Errorf("%s %s needs a row in state's table of actions", seq.Kind, seq.Action)
+		}
+	}
+}
+
+// TestRulesFollowTheVariant checks the rules whose absence would be silent, and could cost a guest or a disk.
+func TestRulesFollowTheVariant(t *testing.T) {
+	for _, seq := range Steps() {
+		v := (&state.Operation{Action: seq.Action, Kind: seq.Kind, OntoReplica: seq.OntoReplica}).Variant()
+		isFinal := slices.ContainsFunc(seq.Steps, func(s Step) bool { return s.Final })
+		isBound := slices.ContainsFunc(seq.Steps, func(s Step) bool { return s.Name == seq.Binding.Step })
+		if seq.Binding.Step != "" && !isBound {
+			t.Errorf("%s has no step %q, which its Binding names", v.Name, seq.Binding.Step)
+		}
+		if (v.Guest != state.GuestUntouched || v.Definition != state.DefinitionKept) && !isFinal && !isBound {
+			t.Errorf("%s changes a guest or its definition, so it needs a Final step or a Binding", v.Name)
+		}
+		if v.Action.ExchangesDisks() && (!seq.CommitsBuild || !seq.CommitsUndo || seq.Result == nil) {
+			t.Errorf("%s exchanges disks, so it needs the rules of an exchange", v.Name)
 		}
 	}
 }

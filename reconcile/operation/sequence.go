@@ -1,0 +1,107 @@
+package operation
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// Sequence says how one state.Variant is done.
+type Sequence struct {
+	Action state.Action
+	Kind   state.Kind
+	// OntoReplica marks the variant of a live or cold migration that sends only what the replica lacks.
+	OntoReplica bool
+	Steps       []Step
+	Rules
+}
+
+// Steps returns every sequence there is. Documentation and tests read it.
+func Steps() []Sequence {
+	const ontoReplica = true
+	return []Sequence{
+		{state.Create, "", !ontoReplica, createSteps(), creation},
+		{state.Create, state.FromBackup, !ontoReplica, createFromBackupSteps(), creation},
+		{state.Terminate, "", !ontoReplica, terminateSteps(), termination},
+		{state.Migrate, state.Live, !ontoReplica, liveSteps(), liveMigration},
+		{state.Migrate, state.Cold, !ontoReplica, coldSteps(), migration},
+		{state.Migrate, state.Live, ontoReplica, liveOntoReplicaSteps(), liveMigration},
+		{state.Migrate, state.Cold, ontoReplica, coldOntoReplicaSteps(), migration},
+		{state.Migrate, state.Evacuate, !ontoReplica, evacuateSteps(), migration},
+		{state.Migrate, state.RebuildElsewhere, !ontoReplica, rebuildElsewhereSteps(), migration},
+		{state.Migrate, state.RestoreElsewhere, !ontoReplica, restoreElsewhereSteps(), migration},
+		{state.Create, state.Undelete, !ontoReplica, undeleteSteps(), creation},
+		{state.Shelve, "", !ontoReplica, shelveSteps(), shelving},
+		{state.Replicate, "", !ontoReplica, replicateSteps(), imageCopy},
+		{state.Create, state.Unshelve, !ontoReplica, unshelveSteps(), creation},
+		{state.StartUp, "", !ontoReplica, startSteps(), Rules{Binding: binds("start")}},
+		{state.Stop, "", !ontoReplica, stopSteps(), powerChange("cut")},
+		{state.CheckReady, "", !ontoReplica, checkReadySteps(), Rules{SkipsChecks: true, SkipsFirmware: true}},
+		{state.Reboot, state.Soft, !ontoReplica, softRebootSteps(), reboot},
+		{state.Reboot, state.Hard, !ontoReplica, hardRebootSteps(), reboot},
+		{state.Resize, "", !ontoReplica, resizeSteps(), resize},
+		{state.Resize, state.Hot, !ontoReplica, hotResizeSteps(), hotResize},
+		{state.Resize, state.Revertible, !ontoReplica, revertibleResizeSteps(), resize},
+		{state.Confirm, "", !ontoReplica, confirmSteps(), Rules{Binding: binds("stamp")}},
+		{state.Revert, "", !ontoReplica, revertSteps(), exchange},
+		{state.Revert, state.Rebuilt, !ontoReplica, revertRebuildSteps(), exchange},
+		{state.TakeSnapshot, "", !ontoReplica, snapshotSteps(), Rules{}},
+		{state.TakeSnapshot, state.OfDisks, !ontoReplica, snapshotDisksSteps(), Rules{CommitsUndo: true}},
+		{state.Rebuild, "", !ontoReplica, rebuildSteps(), exchange},
+		{state.TakeSnapshot, state.Elsewhere, !ontoReplica, backupSteps(), Rules{Binding: binds("backup")}},
+		{state.Rebuild, state.FromBackup, !ontoReplica, restoreBackupSteps(), exchange},
+		{state.TendBackups, state.VerifyBackups, !ontoReplica, verifyBackupSteps(), Rules{SkipsFirmware: true}},
+		{state.TendBackups, state.DiscardBackups, !ontoReplica, discardBackupSteps(), discarding},
+		{state.TendBackups, state.ScanBackups, !ontoReplica, scanBackupSteps(), Rules{SkipsFirmware: true}},
+		{state.Rescue, "", !ontoReplica, rescueSteps(), exchange},
+		{state.Unrescue, "", !ontoReplica, unrescueSteps(), exchange},
+		{state.Pause, "", !ontoReplica, pauseSteps(), powerChange("pause")},
+		{state.Resume, "", !ontoReplica, resumeSteps(), powerChange("resume")},
+		{state.Suspend, "", !ontoReplica, suspendSteps(), powerChange("save")},
+		{state.CreateVolume, "", !ontoReplica, createVolumeSteps(), Rules{Binding: binds("make")}},
+		{state.CreateVolume, state.Undelete, !ontoReplica, undeleteVolumeSteps(), Rules{}},
+		{state.CreateVolume, state.FromImage, !ontoReplica, importVolumeSteps(), Rules{}},
+		{state.CreateVolume, state.FromSnapshot, !ontoReplica, volumeFromSnapshotSteps(), Rules{}},
+		{state.CreateVolume, state.FromBackup, !ontoReplica, volumeFromSnapshotSteps(), Rules{}},
+		{state.RestoreVolume, "", !ontoReplica, restoreVolumeSteps(), Rules{}},
+		{state.DeleteVolume, "", !ontoReplica, deleteVolumeSteps(), Rules{}},
+		{state.GrowVolume, "", !ontoReplica, growVolumeSteps(), Rules{Binding: binds("grow")}},
+		{state.Attach, "", !ontoReplica, attachSteps(), attachment},
+		{state.Detach, "", !ontoReplica, detachSteps(), Rules{Binding: binds("unplug")}},
+		{state.MoveDisks, "", !ontoReplica, moveDisksSteps(), Rules{Result: (*Runner).withMovedDisks}},
+		{state.Redefine, "", !ontoReplica, redefineSteps(), redefinition},
+		{state.Rewire, "", !ontoReplica, rewireSteps(), rewiring},
+		{state.RestoreDomain, "", !ontoReplica, restoreSteps(), Rules{Binding: binds("start"), Result: workingCopy}},
+		{state.DeliverKey, "", !ontoReplica, deliverKeySteps(), Rules{}},
+		{state.PutBack, "", !ontoReplica, putBackSteps(), Rules{}},
+		{state.PlaceReplica, "", !ontoReplica, placeReplicaSteps(), Rules{NeedsNoDisks: true}},
+		{state.CacheImage, "", !ontoReplica, cacheSteps(), Rules{}},
+		{state.ClaimHost, "", !ontoReplica, claimSteps(), Rules{Binding: binds("claim")}},
+		{state.Unclaim, "", !ontoReplica, unclaimSteps(), Rules{Binding: binds("release")}},
+		{state.Forget, "", !ontoReplica, forgetSteps(), forgetting},
+		{state.Adopt, "", !ontoReplica, adoptSteps(), Rules{Binding: binds("stamp")}},
+		{state.Adopt, state.Again, !ontoReplica, adoptAgainSteps(), Rules{Binding: binds("stamp")}},
+	}
+}
+
+// sequences is set by init, because steps ask for the rules of their own sequence.
+var sequences func() []Sequence
+
+func init() { sequences = sync.OnceValue(Steps) }
+
+// sequenceOf returns the steps of op.
+func sequenceOf(op state.Operation) (Sequence, error) {
+	if op.Action == state.CreateVolume && op.Kind == "" && op.Volume != nil && !op.Volume.Pool.Traits().Thin {
+		op.Kind = state.FromImage // It is filled with zeros.
+	}
+	if op.Kind == state.Lenient || op.Action == state.Stop { // A hard stop passes through the same steps.
+		op.Kind = ""
+	}
+	for _, s := range sequences() {
+		if s.Action == op.Action && s.Kind == op.Kind && s.OntoReplica == op.MovesOntoReplica() {
+			return s, nil
+		}
+	}
+	return Sequence{}, fmt.Errorf("%w: no way to %s %s is known", ErrInvalid, op.Kind, op.Action)
+}
