@@ -177,6 +177,7 @@ type Operation struct {
 	From     string   `json:"from,omitempty"`
 	To       string   `json:"to,omitempty"`
 	Kind     string   `json:"kind,omitempty"`
+	Name     string   `json:"name,omitempty"`   // what people call it, such as "failover"; the wording may change
 	Image    string   `json:"image,omitempty"`  // the image that the operation caches
 	Volume   string   `json:"volume,omitempty"` // the volume that the operation concerns
 	After    []string `json:"after,omitempty"`  // ids of the operations that must finish first

@@ -51,7 +51,7 @@ func (l Labels) Subject(o *wire.Operation) string {
 
 // action describes an operation, such as "create on kvm1" or "live migrate kvm1 -> kvm2".
 func (l Labels) action(o *wire.Operation) string {
-	text := render.OperationName(o.Kind, o.Action)
+	text := render.OperationName(o)
 	switch {
 	case o.Action == "redefine" && l.changes[[2]string{o.Instance, "rename"}]:
 		text = "rename"

@@ -17,7 +17,7 @@ func Graph(w io.Writer, p *wire.Plan) error {
 	b.WriteString("digraph plan {\n  rankdir = \"LR\";\n  node [shape = \"box\", fontname = \"monospace\"];\n")
 	for i := range p.Operations {
 		o := &p.Operations[i]
-		label := OperationName(o.Kind, o.Action) + "\n" + cmp.Or(o.Instance, cmp.Or(o.To, o.From))
+		label := OperationName(o) + "\n" + cmp.Or(o.Instance, cmp.Or(o.To, o.From))
 		switch {
 		case o.Instance != "" && o.From != "" && o.To != "":
 			label += "\n" + fleet.name(o.From) + " -> " + fleet.name(o.To)

@@ -1,8 +1,6 @@
 package render
 
 import (
-	"strings"
-
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -113,22 +111,11 @@ func signOf(c *wire.Change) sign {
 }
 
 // OperationName returns the name under which users know an operation, such as "live migrate" or "restore".
-func OperationName(kind, action string) string {
-	switch {
-	case action == string(state.CheckReady):
-		return "readiness check"
-	case kind == "keeping", kind == "from-image", kind == string(state.Rebuilt), kind == string(state.OfDisks),
-		kind == string(state.FromSnapshot):
-		return action
-	case kind == "evacuate", kind == "rebuild", kind == "undelete", kind == "unshelve",
-		action == string(state.TendBackups):
-		return kind
-	case kind == string(state.Elsewhere):
-		return "backup"
-	case kind == string(state.FromBackup), kind == string(state.RestoreElsewhere):
-		return "restore"
+func OperationName(o *wire.Operation) string {
+	if o.Name == "" { // The server is older.
+		return (&state.Operation{Action: state.Action(o.Action), Kind: state.Kind(o.Kind)}).Variant().Name
 	}
-	return strings.TrimSpace(kind + " " + action)
+	return o.Name
 }
 
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.

@@ -383,7 +383,7 @@ func pendingTable(s *wire.Status, o Options) string {
 	}
 	for i := range s.Pending {
 		p := &s.Pending[i]
-		t.Row(p.ID, OperationName(p.Kind, p.Action), p.Instance, cmp.Or(names[p.From], p.From),
+		t.Row(p.ID, OperationName(&p.Operation), p.Instance, cmp.Or(names[p.From], p.From),
 			cmp.Or(names[p.To], p.To), pendingState(p), p.Reason.Message)
 	}
 	return t.String()

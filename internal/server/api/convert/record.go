@@ -15,6 +15,7 @@ func FromOperation(o *state.Operation) wire.Operation {
 	w := wire.Operation{
 		ID: o.ID, Action: string(o.Action), Instance: string(o.Instance), From: string(o.From), To: string(o.To),
 		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase),
+		Name:   o.Variant().Name,
 		Error:  spec.WithoutLogins(o.Error),
 		Forced: slices.Contains(o.Steps, state.StepForced), ByHand: o.WasCancelledByHand(),
 	}

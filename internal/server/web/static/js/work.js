@@ -34,17 +34,9 @@ export const runningOn = (address) => runningByInstance(recentOperations()).get(
 /** @param {wire.Operation} o */
 export const subjectOf = (o) => o.instance ?? o.volume ?? o.image ?? o.to ?? o.from;
 
-/** The kinds of operation that people know by another word than their action. @type {Record<string, string>} */
-const verbs = {
-  elsewhere: 'back up', backup: 'restore', 'from-snapshot': 'restore', restore: 'restore', rebuilt: 'revert',
-  verify: 'verify backups', discard: 'discard backups', scan: 'scan for backups',
-};
-
-/** @param {wire.Operation} operation */
-export function verbOf({ action, kind = '' }) {
-  if (verbs[kind]) return verbs[kind];
-  if (['evacuate', 'rebuild', 'undelete', 'unshelve'].includes(kind)) return kind;
-  return ['live', 'cold', 'hard'].includes(kind) ? `${kind} ${action}` : action.replace('-', ' ');
+/** Returns the name of an operation as the command line has it. @param {wire.Operation} operation */
+export function verbOf({ action, name = action }) {
+  return action === 'backups' ? `${name} backups` : name.replace('-', ' '); // Work on backups has no other subject.
 }
 
 /** Returns the failures of the last hour that no later operation has followed, by request. */
