@@ -45,14 +45,11 @@ func (j *Job) NeedsCheck() bool {
 // isLimited reports whether the plan shows the job as an interruption under its block's update limit.
 func (j *Job) isLimited() bool { return j.Op.Block != "" && j.Change != nil && j.Change.Interrupts }
 
-// MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
-func (j *Job) MayBoot() bool {
-	switch j.Op.Action {
-	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm,
-		state.MoveDisks, state.Rewire, state.PutBack, state.PlaceReplica, state.DeliverKey:
-		return false
-	}
-	return !j.Recording && (j.Op.Action != state.Migrate || j.Op.Kind != state.Live)
+// ChangesPower reports whether the job starts, stops, pauses or boots its guest. What was seen of the running domain,
+// such as its limits for a hot resize, doesn't hold afterwards.
+func (j *Job) ChangesPower() bool {
+	effect := j.Op.Variant().Guest
+	return !j.Recording && effect != state.GuestUntouched && effect != state.GuestMoved
 }
 
 // DefinesAnew reports whether an operation replaces its guest's definition whatever edits that has. A start and a

@@ -26,7 +26,7 @@ var predicates = []struct {
 	{"disturbs", func(j *Job) bool { return DisturbsGuest(&j.Op) }},
 	{"takes-away", (*Job).TakesGuestAway},
 	{"starts", (*Job).StartsGuest},
-	{"may-boot", (*Job).MayBoot},
+	{"changes-power", (*Job).ChangesPower},
 	{"watches", func(j *Job) bool { return j.Op.WatchesGuest() }},
 	{"checked-after", (*Job).NeedsCheck},
 	{"defines-anew", (*Job).DefinesAnew},

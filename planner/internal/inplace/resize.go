@@ -130,7 +130,7 @@ func (u *Updater) addResize(inst *fleet.Instance, at int) *draft.Job {
 	j.Change.Details = []string{"it is off: no interruption"}
 	switch {
 	case u.willBeOff(inst):
-	case u.canResizeHot(inst):
+	case u.canResizeHot(inst, j):
 		op.Kind = state.Hot
 		j.Change.Details = []string{"while it runs"}
 	default:
@@ -155,11 +155,12 @@ func (u *Updater) addResize(inst *fleet.Instance, at int) *draft.Job {
 const memoryBlockMiB = 128
 
 // canResizeHot reports whether the whole resize can be applied while the guest runs.
-func (u *Updater) canResizeHot(inst *fleet.Instance) bool {
+func (u *Updater) canResizeHot(inst *fleet.Instance, resize *draft.Job) bool {
+	changesPowerFirst := func(j *draft.Job) bool { return j != resize && j.ChangesPower() }
 	have, want, d := inst.Have.Nominal(), fleet.FlavorSize(u.given, inst), inst.Domain
 	if d == nil || d.Power != observed.PowerRunning || inst.Want.KeepsOld() || u.hotResizeFailed(inst) ||
 		inst.Have.Assignment != nil || inst.Resize.Needs != nil ||
-		slices.ContainsFunc(u.draft.JobsOf(inst.Address()), (*draft.Job).MayBoot) {
+		slices.ContainsFunc(u.draft.JobsOf(inst.Address()), changesPowerFirst) {
 		return false
 	}
 	grows := want.Union(have) == want

@@ -148,7 +148,7 @@ func (m mender) report(file string, advice ...string) {
 	message.Blocks = isActive && m.hasJob(endsGuest)
 	if message.Blocks {
 		m.out.Fail(message)
-	} else if m.isSurveyed() || m.hasJob((*draft.Job).MayBoot) {
+	} else if m.isSurveyed() || m.hasJob((*draft.Job).ChangesPower) {
 		m.out.WarnUnreached(message)
 	}
 }
