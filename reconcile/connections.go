@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// connections keeps one open connection for each host and set of connection parameters. It implements operation.Hosts.
+// connections keeps one open connection for each host and set of connection parameters. It implements hostwork.Hosts.
 type connections struct {
 	rec             Record
 	drv             hypervisor.Driver

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/firmware"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/imagecache"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/marker"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/sweep"
@@ -22,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/operation/recovery"
 	"github.com/novaplan/novaplan/reconcile/remedy/resolve"
+	"github.com/novaplan/novaplan/reconcile/replica"
 	"github.com/novaplan/novaplan/reconcile/site"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
@@ -102,13 +104,17 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.images = &imagecache.Cache{Fleet: c.fleet}
 	c.markers = &marker.Keeper{Fleet: c.fleet, Guard: c.hosts.guard}
 	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
+	images, times := operation.AbortableImages(opts.Images), opts.Times.WithDefaults()
 	c.env = &operation.Env{
-		Record: rec, Hosts: c.hosts, Judge: recovery.Judge, Endpoint: opts.Endpoint,
-		Images: operation.AbortableImages(opts.Images),
-		Log:    opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
+		Env: hostwork.Env{
+			Record: rec, Hosts: c.hosts, Endpoint: opts.Endpoint, Log: opts.Log, Limits: times.CallLimits(),
+			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor,
+		},
+		Judge: recovery.Judge, Images: images, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
-		Unseal: c.unseal, HasSuccessor: c.hasSuccessor,
+		Unseal: c.unseal,
 	}
+	c.env.Rounds = replica.New(&c.env.Env, times.Stall)
 	c.env.Firmware = &firmware.Keeper{
 		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -19,7 +20,7 @@ import (
 // Record is the replicated record as the controller needs it. A read-only record fails in Propose and has Term 0, which
 // permits only observing and planning.
 type Record interface {
-	operation.Record
+	hostwork.Record
 	// ProposeAll proposes several commands in order, more cheaply than one by one.
 	ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error)
 	// Changes returns a channel that is closed when the state changes. Call it before State to miss no change.

@@ -72,7 +72,7 @@ func (l *lab) checkReplicasFollow() {
 		return
 	}
 	time.Sleep(time.Hour)
-	l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, operation.RoundStatus) {}))
+	l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}))
 	st := l.rec.State()
 	for _, r := range st.Replicas.All() {
 		in, _ := st.Instances.Get(string(r.Instance))

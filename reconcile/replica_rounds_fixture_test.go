@@ -12,8 +12,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -169,7 +169,7 @@ func (r *roundLab) replica() *state.Replica { return r.rec.State().ReplicaOf(r.o
 
 func (r *roundLab) partner() string { return r.hostName(r.replica().Host) }
 
-func (r *roundLab) status() operation.RoundStatus { return r.c.ReplicaRounds()[r.only().UUID] }
+func (r *roundLab) status() planner.RoundStatus { return r.c.ReplicaRounds()[r.only().UUID] }
 
 // readCopy returns what a failover would give a guest.
 func (r *roundLab) readCopy(in *state.Instance, c *state.ReplicaCopy) (all []sim.Data) {
@@ -214,7 +214,7 @@ func (r *roundLab) awaitRound(limit time.Duration) {
 	for synctest.Wait(); ; synctest.Wait() {
 		c := r.replica().Copy
 		isNew := c.Covers(r.only()) && c.Host == r.replica().Host && c.At.After(began)
-		if isNew && r.status() == (operation.RoundStatus{}) {
+		if isNew && r.status() == (planner.RoundStatus{}) {
 			break
 		}
 		if time.Since(began) > limit {

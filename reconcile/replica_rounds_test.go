@@ -14,7 +14,6 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -320,7 +319,7 @@ func TestDueRoundsRunWithoutAServer(t *testing.T) {
 		r.apply()
 		runDue := func() (said []string) {
 			r.withoutLoop(func() {
-				r.must(r.c.RunDueRounds(t.Context(), func(_ spec.Address, s operation.RoundStatus) {
+				r.must(r.c.RunDueRounds(t.Context(), func(_ spec.Address, s planner.RoundStatus) {
 					said = append(said, s.Activity)
 				}))
 			})

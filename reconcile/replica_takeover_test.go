@@ -47,7 +47,7 @@ func inPartnerLab(t *testing.T, test func(partnerLab)) {
 func (l partnerLab) runRound() {
 	l.t.Helper()
 	time.Sleep(2 * time.Minute)
-	l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, operation.RoundStatus) {}))
+	l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}))
 	if c, why := l.rec.State().UsableReplica(l.only()); c == nil {
 		l.t.Fatalf("after a round, %s\n%s", why, l.dump())
 	}
@@ -195,7 +195,7 @@ func TestArchiveFromBeforeTheReplicaBecameTheDisks(t *testing.T) {
 		l.newest = l.writeAll(3)
 		l.kill()
 		l.restore(archive)
-		l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, operation.RoundStatus) {}))
+		l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}))
 		l.passDays(2)
 		l.takeover()
 		l.wantInTrash(disks, false)

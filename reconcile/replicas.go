@@ -3,7 +3,7 @@ package reconcile
 import (
 	"context"
 
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,19 +13,19 @@ func (c *Controller) RunReplicas(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	return c.env.RunRounds(ctx, c.rec.Changes, c.isSilent)
+	return c.env.Rounds.Run(ctx, c.rec.Changes, c.isSilent)
 }
 
-// RunDueRounds runs each round that is due once, for a controller that doesn't stay; see [operation.Env.RunDueRounds].
-func (c *Controller) RunDueRounds(ctx context.Context, show func(spec.Address, operation.RoundStatus)) error {
+// RunDueRounds runs each round that is due once, for a controller that doesn't stay; see [replica.Rounds.RunDue].
+func (c *Controller) RunDueRounds(ctx context.Context, show func(spec.Address, planner.RoundStatus)) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	return c.env.RunDueRounds(ctx, c.isSilent, show)
+	return c.env.Rounds.RunDue(ctx, c.isSilent, show)
 }
 
 // ReplicaRounds returns how the rounds of each replica fare, by the UUID of its guest. Only the leader knows.
-func (c *Controller) ReplicaRounds() map[string]operation.RoundStatus { return c.env.RoundStatuses() }
+func (c *Controller) ReplicaRounds() map[string]planner.RoundStatus { return c.env.Rounds.Statuses() }
 
 // isSilent reports whether a host didn't answer when it was last observed.
 func (c *Controller) isSilent(host spec.Address) bool {

@@ -112,7 +112,7 @@ func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64)
 	if err := checkBackupWindow(st, op, time.Now()); err != nil {
 		return nil, workerResult{it, endImpossible, err}
 	}
-	if err := c.env.AwaitRound(ctx, op); err != nil {
+	if err := c.env.Rounds.Await(ctx, op); err != nil {
 		return nil, workerResult{it, endParked, err}
 	}
 	// Every finished operation wakes many refused ones. Check the limits first, to keep refusals out of the raft log.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -75,7 +75,7 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 		p.Detail, p.Fix = err.Error(), loginFix(from, to, uri)
 		return c.unlessUnanswered(err, p)
 	}
-	route, err := h.FindRoute(ctx, operation.RouteRequest(&c.Spec.Migration, to))
+	route, err := h.FindRoute(ctx, hostwork.RouteRequest(&c.Spec.Migration, to))
 	switch failure, proven := errors.AsType[*hypervisor.RouteError](err); {
 	case proven:
 		p.Detail, p.Fix = failure.Error(), c.routeFix(from, to, failure)

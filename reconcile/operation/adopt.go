@@ -89,7 +89,7 @@ func isStamped(ctx context.Context, r *Runner) (bool, error) {
 	if err != nil || d.Stamp == nil || d.Stamp.Cluster == "" {
 		return false, err
 	}
-	err = r.checkStamp(d, r.inst.Generation, r.inst.Host)
+	err = r.guest().CheckStamp(d, r.inst.Generation, r.inst.Host)
 	return err == nil, err
 }
 

@@ -2,13 +2,12 @@ package operation
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -21,10 +20,8 @@ import (
 
 // beginAttempt commits the token of a new attempt. The token is random, because no counter survives a lost record.
 func (r *Runner) beginAttempt(ctx context.Context) error {
-	return r.commitStep(ctx, journal.StepAttempt+newToken())
+	return r.commitStep(ctx, journal.StepAttempt+hostwork.NewToken())
 }
-
-func newToken() string { return strings.ToLower(rand.Text()[:10]) }
 
 // needsDestFiles reports whether the destination of a migration may lack any file of the guest.
 func (r *Runner) needsDestFiles() bool {

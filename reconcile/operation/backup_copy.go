@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -56,7 +57,7 @@ func (r *Runner) storeDisks(
 
 // copyToScratch copies the disks into new temporary files, and notes in b how. It ends before one of the rooms is full.
 func (r *Runner) copyToScratch(
-	ctx context.Context, route backupRoute, rooms []scratchRoom, b, parent *state.Backup, token string,
+	ctx context.Context, route backupRoute, rooms []hostwork.Room, b, parent *state.Backup, token string,
 ) error {
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil && route == routeBeside {
@@ -76,7 +77,7 @@ func (r *Runner) copyToScratch(
 			copies[n].BytesPerSecond = 0
 		}
 	}
-	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
+	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disks", now) }
 	return r.whileRoomLasts(ctx, h, rooms, route == routeBeside && b.Running, func(ctx context.Context) error {
 		b.At = time.Now().UTC()
 		done, err := h.BackUpDisks(ctx, r.diskOwner(), copies, hypervisor.MarkPrefix+b.ID, progress)
@@ -100,7 +101,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	}
 	store = r.tender().Verifying(store, b)
 	for n := range b.Disks {
-		d, progress := &b.Disks[n], r.transferProgress("compressing "+b.Disks[n].Name)
+		d, progress := &b.Disks[n], r.access().TransferProgress("compressing "+b.Disks[n].Name)
 		err := backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
 			_, err := transfer.Download(ctx, h, r.journal().ScratchRef(token, n), w, progress)
 			return err

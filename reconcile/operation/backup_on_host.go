@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -66,12 +67,12 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 	if err != nil {
 		return err
 	}
-	room, err := r.measureScratchRoom(ctx, h, to.Pool, forBackup)
+	room, err := r.base.MeasureRoom(ctx, h, r.inst.Host, to.Pool, hostwork.ForBackup)
 	if err != nil {
 		return err
 	}
-	room.reserve = min(room.reserve, room.free/4)
-	return r.whileRoomLasts(ctx, h, []scratchRoom{room}, false, func(ctx context.Context) error {
+	room.Reserve = min(room.Reserve, room.Free/4)
+	return r.whileRoomLasts(ctx, h, []hostwork.Room{room}, false, func(ctx context.Context) error {
 		return r.transfers().Compress(ctx, from, to, d.Name, d.Bytes, !d.Incremental)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -33,8 +34,6 @@ type backupFacts struct {
 	fitsBeside  bool // there is surely room for the copies beside the disks
 }
 
-const noRoomBeside transfer.Detour = "there may be no room for a temporary copy beside its disks"
-
 // chooseBackupRoute returns the route of a backup, and the reason if it is a detour.
 func chooseBackupRoute(f backupFacts) (backupRoute, transfer.Detour) {
 	switch {
@@ -47,15 +46,15 @@ func chooseBackupRoute(f backupFacts) (backupRoute, transfer.Detour) {
 	case f.fitsBeside:
 		return routeBeside, ""
 	}
-	return routeStream, noRoomBeside
+	return routeStream, hostwork.NoRoomBeside
 }
 
 // findBackupRoute checks the room for a backup, and returns its route and the pools to watch while the host copies.
-func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []scratchRoom, error) {
+func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []hostwork.Room, error) {
 	facts := backupFacts{
 		level: r.env.Record.State().Level, openToHosts: isOpenToHosts(r.op.Backup.Store), fitsBeside: true,
 	}
-	var rooms []scratchRoom
+	var rooms []hostwork.Room
 	var err error
 	if hoped, _ := chooseBackupRoute(facts); hoped == routeBeside {
 		rooms, facts.fitsBeside, err = r.roomBesideDisks(ctx, b, parent)
@@ -79,18 +78,18 @@ func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (
 }
 
 // roomBesideDisks returns the room in the pools of routeBeside, and whether the copies fit there.
-func (r *Runner) roomBesideDisks(ctx context.Context, b, parent *state.Backup) ([]scratchRoom, bool, error) {
+func (r *Runner) roomBesideDisks(ctx context.Context, b, parent *state.Backup) ([]hostwork.Room, bool, error) {
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err != nil {
 		return nil, false, err
 	}
-	var rooms []scratchRoom
+	var rooms []hostwork.Room
 	for n := range b.Disks {
 		pool := r.journal().BesideRef("", n).Pool
-		if slices.ContainsFunc(rooms, func(known scratchRoom) bool { return known.pool == pool }) {
+		if slices.ContainsFunc(rooms, func(known hostwork.Room) bool { return known.Pool == pool }) {
 			continue
 		}
-		room, err := r.measureScratchRoom(ctx, h, pool, forCopies)
+		room, err := r.base.MeasureRoom(ctx, h, r.inst.Host, pool, forCopies)
 		if err != nil {
 			return nil, false, err
 		}
@@ -105,13 +104,13 @@ func (r *Runner) roomBesideDisks(ctx context.Context, b, parent *state.Backup) (
 // copiesFit reports whether a pool can spare the room for the copies that routeBeside puts there. It measures the disks
 // only if their sizes don't tell.
 func (r *Runner) copiesFit(
-	ctx context.Context, h hypervisor.Host, room scratchRoom, b, parent *state.Backup,
+	ctx context.Context, h hypervisor.Host, room hostwork.Room, b, parent *state.Backup,
 ) (fits bool, err error) {
-	left, sizes := room.free-max(room.reserve, room.forRoot), int64(0)
+	left, sizes := room.Free-max(room.Reserve, room.ForRoot), int64(0)
 	var disks []state.Disk
 	var copies []hypervisor.DiskCopy
 	for n, d := range r.backedUpDisks() {
-		if r.journal().BesideRef("", n).Pool == room.pool {
+		if r.journal().BesideRef("", n).Pool == room.Pool {
 			disks, copies = append(disks, d), append(copies, r.diskCopy(b, parent, n))
 			sizes += b.Disks[n].Bytes
 			left -= b.Disks[n].Bytes/4096 + mib // for the tables of the qcow2 file

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
@@ -23,7 +24,7 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 		checks := make([]backup.ReadBack, len(b.Disks))
 		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
 			d := &b.Disks[n]
-			progress := &progressWriter{total: length, progress: r.transferProgress("compressing " + d.Name)}
+			progress := &progressWriter{total: length, progress: r.access().TransferProgress("compressing " + d.Name)}
 			checks[n], err = backup.PutDisk(ctx, r.tender().Verifying(store, b), backup.DiskFile(b.ID, n), d,
 				func(w io.Writer) error {
 					return write(io.MultiWriter(backup.Pace(ctx, w, r.backupBandwidth), progress))
@@ -74,7 +75,7 @@ func (r *Runner) streamDisks(
 	if err != nil {
 		return err
 	}
-	streams, rooms := make([]hypervisor.DiskStream, len(b.Disks)), map[hypervisor.Pool]scratchRoom{}
+	streams, rooms := make([]hypervisor.DiskStream, len(b.Disks)), map[hypervisor.Pool]hostwork.Room{}
 	holdsGuest := b.Running && r.streamStep(b) == journal.StepStream
 	var total float64
 	for _, d := range b.Disks {
@@ -85,31 +86,31 @@ func (r *Runner) streamDisks(
 		if err := r.createEmpty(ctx, scratch, disk.CopyFormat, d.Bytes); err != nil {
 			return err
 		}
-		room, err := r.measureScratchRoom(ctx, h, scratch.Pool, forOverwritten)
+		room, err := r.base.MeasureRoom(ctx, h, r.inst.Host, scratch.Pool, forOverwritten)
 		if err != nil {
 			return err
 		}
 		if holdsGuest && disk.PoolPathOf(d.Path) != scratch.Pool.Path { // Nothing shows that QEMU can write there.
-			room.reserve = max(room.reserve, room.forRoot)
+			room.Reserve = max(room.Reserve, room.ForRoot)
 		}
 		rooms[scratch.Pool] = room
 		s := hypervisor.DiskStream{DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes}
-		s.Scanned = func(offset int64) { r.transferProgress("scanning "+d.Name)(offset, d.Bytes) }
+		s.Scanned = func(offset int64) { r.access().TransferProgress("scanning "+d.Name)(offset, d.Bytes) }
 		// Half of the room is shared by size, and half evenly.
-		s.To, s.Room = scratch.Path(), room.share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
+		s.To, s.Room = scratch.Path(), room.Share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
 		streams[n] = s
 		if snapshot.Name != "" {
 			streams[n].Snapshot = snapshot.Path()
 		}
 	}
 	if _, known := rooms[r.journal().ScratchPool()]; b.Store.InPool() && !known {
-		rooms[r.journal().ScratchPool()], err = r.measureScratchRoom(ctx, h, disk.HostPool(b.Store.Subpool()), forBackup)
+		rooms[r.journal().ScratchPool()], err = r.base.MeasureRoom(ctx, h, r.inst.Host, disk.HostPool(b.Store.Subpool()), hostwork.ForBackup)
 		if err != nil {
 			return err
 		}
 	}
 	if holdsGuest {
-		r.warnIfCramped(ctx, slices.Collect(maps.Values(rooms)), r.backedUpDisks())
+		r.guest().WarnIfCramped(ctx, slices.Collect(maps.Values(rooms)), r.backedUpDisks())
 	}
 	return r.whileRoomLasts(ctx, h, slices.Collect(maps.Values(rooms)), holdsGuest, func(ctx context.Context) error {
 		for n := range streams {

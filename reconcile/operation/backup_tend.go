@@ -135,7 +135,7 @@ const stepPruningPrefix = "pruning "
 type tending struct{ r *Runner }
 
 func (t tending) State() state.State       { return t.r.env.Record.State() }
-func (t tending) CheckLeader() error       { return t.r.checkLeader() }
+func (t tending) CheckLeader() error       { return t.r.base.CheckLeader() }
 func (t tending) IsPruning(id string) bool { return t.r.isCommitted(stepPruningPrefix + id) }
 func (t tending) Bandwidth() int64         { return t.r.backupBandwidth() }
 func (t tending) Warn(message string)      { t.r.warn(message) }
@@ -177,7 +177,7 @@ func (t tending) Announce(activity string) error {
 }
 
 func (t tending) Meter(activity string, total int64) io.Writer {
-	return &progressWriter{total: total, progress: t.r.transferProgress(activity)}
+	return &progressWriter{total: total, progress: t.r.access().TransferProgress(activity)}
 }
 
 func (tending) IsInterruption(err error) bool {

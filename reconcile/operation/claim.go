@@ -11,11 +11,9 @@ func claimSteps() []Step {
 				return err
 			}},
 		{Name: "verify", Does: "Read the claim back.", Do: func(ctx context.Context, r *Runner) error {
-			h, err := r.host(ctx, r.op.To)
-			if err != nil {
-				return err
-			}
-			return r.ensureClaim(ctx, r.op.To, h)
+			r.base.DoubtClaim(r.op.To)
+			_, err := r.claimedHost(ctx, r.op.To)
+			return err
 		}},
 	}
 }

@@ -105,24 +105,16 @@ func (r *Runner) passGate(ctx context.Context, at disk.Ref) error {
 	if err != nil {
 		return err
 	}
-	f := &disk.Target{Through: disk.Viewer{Name: r.hostName(at.Host), Host: h}, Pool: at.Pool, Name: at.Name}
-	if r.op.Action == state.Terminate && disk.RoleOf(at.Name) == hypervisor.DiskConfig {
-		shared, _ := r.env.listings.LoadOrStore(at.Host, &sharedListing{turn: make(chan struct{}, 1)})
-		f.Through.Host = listingHost{h, shared.(*sharedListing), r.op.Request}
-	}
 	if !disk.AreFiles(at.Pool) {
 		if err := r.transfers().EndCopiesInto(ctx, h, at); err != nil {
 			return err
 		}
 	}
-	batch := disk.Gate{Owner: r.inst.UUID}.Open(f)
-	if err := batch.Check(ctx, f); err != nil {
-		return err
+	if r.op.Action == state.Terminate && disk.RoleOf(at.Name) == hypervisor.DiskConfig {
+		shared, _ := r.env.listings.LoadOrStore(at.Host, &sharedListing{turn: make(chan struct{}, 1)})
+		h = listingHost{h, shared.(*sharedListing), r.op.Request}
 	}
-	if err := r.checkFileUnused(ctx, at); err != nil {
-		return err
-	}
-	return r.sendDeletion(ctx, at, func() error { return batch.Delete(ctx, f) })
+	return r.guest().DeleteUnused(ctx, h, at)
 }
 
 // mayHoldWrites reports whether a file may have data of the guest that no other file has.
@@ -142,7 +134,7 @@ func (r *Runner) mayHoldWrites(ctx context.Context, f journal.File, v hypervisor
 
 // trashFile moves a file to the trash at once.
 func (r *Runner) trashFile(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
-	if err := r.checkFileUnused(ctx, at); err != nil {
+	if err := r.guest().CheckFileUnused(ctx, at); err != nil {
 		return err
 	}
 	return r.commitTrash(ctx, at, v, why)
@@ -172,25 +164,4 @@ func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volu
 		r.warn(fmt.Sprintf("%s on %s goes to the trash: %s", at.Path(), r.hostName(at.Host), why))
 	}
 	return err
-}
-
-// checkFileUnused fails if the instance's domain is active on the file's host and uses the file.
-func (r *Runner) checkFileUnused(ctx context.Context, at disk.Ref) error {
-	h, err := r.host(ctx, at.Host)
-	if err != nil {
-		return err
-	}
-	d, err := h.GetDomain(ctx, r.inst.UUID)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, file := range append(slices.Clone(d.Disks), d.NVRAM) {
-		if disk.NameOf(file) == at.Name && d.Power.Active() {
-			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, at.Name, d.Name)
-		}
-	}
-	return nil
 }

@@ -59,10 +59,10 @@ func (r *Runner) reserveAddresses(ctx context.Context, host spec.Address) error 
 			r.report(planner.Progress{Step: "dhcp", Message: "waiting up to two minutes for the previous lease of " +
 				hindrances[passing].IP + " to end"})
 		}
-		if err := r.wait(ctx, leasePoll); err != nil {
+		if err := r.access().Wait(ctx, leasePoll); err != nil {
 			return err
 		}
-		delete(r.claimChecked, host)
+		r.base.DoubtClaim(host)
 	}
 }
 

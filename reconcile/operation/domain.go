@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -17,7 +17,7 @@ func (r *Runner) findDomain(
 	ctx context.Context, address spec.Address, maxGeneration uint64,
 ) (*hypervisor.Domain, error) {
 	d, err := r.readDomain(ctx, address, maxGeneration)
-	if isInTransition(d) && r.overdueError() == nil {
+	if hostwork.IsInTransition(d) && r.overdueError() == nil {
 		return r.awaitTransition(ctx, address, maxGeneration)
 	}
 	return d, err
@@ -43,7 +43,7 @@ func (r *Runner) readDomain(
 	if err != nil {
 		return nil, err
 	}
-	if err := r.checkStamp(d, maxGeneration, address); err != nil {
+	if err := r.guest().CheckStamp(d, maxGeneration, address); err != nil {
 		return nil, err
 	}
 	r.lookBelowLayers(address, &d)
@@ -56,7 +56,7 @@ func (r *Runner) readDomain(
 		}
 	}
 	if r.watchesDisks {
-		if err := r.checkDisksInUse(ctx, address, &d); err != nil {
+		if err := r.guest().CheckDisksInUse(ctx, address, &d); err != nil {
 			return nil, err
 		}
 	}
@@ -70,24 +70,6 @@ func (r *Runner) requireDomain(ctx context.Context) (*hypervisor.Domain, error) 
 		return nil, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.inst.Host), r.inst.Address)
 	}
 	return d, err
-}
-
-// checkStamp fails if the domain is not this instance's, or is ahead of the record.
-func (r *Runner) checkStamp(d hypervisor.Domain, maxGeneration uint64, address spec.Address) error {
-	switch s := d.Stamp; {
-	case s == nil || s.Cluster == "":
-		return fmt.Errorf("%w: domain %s on %s has no stamp of novaplan", ErrForeign, d.Name, r.hostName(address))
-	case s.Cluster != r.cluster:
-		return fmt.Errorf("%w: domain %s on %s belongs to cluster %s (fleet %q)",
-			ErrForeign, d.Name, r.hostName(address), s.Cluster, s.Fleet)
-	case s.Instance != r.inst.UUID:
-		return fmt.Errorf("%w: domain %s on %s is stamped as instance %s",
-			ErrForeign, d.Name, r.hostName(address), s.Instance)
-	case s.Generation > maxGeneration && !mutant.IgnoreHigher:
-		return fmt.Errorf("%w: domain %s on %s has generation %d, the record knows %d",
-			ErrAhead, d.Name, r.hostName(address), s.Generation, maxGeneration)
-	}
-	return nil
 }
 
 // power returns the power state of the instance's domain on a host, or "" if there is no domain.

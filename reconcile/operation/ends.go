@@ -32,7 +32,7 @@ func (r *Runner) observeEnd(
 	case err != nil:
 		return Unread, 0, err
 	}
-	if err := r.checkStamp(d, maxGeneration, address); err != nil {
+	if err := r.guest().CheckStamp(d, maxGeneration, address); err != nil {
 		return Strange, 0, err
 	}
 	if d.Held { // A locked domain doesn't reveal whether it is migrating.
@@ -196,7 +196,7 @@ func (r *Runner) awaitVerdict(ctx context.Context) (Verdict, error) {
 			return Freeze, fmt.Errorf("%w: half-way between %s and %s, and no migration runs",
 				ErrFrozen, r.hostName(r.op.From), r.hostName(r.op.To))
 		}
-		if err := r.wait(ctx, r.times.Poll); errors.Is(err, ErrAborted) {
+		if err := r.access().Wait(ctx, r.times.Poll); errors.Is(err, ErrAborted) {
 			r.abortMigration(ctx)
 			unabortable := *r
 			unabortable.aborted = nil

@@ -15,29 +15,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/firmware"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
+	"github.com/novaplan/novaplan/reconcile/replica"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// Record is the replicated record as operations need it.
-type Record interface {
-	// State returns the newest state known to this process.
-	State() state.State
-	// Propose commits a command and returns the result of applying it. After an error it is unknown whether the command
-	// was committed.
-	Propose(ctx context.Context, command state.Command) (state.Result, error)
-	// Term returns the raft term in which this process leads, 0 when it doesn't.
-	Term() uint64
-}
-
-// Hosts opens hosts by address.
-type Hosts interface {
-	// Host returns a connection to the host. It fails only if the address is unknown.
-	Host(ctx context.Context, address spec.Address) (hypervisor.Host, error)
-	// Target returns the host's connection parameters, for use as a migration's destination.
-	Target(address spec.Address) (hypervisor.Target, error)
-}
 
 // Image is an image in the cache of a pool: the backing file of root disks.
 type Image = disk.Image
@@ -73,8 +56,8 @@ type Images interface {
 
 // Env holds the dependencies and caches that all operations of a controller share.
 type Env struct {
-	Record  Record
-	Hosts   Hosts
+	hostwork.Env
+	Rounds  *replica.Rounds
 	Images  Images
 	Writers Writers
 	Judge   Judge // see package recovery
@@ -84,9 +67,6 @@ type Env struct {
 	Firmware *firmware.Keeper
 	// DHCP maintains the entries in the hosts' libvirt networks.
 	DHCP dhcp.Keeper
-	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
-	Endpoint string
-	Log      *slog.Logger
 	// Report receives the progress of steps and transfers. It must not block.
 	Report func(planner.Progress)
 	// Trace, if not nil, is called before and after each step. Tests use it to inject crashes.
@@ -94,18 +74,13 @@ type Env struct {
 	Times Times
 	// Uploaded, if not nil, is told of each image that a pool has got for a tenant, or for disks that are no overlays.
 	Uploaded func(*state.CachedImage)
-	// HasSuccessor reports whether another server would take over if this process died. It may be nil.
-	HasSuccessor func(context.Context) bool
 	// Disown removes from the record the cached images that the domains of a host use, before its release.
 	Disown func(context.Context, spec.Address, hypervisor.Host) error
 	// Vacate deletes the cached images of a host before its release, and describes the files that stay.
 	Vacate func(context.Context, spec.Address) (left []string, err error)
 
 	baselines baselineCache
-	routes    routeCache
 	uploads   uploadLine
-	rounds    roundTable
-	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	doubted   sync.Map // set of fileKey values; see DoubtName
 	deleting  sync.Map // set of operationFile values whose deletion couldn't be committed; see sendDeletion

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // These errors decide the outcome of an operation. After any other definite failure the operation is undone, and a
@@ -13,20 +13,15 @@ import (
 var (
 	// ErrImage means that the image's source is at fault, so no other host will do better.
 	ErrImage = disk.ErrImage
-	// ErrForeign means that an object on the host was not made by novaplan, or belongs to another cluster.
-	ErrForeign = errors.New("not ours")
-	// ErrAhead means that a domain's generation or a claim's epoch is higher than the record's. The record is out of
-	// date, and nothing is changed until that is resolved.
-	ErrAhead = errors.New("the hosts are ahead of the record")
-	// ErrFrozen means that any further step could harm the guest, as when its location can't be determined. Nothing
-	// more is done to it.
-	ErrFrozen = errors.New("it isn't safe to go on")
-	// ErrAborted means that the operation was aborted on request.
-	ErrAborted = errors.New("aborted on request")
-	// ErrLost means that this process no longer leads, or can't commit. The next leader continues the operation.
-	ErrLost = journal.ErrLost
-	// ErrInvalid means that the operation is impossible in the current state. Another host won't help.
-	ErrInvalid = journal.ErrInvalid
+
+	// Package hostwork explains these.
+
+	ErrForeign = hostwork.ErrForeign
+	ErrAhead   = hostwork.ErrAhead
+	ErrFrozen  = hostwork.ErrFrozen
+	ErrAborted = hostwork.ErrAborted
+	ErrLost    = hostwork.ErrLost
+	ErrInvalid = hostwork.ErrInvalid
 )
 
 // errArrived is returned by an undo that finds the guest already at the migration's destination.
@@ -51,3 +46,5 @@ func isHostSpecific(err error) bool {
 	}
 	return true
 }
+
+func isAnyOf(err error, targets ...error) bool { return hostwork.IsAnyOf(err, targets...) }

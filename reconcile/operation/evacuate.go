@@ -224,7 +224,7 @@ func startEvacuated(ctx context.Context, r *Runner) error {
 				"its disk is locked; waiting up to %s for the storage to release the locks of %s",
 				r.times.Lease, r.hostName(r.op.From))})
 		}
-		if err := r.wait(ctx, r.times.Resend); err != nil {
+		if err := r.access().Wait(ctx, r.times.Resend); err != nil {
 			return err
 		}
 	}

@@ -21,13 +21,13 @@ func (r *Runner) takeBases(ctx context.Context) error {
 		return fmt.Errorf("%w: %s has no usable replica on %s: %s", ErrInvalid, r.inst.Address, r.hostName(r.op.To),
 			cmp.Or(why, "it has moved"))
 	}
-	settled, err := r.settleReplica(ctx)
+	settled, err := r.replica().Settle(ctx)
 	if err != nil {
 		return err
 	}
 	// If the failover is undone, the bases may differ from what the mark is about. The next round then copies all.
 	if settled.Mark != "" {
-		if err := r.changeReplica(ctx, func(n *state.ReplicaNote) { n.Copy.Mark = "" }); err != nil {
+		if err := r.replica().Change(ctx, func(n *state.ReplicaNote) { n.Copy.Mark = "" }); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (r *Runner) dropWrittenBases(ctx context.Context) error {
 	if err := r.commitUndoCause(ctx, r.undoing); err != nil {
 		return err
 	}
-	return r.changeReplica(ctx, func(n *state.ReplicaNote) {
+	return r.replica().Change(ctx, func(n *state.ReplicaNote) {
 		if n.Copy != nil {
 			n.Copy, n.Lost = nil, n.Copy.Files()
 			n.Event = "its replica goes to the trash, because the guest has run on it before it had moved there"
@@ -132,7 +132,7 @@ func (r *Runner) checkBasesLater(ctx context.Context, cause error) error {
 		return err
 	}
 	r.warn(fmt.Sprintf("%v; they are checked before their next use", cause))
-	return r.changeReplica(ctx, func(n *state.ReplicaNote) {
+	return r.replica().Change(ctx, func(n *state.ReplicaNote) {
 		for i := 0; n.Copy != nil && i < len(n.Copy.Disks); i++ {
 			n.Copy.Disks[i].Fingerprint = committed
 		}

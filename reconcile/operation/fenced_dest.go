@@ -12,11 +12,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// isFenced reports whether the spec or the record now has the host as off.
-func (r *Runner) isFenced(address spec.Address) bool {
-	return r.env.Record.State().HostMode(address) == spec.ModeFenced
-}
-
 // limitIfProvenOff cuts short the wait for a host that a device has proven to be off. An evacuation asks it several
 // times.
 func (r *Runner) limitIfProvenOff(ctx context.Context, address spec.Address) (context.Context, context.CancelFunc) {

@@ -2,14 +2,13 @@ package operation
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -17,29 +16,6 @@ import (
 
 // A copy of a stopped guest's disk counts only while the source hasn't been written to. Somebody may start the guest by
 // hand while no controller runs. So an attempt commits the fingerprints of its files, which any write changes.
-
-// fingerprint returns a short digest of a file's path, length and time of its last write, or "" if it is missing.
-func (r *Runner) fingerprint(ctx context.Context, at disk.Ref) (string, error) {
-	h, err := r.host(ctx, at.Host)
-	if err != nil {
-		return "", err
-	}
-	infos, err := h.StatFiles(ctx, []string{at.Path()})
-	info, exists := infos[at.Path()]
-	if !exists {
-		return "", err
-	}
-	text := fmt.Append(nil, at.Path(), " ", info.Bytes, " ", disk.VersionOf(at.Path(), info))
-	if !disk.TraitsOf(at.Pool).WriteTimes && r.op.Instance != "" {
-		mark, err := r.idleMark(ctx, h, at.Host)
-		if err != nil {
-			return "", err
-		}
-		text = fmt.Append(text, " ", mark)
-	}
-	sum := sha256.Sum256(text)
-	return fmt.Sprintf("%x", sum[:8]), nil
-}
 
 // idleMark stands in for the time of the last write. Two marks are equal only if the guest was off in between.
 func (r *Runner) idleMark(ctx context.Context, h hypervisor.Host, host spec.Address) (string, error) {
@@ -56,7 +32,7 @@ func (r *Runner) idleMark(ctx context.Context, h hypervisor.Host, host spec.Addr
 	case err != nil:
 		return "", err
 	case d.Power.Active():
-		return newToken(), nil
+		return hostwork.NewToken(), nil
 	}
 	return mark, nil
 }
@@ -64,7 +40,7 @@ func (r *Runner) idleMark(ctx context.Context, h hypervisor.Host, host spec.Addr
 // takeFingerprint remembers the present state of a file for commitFingerprints. Fingerprint a source before it is
 // copied.
 func (r *Runner) takeFingerprint(ctx context.Context, at disk.Ref) (err error) {
-	r.fingerprints[at], err = r.fingerprint(ctx, at)
+	r.fingerprints[at], err = r.access().Fingerprint(ctx, at)
 	return err
 }
 
@@ -90,7 +66,7 @@ func (r *Runner) areUnwritten(ctx context.Context, token string, files ...disk.R
 	}
 	committed := r.journal().CommittedFingerprints(token)
 	for _, at := range files {
-		if now, err := r.fingerprint(ctx, at); err != nil || !slices.Contains(committed, now) {
+		if now, err := r.access().Fingerprint(ctx, at); err != nil || !slices.Contains(committed, now) {
 			return false, err
 		}
 	}

@@ -20,11 +20,11 @@ func (r *Runner) firmware() *firmware.Guest {
 	return &firmware.Guest{
 		Keeper: r.env.Firmware, Journal: r.journal(), Desired: r.desired, Copies: &r.firmwareCopies,
 		Address: r.address, Warn: r.warn, CommitFact: r.commitFact,
-		Pause:    func(ctx context.Context) error { return r.wait(ctx, r.times.Poll) },
+		Pause:    func(ctx context.Context) error { return r.access().Wait(ctx, r.times.Poll) },
 		HostName: r.hostName, Host: r.host, StorageHost: r.storageHostFor, DeleteFile: r.passGate,
 		ClaimedHost: func(ctx context.Context, address spec.Address) (hypervisor.TPMs, error) {
 			h, err := r.claimedHost(ctx, address)
-			return h, cmp.Or(err, r.checkLeader())
+			return h, cmp.Or(err, r.base.CheckLeader())
 		},
 		ReadDomain: r.readDomain, FindDomain: r.findDomain,
 		Recorded: r.recordedInstance, RestoredChain: r.restoredChain,

@@ -53,5 +53,5 @@ func isForgotten(ctx context.Context, r *Runner) (bool, error) {
 	if d.Stamp == nil || d.Stamp.Cluster == "" {
 		return true, nil
 	}
-	return false, r.checkStamp(d, r.inst.Generation, r.inst.Host)
+	return false, r.guest().CheckStamp(d, r.inst.Generation, r.inst.Host)
 }

@@ -212,7 +212,7 @@ func (r *Runner) provideBorrowed(ctx context.Context, i int) error {
 		return err
 	}
 	defer unlock()
-	v, err := r.describeDisk(ctx, from, d)
+	v, err := r.access().DescribeDisk(ctx, from, d)
 	if err != nil {
 		return fmt.Errorf("%s, which %s reads: %w", d.Path, r.inst.Address, err)
 	}

@@ -77,7 +77,7 @@ func (r *Runner) checkRoomToMigrate(ctx context.Context, to disk.Ref, d state.Di
 		return r.checkRoomToMove(ctx, to, disks, hypervisor.PowerRunning)
 	}
 	from := r.refOf(r.op.From, d)
-	v, err := r.describeDisk(ctx, from, d)
+	v, err := r.access().DescribeDisk(ctx, from, d)
 	if err == nil && v.BackingPath != "" {
 		err = r.checkRoomForCopies(ctx, from.Pool, []state.Disk{d})
 	}

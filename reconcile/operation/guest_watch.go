@@ -71,7 +71,7 @@ func (w *guestWatch) run(ctx context.Context) (string, error) {
 		default:
 			w.report(fmt.Sprintf("has %s to get ready: %s", attribute.Format(deadline), lack))
 		}
-		if err := r.waitFor(ctx, changed, pause); errors.Is(err, ErrAborted) && lack != "" {
+		if err := r.access().WaitFor(ctx, changed, pause); errors.Is(err, ErrAborted) && lack != "" {
 			return "it wasn't ready when the wait was cancelled: " + lack, nil
 		} else if err != nil {
 			return "", err

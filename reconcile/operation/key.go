@@ -68,7 +68,7 @@ func awaitAgent(ctx context.Context, r *Runner) error {
 				adviseEndOfDelivery(r.inst))
 		}
 		r.report(planner.Progress{Step: "waiting for its guest agent"})
-		if err := r.wait(ctx, time.Second); err != nil {
+		if err := r.access().Wait(ctx, time.Second); err != nil {
 			return err
 		}
 	}

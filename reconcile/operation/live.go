@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -111,7 +112,7 @@ func prepareDest(ctx context.Context, r *Runner) error {
 		if from.Role == string(hypervisor.DiskConfig) {
 			return r.copyToDest(ctx, i, r.refOf(r.op.To, to))
 		}
-		v, err := r.describeDisk(ctx, r.refOf(r.op.From, from), from)
+		v, err := r.access().DescribeDisk(ctx, r.refOf(r.op.From, from), from)
 		if err != nil {
 			return err
 		}
@@ -234,7 +235,7 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkLeader(); err != nil {
+	if err := r.base.CheckLeader(); err != nil {
 		return err
 	}
 	s := r.newStallDetector()
@@ -244,7 +245,7 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	defer func() { close(done); watch.Wait() }() // A call of the watcher must not hit the next migration.
 	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.JobProgress) { r.noteMigration(s, job) })
 	if err != nil {
-		r.env.routes.forget(r.hostPair())
+		r.env.ForgetRoute(r.op.From, r.op.To)
 	}
 	if req.SynchronousWrites && (errors.Is(err, hypervisor.ErrUnsupported) || errors.Is(err, hypervisor.ErrRefused)) {
 		return fmt.Errorf("%w; and then: %v", before, err)
@@ -259,7 +260,7 @@ func (r *Runner) noteMigration(s *stallDetector, job hypervisor.JobProgress) {
 		job.BytesTotal += r.inst.Size.MemoryMiB * mib
 		job.BytesRemaining += r.inst.Size.MemoryMiB * mib
 	}
-	r.reportBytes("migrating", job)
+	r.access().ReportBytes("migrating", job)
 }
 
 // slowsWritesAfter reports whether a migration that has failed in this way is repeated with synchronous writes. They
@@ -308,7 +309,7 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 		Flatten:        r.inst.Found != nil && !r.op.OntoReplica,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
-		Address: r.route.Address, Encryption: encryptionOf(&limits), Pinning: r.destPinning(&moved),
+		Address: r.route.Address, Encryption: hostwork.EncryptionOf(&limits), Pinning: r.destPinning(&moved),
 	}
 	if r.inst.LeavesNova(r.op.Kind) {
 		req.Name = moved.Domain

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // checkExchangeStep is checkDomainStep for an operation that needs no domain if it is a recovery.
@@ -88,13 +87,4 @@ func (r *Runner) remakeIfLost(ctx context.Context, d state.Disk) error {
 		return r.createDisk(ctx, at, d.Format, d.Bytes, Image{})
 	}
 	return r.ensureVolume(ctx, d, Image{})
-}
-
-// ForgetPools has operations set up the pools of some hosts again, as a reinstalled host needs.
-func (e *Env) ForgetPools(hosts map[spec.Address]bool) {
-	for key := range e.pools.Range {
-		if hosts[key.(poolKey).host] {
-			e.pools.Delete(key)
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -60,7 +61,7 @@ func (r *Runner) checkNoPulledLayer(host spec.Address, all []hypervisor.Volume, 
 	for _, v := range all {
 		if disk.IsTopOf(v.Path, in, i) && v.BackingPath != d.Path && r.isLostLayer(host, in.PoolOf(d), in, v) {
 			return overlayError{fmt.Errorf("%w: %s was being merged into its disk %s, which may be half written: %s",
-				errOtherDisks, v.Path, d.Path, advise.Resolve(r.address())), v.Path, true}
+				hostwork.ErrOtherDisks, v.Path, d.Path, advise.Resolve(r.address())), v.Path, true}
 		}
 	}
 	return nil
@@ -109,13 +110,13 @@ func (r *Runner) checkNoOverlayInTrash(
 	switch {
 	case errors.As(err, &above):
 		return fmt.Errorf("%w: %s on %s is an overlay on its disk %s, as after an external snapshot. %s. %s",
-			errOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice, orMove)
+			hostwork.ErrOtherDisks, above.top, r.hostName(at.Host), at.Path(), advice, orMove)
 	case err == nil && pulled >= 0:
 		return fmt.Errorf("%w: the overlay %s on %s was being merged into a disk, which may be half written. %s. %s",
-			errOtherDisks, all[pulled].Path, r.hostName(at.Host), advice, orMove)
-	case errors.Is(err, errOtherDisks):
+			hostwork.ErrOtherDisks, all[pulled].Path, r.hostName(at.Host), advice, orMove)
+	case errors.Is(err, hostwork.ErrOtherDisks):
 		return fmt.Errorf("%w: a backing file of %s on %s was written after it, as when a snapshot is merged. %s",
-			errOtherDisks, at.Path(), r.hostName(at.Host), advice)
+			hostwork.ErrOtherDisks, at.Path(), r.hostName(at.Host), advice)
 	}
 	return err
 }
@@ -133,7 +134,7 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 	if len(layers) == 1 {
 		return nil
 	}
-	infos, err := r.statFiles(ctx, host, layers...)
+	infos, err := r.access().StatFiles(ctx, host, layers...)
 	if err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 		advice = advise.Resolve(r.address()) + ". Or by hand: " + advice
 	}
 	return overlayError{fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. %s",
-		errOtherDisks, top, file, advice), top, false}
+		hostwork.ErrOtherDisks, top, file, advice), top, false}
 }
 
 // overlayError names the overlay that a guest may have used last.
@@ -181,7 +182,7 @@ func (r *Runner) checkLayersBelow(ctx context.Context, host spec.Address, all []
 	if len(layers) == 1 {
 		return nil
 	}
-	infos, err := r.statFiles(ctx, host, layers...)
+	infos, err := r.access().StatFiles(ctx, host, layers...)
 	if err != nil {
 		return err
 	}
@@ -190,7 +191,7 @@ func (r *Runner) checkLayersBelow(ctx context.Context, host spec.Address, all []
 			return fmt.Errorf("%w: %s was written after its overlay %s, as when a snapshot is merged. If the guest "+
 				"last ran on the overlay, `touch` that on %s. Otherwise move the overlay aside, and make an empty "+
 				"one with `qemu-img create -f qcow2 -F FORMAT -b %[2]s %[3]s`. Then apply again",
-				errOtherDisks, base, layers[0], r.hostName(host))
+				hostwork.ErrOtherDisks, base, layers[0], r.hostName(host))
 		}
 	}
 	return nil

@@ -91,7 +91,7 @@ func (r *Runner) ensureMedium(ctx context.Context, to spec.Address, d state.Driv
 			return got, err
 		}
 	}
-	defer delete(r.claimChecked, to) // An upload takes long enough for the host to change hands.
+	defer r.base.DoubtClaim(to) // An upload takes long enough for the host to change hands.
 	var there Image
 	fetching := ctx
 	if r.op.Action == state.Migrate && !r.op.Kind.FromDead() {

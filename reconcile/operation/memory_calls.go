@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -92,11 +93,6 @@ func (r *Runner) reportMemoryWait(h hypervisor.Host) {
 	r.report(planner.Progress{Step: "waiting for QEMU", Message: fmt.Sprintf("for up to %s", r.memoryTimeout(h))})
 }
 
-// isInTransition reports whether libvirt is starting the domain or saving its memory. It shows as paused meanwhile.
-func isInTransition(d *hypervisor.Domain) bool {
-	return d != nil && d.Power == hypervisor.PowerPaused && (d.PauseReason == pauseStartingUp || d.PauseReason == "save")
-}
-
 // awaitTransition returns the domain once it is no longer in transition, or as it is after memoryTimeout.
 func (r *Runner) awaitTransition(
 	ctx context.Context, address spec.Address, maxGeneration uint64,
@@ -111,10 +107,10 @@ func (r *Runner) awaitTransition(
 		return err
 	}
 	for began := time.Now(); ; {
-		if err := r.wait(ctx, r.pollInterval(began)); err != nil {
+		if err := r.access().Wait(ctx, r.pollInterval(began)); err != nil {
 			return nil, err
 		}
-		if err := r.retryUnanswered(ctx, read); err != nil || !isInTransition(d) {
+		if err := r.retryUnanswered(ctx, read); err != nil || !hostwork.IsInTransition(d) {
 			return d, err
 		}
 		if time.Since(began) > r.memoryTimeout(h) {

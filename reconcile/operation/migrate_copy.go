@@ -18,7 +18,7 @@ const stepSendingPrefix = "sending "
 func (r *Runner) copyToDest(ctx context.Context, i int, to disk.Ref) error {
 	d := r.inst.Disks[i]
 	from := r.refOf(r.op.From, d)
-	v, err := r.describeDisk(ctx, from, d)
+	v, err := r.access().DescribeDisk(ctx, from, d)
 	if err != nil {
 		return err
 	}

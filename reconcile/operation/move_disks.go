@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -91,7 +92,7 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 			return err
 		}
 	}
-	v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, old), old)
+	v, err := r.access().DescribeDisk(ctx, r.refOf(r.inst.Host, old), old)
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (r *Runner) beginPoolCopy(ctx context.Context, i int, mirrored bool) (journ
 	if mirrored {
 		prefix = journal.StepMirror
 	}
-	err := r.commitStep(ctx, journal.FileStep(prefix, i, newToken()))
+	err := r.commitStep(ctx, journal.FileStep(prefix, i, hostwork.NewToken()))
 	return r.journal().LatestCopy(i), err
 }
 
@@ -166,7 +167,7 @@ func (r *Runner) mirror(ctx context.Context, i int, c journal.PoolCopy, like hyp
 		return err
 	}
 	return h.MirrorDisk(ctx, r.inst.UUID, r.mirrorOf(i, c), func(now hypervisor.JobProgress) {
-		r.reportBytes("copying "+like.Name, now)
+		r.access().ReportBytes("copying "+like.Name, now)
 	})
 }
 

@@ -68,7 +68,7 @@ func (r *Runner) advanceSwitch(ctx context.Context, i int, d *hypervisor.Domain)
 const mirrorEnded = "ended "
 
 func (r *Runner) commitSwitching(ctx context.Context, c journal.PoolCopy) error {
-	if err := r.checkLeader(); err != nil {
+	if err := r.base.CheckLeader(); err != nil {
 		return err
 	}
 	return r.commitOnce(ctx, journal.StepSwitching+c.Token)

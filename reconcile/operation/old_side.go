@@ -89,10 +89,6 @@ func (r *Runner) settleOrAdvise(ctx context.Context, cause error) error {
 		cause, r.inst.Address, r.hostName(r.op.From)))
 }
 
-func isAnyOf(err error, targets ...error) bool {
-	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
-}
-
 // settleOnDest observes a migration that is past its final step, and calls settle.
 func settleOnDest(ctx context.Context, r *Runner) error {
 	if !r.hasLeftSource() {

@@ -2,12 +2,12 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -15,9 +15,6 @@ import (
 // Other tools change a domain's disks at any time, above all by external snapshots. The recorded file is then
 // yesterday's. Two guards keep operations from treating it as the disk: every step that reads the domain checks it
 // (Runner.watchesDisks), and so does every definition (Runner.checkDefinable).
-
-// errOtherDisks means that a guest has other disks than the record.
-var errOtherDisks = fmt.Errorf("%w: the guest has other disks than recorded", ErrInvalid)
 
 // reliesOnRecordedDisks reports whether the steps that are still to come take the recorded files for the guest's disks.
 // Once the domain is defined as the operation wants it, an overlay on its disks is left to the next plan.
@@ -27,64 +24,6 @@ func (r *Runner) reliesOnRecordedDisks(seq Sequence) bool {
 	}
 	isDefined := r.op.Action != state.Migrate && (r.begun["define"] || r.isCommitted("define"))
 	return !isDefined && !r.isPastFinalStep(seq.Steps)
-}
-
-// checkDisksInUse fails if a domain on the instance's recorded host has other disks than the record and this operation
-// give it.
-func (r *Runner) checkDisksInUse(ctx context.Context, address spec.Address, d *hypervisor.Domain) error {
-	in, ok := r.instanceIn(r.env.Record.State())
-	if !ok || in.Host != address || d.Next == nil && in.HasDisks(d.Disks) {
-		return nil
-	}
-	use := state.DisksInUse{Defined: d.Disks}
-	if d.Power.Active() {
-		use.Live = d.Disks
-	}
-	if d.Next != nil {
-		use.Defined = d.Next.Disks
-	}
-	var err error
-	use.Backing, err = r.readBackingIfReplaced(ctx, in, use)
-	if err != nil {
-		return err
-	}
-	others := in.OtherDisks(use)
-	if len(others) == 0 && in.Found != nil && r.watchesDisks && r.op.Action.UsesRecordedDisks() {
-		// The record follows it only between operations.
-		others = in.OtherDisks(state.DisksInUse{Live: d.Disks, Backing: use.Backing})
-	}
-	for _, o := range others {
-		isOurs := in.IsOwnFile(o.Used) && !o.Overlaid || slices.ContainsFunc(r.inst.Disks, func(d state.Disk) bool {
-			return d.Path == o.Used
-		})
-		if !isOurs && (o.Used != "" || o.Overlaid || len(others) == 1) {
-			return fmt.Errorf("%w: domain %s on %s %s; `novaplan plan` shows how to go on",
-				errOtherDisks, d.Name, r.hostName(address), o)
-		}
-	}
-	return nil
-}
-
-// readBackingIfReplaced returns the backing files of an instance's domain if that has a file which neither the record
-// nor this operation gives it.
-func (r *Runner) readBackingIfReplaced(
-	ctx context.Context, in *state.Instance, use state.DisksInUse,
-) ([]string, error) {
-	known := slices.Concat(in.Disks, r.inst.Disks)
-	if !slices.ContainsFunc(slices.Concat(use.Defined, use.Live), func(file string) bool {
-		return !slices.ContainsFunc(known, func(d state.Disk) bool { return d.Path == file })
-	}) {
-		return nil, nil
-	}
-	h, err := r.host(ctx, in.Host)
-	if err != nil {
-		return nil, err
-	}
-	files, err := h.BackingFiles(ctx, in.UUID)
-	if errors.Is(err, hypervisor.ErrNotFound) { // A migration has taken the domain away meanwhile.
-		err = nil
-	}
-	return files, err
 }
 
 // usesThroughOverlays reports whether uses holds for a domain's disks, or for the files below an external snapshot.
@@ -114,7 +53,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		return nil
 	}
 	if layers := in.LayersOn(in.Disks); len(layers) > 0 && !r.op.Kind.FromDead() {
-		return fmt.Errorf("%w: %s is not merged into %s yet; plan again", errOtherDisks, layers[0].Top, layers[0].Base)
+		return fmt.Errorf("%w: %s is not merged into %s yet; plan again", hostwork.ErrOtherDisks, layers[0].Top, layers[0].Base)
 	}
 	d, err := r.findDomain(ctx, in.Host, max(in.Generation, inst.Generation))
 	switch {
@@ -122,7 +61,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		!r.isCommitted("define") && !r.usesReplacements(d):
 		return r.suspendedError()
 	case d != nil:
-		return r.checkDisksInUse(ctx, in.Host, d)
+		return r.guest().CheckDisksInUse(ctx, in.Host, d)
 	case r.op.Kind.FromDead() && (err == nil || isSilent(err)),
 		(r.op.Action == state.RestoreDomain || r.op.Recovery != nil && inst == r.inst) && err == nil:
 		return r.checkNoOverlay(ctx, in, inst)

@@ -43,7 +43,7 @@ func (r *Runner) keepPCI(ctx context.Context, addresses hypervisor.PCIAddresses)
 	if !ok || recorded.UUID != r.inst.UUID || st.Level < state.LevelRealSize || maps.Equal(recorded.PCI, r.pci) {
 		return nil
 	}
-	if _, isOperation := st.Operations.Get(r.op.ID); !isOperation || r.checkLeader() != nil {
+	if _, isOperation := st.Operations.Get(r.op.ID); !isOperation || r.base.CheckLeader() != nil {
 		return nil // Whoever only looks at a guest writes nothing.
 	}
 	return r.commit(ctx, state.Command{NotePCI: &state.NotePCI{

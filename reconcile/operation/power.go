@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -39,7 +40,7 @@ func (r *Runner) shutdown(ctx context.Context) error {
 			}
 			pressed, r.shutdownSent = time.Now(), true
 		}
-		if err := r.waitFor(ctx, changed, min(r.pollInterval(began), time.Until(deadline))); err != nil {
+		if err := r.access().WaitFor(ctx, changed, min(r.pollInterval(began), time.Until(deadline))); err != nil {
 			return err
 		}
 	}
@@ -124,7 +125,7 @@ func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGen
 		if off.IsZero() {
 			off = time.Now()
 		}
-		if err := r.wait(ctx, r.pollInterval(off)); err != nil {
+		if err := r.access().Wait(ctx, r.pollInterval(off)); err != nil {
 			return err
 		}
 	}
@@ -198,7 +199,7 @@ func (r *Runner) startOn(ctx context.Context, host spec.Address) error {
 
 // bootOn starts the domain on a host, even if its stop is recorded.
 func (r *Runner) bootOn(ctx context.Context, host spec.Address) error {
-	if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
+	if err := cmp.Or(r.checkMayRunOn(host), r.base.CheckLeader()); err != nil {
 		return err
 	}
 	if err := r.checkSameDevices(ctx, host); err != nil {
@@ -220,15 +221,15 @@ func (r *Runner) bootOn(ctx context.Context, host spec.Address) error {
 		return err
 	}
 	return r.changeDomain(ctx, host, func(h hypervisor.Host) error {
-		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
+		if err := cmp.Or(r.checkMayRunOn(host), r.base.CheckLeader()); err != nil {
 			return err
 		}
 		err := r.callOnMemory(ctx, h, h.StartDomain)
-		if !errors.Is(err, hypervisor.ErrLocked) || r.checkLeader() != nil || h.EndCopy(ctx, r.inst.UUID) != nil {
+		if !errors.Is(err, hypervisor.ErrLocked) || r.base.CheckLeader() != nil || h.EndCopy(ctx, r.inst.UUID) != nil {
 			return err
 		}
 		// A copier outlives a crash of libvirt, and keeps its guest's disks locked. Any other holder is still there.
-		if err := cmp.Or(r.checkMayRunOn(host), r.checkLeader()); err != nil {
+		if err := cmp.Or(r.checkMayRunOn(host), r.base.CheckLeader()); err != nil {
 			return err
 		}
 		return r.callOnMemory(ctx, h, h.StartDomain)
@@ -251,7 +252,7 @@ func (r *Runner) ensureRunning(ctx context.Context) error {
 	if d.Power == hypervisor.PowerRunning || r.recordedStop() != nil {
 		return nil
 	}
-	if err := r.overdueError(); err != nil && isInTransition(d) {
+	if err := r.overdueError(); err != nil && hostwork.IsInTransition(d) {
 		return fmt.Errorf("%s was started, but %w", d.Name, err)
 	}
 	if d.Held {

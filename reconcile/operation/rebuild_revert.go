@@ -74,7 +74,7 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 
 // readOldDisk is describeDisk, and also looks for a backing file in the same pool.
 func (r *Runner) readOldDisk(ctx context.Context, at disk.Ref, d state.Disk) (hypervisor.Volume, error) {
-	v, err := r.describeDisk(ctx, at, d)
+	v, err := r.access().DescribeDisk(ctx, at, d)
 	if err == nil && v.BackingPath != "" && at.Backing(v).Pool == at.Pool {
 		_, err = r.readFile(ctx, at.Backing(v))
 	}
@@ -96,7 +96,7 @@ func growOldDisks(ctx context.Context, r *Runner) error {
 
 // growTo gives an unused file the size of d, if the disk has grown since the file was a copy of it.
 func (r *Runner) growTo(ctx context.Context, at disk.Ref, d state.Disk) error {
-	v, err := r.describeDisk(ctx, at, d)
+	v, err := r.access().DescribeDisk(ctx, at, d)
 	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
 		return err
 	}

@@ -10,20 +10,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (r *Runner) readFile(ctx context.Context, at disk.Ref) (hypervisor.Volume, error) {
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err != nil {
-		return hypervisor.Volume{}, err
-	}
-	return at.Get(ctx, h)
-}
-
-// describeDisk is readFile for the file of d, whose guest may have forged a header; see disk.Unmask.
-func (r *Runner) describeDisk(ctx context.Context, at disk.Ref, d state.Disk) (hypervisor.Volume, error) {
-	v, err := r.readFile(ctx, at)
-	return disk.Unmask(v, d.Format), err
-}
-
 // hostToCreate returns the host through which to create a file. It fails for one that the journal doesn't know, which
 // no undo would retire. Package transfer keeps track of its temporary files.
 func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {

@@ -1,9 +1,11 @@
 package operation
 
 import (
+	"context"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"log/slog"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -107,16 +110,26 @@ func assumesDirectory(node ast.Node) bool {
 	return false
 }
 
+type oneHost struct {
+	hostwork.Hosts
+	host hypervisor.Host
+}
+
+func (o oneHost) Host(context.Context, spec.Address) (hypervisor.Host, error) { return o.host, nil }
+
 // A host that dies during a move between pools leaves its instance with disks in both.
 func TestDiskOutsideItsInstancesPool(t *testing.T) {
 	swap := state.Disk{Role: "swap", Path: "/new/swap", Format: "qcow2", Bytes: mib, Pool: state.Pool{Path: "/new"}}
+	env := &Env{Env: hostwork.Env{
+		Hosts: oneHost{host: sim.New(sim.Options{}).OpenDirect("a")}, Log: slog.New(slog.DiscardHandler),
+		Limits: DefaultTimes().CallLimits(),
+	}}
 	r := &Runner{
-		env:          &Env{},
-		op:           state.Operation{Pool: state.Pool{Path: "/old"}},
-		inst:         &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
-		hosts:        map[spec.Address]hypervisor.Host{"host.a": sim.New(sim.Options{}).OpenDirect("a")},
-		claimChecked: map[spec.Address]bool{"host.a": true},
+		env: env, base: env.Begin(state.State{}, 1),
+		op:   state.Operation{Pool: state.Pool{Path: "/old"}},
+		inst: &state.Instance{Host: "host.a", Pool: state.Pool{Path: "/old"}, Disks: []state.Disk{swap}},
 	}
+	r.base.SkipClaims("host.a")
 	if err := r.ensureVolume(t.Context(), swap, Image{}); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -94,16 +95,16 @@ func (x Repair) Open(ctx context.Context, host spec.Address) (hypervisor.Host, e
 
 // Claim verifies leadership and the claim on a host, and returns the host for making changes.
 func (x Repair) Claim(ctx context.Context, host spec.Address) (hypervisor.Host, error) {
-	if err := x.r.checkLeader(); err != nil {
+	if err := x.r.base.CheckLeader(); err != nil {
 		return nil, err
 	}
-	clear(x.r.claimChecked)
+	x.r.base.DoubtClaims()
 	return x.r.claimedHost(ctx, host)
 }
 
 // ReadVolume describes a file.
 func (x Repair) ReadVolume(ctx context.Context, f state.HostedDisk) (hypervisor.Volume, error) {
-	return x.r.describeDisk(ctx, disk.At(f.Host, f.Pool, f.Disk.Path), f.Disk)
+	return x.r.access().DescribeDisk(ctx, disk.At(f.Host, f.Pool, f.Disk.Path), f.Disk)
 }
 
 // FindOverlay returns the overlay on a disk that a guest without a domain may have used last, or "". isPulled is set
@@ -180,7 +181,7 @@ func (x Repair) DeleteConfigDrive(ctx context.Context, f state.HostedDisk) error
 func (x Repair) NameCopy(i int) state.Disk {
 	d := x.r.inst.Disks[i]
 	d.Format = x.r.inst.PoolOf(d).Traits().Format
-	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(disk.WithFormat(x.r.journal().NewName(i, newToken()), d.Format)).Path()
+	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(disk.WithFormat(x.r.journal().NewName(i, hostwork.NewToken()), d.Format)).Path()
 	return d
 }
 

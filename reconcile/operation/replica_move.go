@@ -63,6 +63,14 @@ func handOverStep() Step {
 		"left. Otherwise they go to the trash.", Do: handOverReplica}
 }
 
+// catchUpAndCompare brings the replica up to date, and compares it with the disks if the operation says so.
+func (r *Runner) catchUpAndCompare(ctx context.Context) error {
+	if r.op.Compares {
+		return r.replica().CatchUpAndCompare(ctx, r.op.Started, r.copyAtDest)
+	}
+	return r.replica().CatchUp(ctx, nil)
+}
+
 // whileActive runs rounds, but fails as soon as the guest has stopped. A round can take hours, and a guest isn't
 // restarted while its migration is open.
 func (r *Runner) whileActive(ctx context.Context, rounds func(context.Context) error) error {
@@ -152,10 +160,10 @@ func (r *Runner) catchUpWhileOff(ctx context.Context) error {
 	if err := r.commitOnce(ctx, stepSendingPrefix+r.lastAttempt()); err != nil {
 		return err
 	}
-	if err := r.catchUpReplica(ctx, nil); err != nil {
+	if err := r.replica().CatchUp(ctx, nil); err != nil {
 		return err
 	}
-	if _, err := r.settleReplica(ctx); err != nil {
+	if _, err := r.replica().Settle(ctx); err != nil {
 		return err
 	}
 	for _, d := range r.inst.ReplicatedDisks() {
@@ -221,7 +229,7 @@ func handOverReplica(ctx context.Context, r *Runner) error {
 			Bytes: c.DiskOf(d.Path).Bytes, Compared: c.DiskOf(d.Path).Compared, Comparing: c.DiskOf(d.Path).Comparing,
 		}
 		for _, file := range slices.Compact([]string{d.Path, cmp.Or(layer.Top, d.Path)}) { // The last one's counts.
-			fingerprint, err := r.fingerprint(ctx, disk.At(r.op.From, copied.Pool, file))
+			fingerprint, err := r.access().Fingerprint(ctx, disk.At(r.op.From, copied.Pool, file))
 			if fingerprint == "" || r.env.Record.State().HasInTrash(r.op.From, copied.Pool, file) {
 				return err
 			}

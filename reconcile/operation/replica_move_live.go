@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
@@ -15,7 +16,7 @@ import (
 // addLayers makes the guest write to new layers. No name is sent twice, so a late call finds an empty file or none, and
 // never one that has been merged.
 func addLayers(ctx context.Context, r *Runner) error {
-	if err := r.mergeLayers(ctx); err != nil { // those of an earlier try
+	if err := r.guest().MergeLayers(ctx); err != nil { // those of an earlier try
 		return err
 	}
 	if _, err := r.requireDomain(ctx); err != nil {
@@ -29,7 +30,7 @@ func addLayers(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	if err := r.commitStep(ctx, journal.StepLayers+newToken()); err != nil {
+	if err := r.commitStep(ctx, journal.StepLayers+hostwork.NewToken()); err != nil {
 		return err
 	}
 	var layers []hypervisor.Layer
@@ -38,7 +39,7 @@ func addLayers(ctx context.Context, r *Runner) error {
 			if err := r.createLayer(ctx, r.refOf(r.op.From, d), l); err != nil {
 				return err
 			}
-			layers = append(layers, hostLayer(l))
+			layers = append(layers, hostwork.HostLayer(l))
 		}
 	}
 	h, err := r.claimedHost(ctx, r.op.From)
@@ -52,7 +53,7 @@ func addLayers(ctx context.Context, r *Runner) error {
 	}
 	for _, l := range r.layersBy(r.journal().SourceLayer) {
 		l.Needed = true
-		if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
+		if err := r.guest().NoteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
 			return err
 		}
 	}
@@ -65,7 +66,7 @@ func (r *Runner) createLayer(ctx context.Context, base disk.Ref, l state.Layer) 
 	if err != nil {
 		return err
 	}
-	if err := r.noteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
+	if err := r.guest().NoteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
 		return err
 	}
 	below := Image{Path: l.Base, Format: disk.CopyFormat, Bytes: v.Bytes}
@@ -74,7 +75,7 @@ func (r *Runner) createLayer(ctx context.Context, base disk.Ref, l state.Layer) 
 
 // undoLayers merges the source's layers. No later run may go forward, because it would count on them.
 func undoLayers(ctx context.Context, r *Runner, cause error) error {
-	if len(r.recordedLayers(r.inst.Disks)) == 0 || r.isFenced(r.op.From) {
+	if len(r.guest().RecordedLayers(r.inst.Disks)) == 0 || r.isFenced(r.op.From) {
 		return nil
 	}
 	if err := r.commitUndoCause(ctx, cause); err != nil {
@@ -83,8 +84,8 @@ func undoLayers(ctx context.Context, r *Runner, cause error) error {
 	if err := r.returnToMarkBelow(ctx); err != nil { // The merge matters more.
 		r.log.Warn("the replica may need a full copy", "error", err)
 	}
-	err := r.mergeLayers(ctx)
-	if errors.Is(err, errMergedFileStays) { // Nothing can give the guest that layer again, so a late deletion is harmless.
+	err := r.guest().MergeLayers(ctx)
+	if errors.Is(err, hostwork.ErrMergedFileStays) { // Nothing can give the guest that layer again, so a late deletion is harmless.
 		err = asDefinite(err)
 	}
 	return r.leaveIfUnmergeable(ctx, err)
@@ -100,31 +101,61 @@ func (r *Runner) returnToMarkBelow(ctx context.Context) error {
 	if c := r.copyAtDest(); c == nil || len(marks) == 0 || c.Mark == marks[0] || !r.isCommitted("settle") {
 		return nil
 	}
-	return r.changeReplica(ctx, func(n *state.ReplicaNote) { n.Copy.Mark = marks[0] })
+	return r.replica().Change(ctx, func(n *state.ReplicaNote) { n.Copy.Mark = marks[0] })
 }
 
 func settleUnderLayers(ctx context.Context, r *Runner) error {
 	if mutant.SkipLastRound {
-		_, err := r.settleReplica(ctx)
+		_, err := r.replica().Settle(ctx)
 		return err
 	}
 	tops := map[string]string{}
 	for _, l := range r.layersBy(r.journal().SourceLayer) {
 		tops[l.Base] = l.Top
 	}
-	if err := r.whileActive(ctx, func(ctx context.Context) error { return r.catchUpReplica(ctx, tops) }); err != nil {
+	if err := r.whileActive(ctx, func(ctx context.Context) error { return r.replica().CatchUp(ctx, tops) }); err != nil {
 		return err
 	}
-	_, err := r.settleReplica(ctx)
+	_, err := r.replica().Settle(ctx)
 	return err
 }
 
 func mergeAtDest(ctx context.Context, r *Runner) error {
-	err := r.mergeLayersOn(ctx, r.op.To, r.journal().DestDisks())
+	err := r.guest().MergeLayersOn(ctx, r.op.To, r.journal().DestDisks())
 	for _, f := range r.journal().Files() {
 		if err != nil && f.Latest && f.Of >= 0 && r.isDoomed(f.Ref) {
 			return err // The guest must not stay on a layer that may vanish.
 		}
 	}
 	return r.leaveIfUnmergeable(ctx, err)
+}
+
+// checkRoomToMerge fails if the destination couldn't merge the layers of a live move, or the source those of one that
+// fails. The plan has asked the same, but a host may have changed since.
+func (r *Runner) checkRoomToMerge(ctx context.Context) error {
+	var bases []disk.Ref
+	for _, d := range r.inst.ReplicatedDisks() {
+		bases = append(bases, r.refOf(r.op.From, d.Disk))
+	}
+	if c := r.copyAtDest(); c != nil {
+		for _, d := range c.Disks {
+			bases = append(bases, disk.At(r.op.To, d.Pool, d.Base))
+		}
+	}
+	for _, base := range bases {
+		h, err := r.host(ctx, base.Host)
+		if err != nil {
+			return err
+		}
+		forbids, err := hostwork.ForbidsCommits(ctx, h)
+		if forbids {
+			_, err = r.guest().FindRoomToMerge(ctx, h, base, 0)
+		}
+		if errors.As(err, new(hostwork.RoomError)) {
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }

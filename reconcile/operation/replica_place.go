@@ -20,7 +20,7 @@ func dropReplicaMarks(ctx context.Context, r *Runner) error {
 	if r.op.To != "" || replica == nil || r.isFenced(r.inst.Host) {
 		return nil
 	}
-	if err := r.leaveIfUnmergeable(ctx, r.mergeLayers(ctx)); err != nil { // No later round would do that.
+	if err := r.leaveIfUnmergeable(ctx, r.guest().MergeLayers(ctx)); err != nil { // No later round would do that.
 		return err
 	}
 	marks := slices.Concat(replica.LiveMarks(), replica.SpentMarks)

@@ -162,7 +162,7 @@ func (r *Runner) trashUndeleted(ctx context.Context, f journal.File, cause error
 			return cause
 		}
 	}
-	if err := r.checkFileUnused(ctx, f.Ref); err != nil {
+	if err := r.guest().CheckFileUnused(ctx, f.Ref); err != nil {
 		return err
 	}
 	return r.abandonFile(ctx, f, r.undoErr, "it can't be deleted now: "+cause.Error())

@@ -197,7 +197,7 @@ func (r *Runner) unplugNICs(ctx context.Context, nics []state.NIC) error {
 			}
 			asked = time.Now()
 		}
-		if err := r.wait(ctx, r.pollInterval(began)); err != nil {
+		if err := r.access().Wait(ctx, r.pollInterval(began)); err != nil {
 			return err
 		}
 	}

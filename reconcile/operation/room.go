@@ -26,7 +26,7 @@ func (r *Runner) checkRoomToMove(ctx context.Context, at disk.Ref, disks []state
 	var verbatim int64
 	var merged []state.Disk
 	for _, d := range disks {
-		v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, d), d)
+		v, err := r.access().DescribeDisk(ctx, r.refOf(r.inst.Host, d), d)
 		if err != nil {
 			return err
 		}

@@ -27,7 +27,8 @@ type Rules struct {
 	ParksIfUnknown bool
 	// NeedsNoDisks lets the steps begin while an earlier operation's layers are still unmerged.
 	NeedsNoDisks bool
-	// SkipsChecks leaves out checkBeforeSteps, for a sequence that changes nothing on a host.
+	// SkipsChecks is for a sequence that changes nothing on a host. It leaves out checkBeforeSteps, and lets a round of
+	// the guest's replica go on.
 	SkipsChecks bool
 	// SkipsFirmware leaves out the copy of the UEFI variables and the TPM state that follows the last step.
 	SkipsFirmware bool

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
@@ -63,7 +64,9 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if r.op.IsReleased() {
 		return r.resumeReleased(ctx, seq)
 	}
-	r.endRound(ctx)
+	if r.inst != nil && !seq.SkipsChecks {
+		r.env.Rounds.TakeGuest(ctx, *r.guest(), &r.op)
+	}
 	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
@@ -180,7 +183,7 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 	if r.isAborted() {
 		return ErrAborted
 	}
-	clear(r.claimChecked)
+	r.base.DoubtClaims()
 	if s.Is == nil && s.Committed && r.isCommitted(s.Name) {
 		r.begun[s.Name] = true
 		return nil
@@ -200,13 +203,13 @@ func (r *Runner) tryStep(ctx context.Context, s Step) error {
 			return nil
 		}
 	}
-	if err := r.checkLeader(); err != nil {
+	if err := r.base.CheckLeader(); err != nil {
 		return err
 	}
 	err := s.Do(ctx, r)
 	r.standing = nil
 	refused := errors.Is(err, ErrForeign) || errors.Is(err, ErrAhead) ||
-		s.Name == "define" && errors.Is(err, errOtherDisks)
+		s.Name == "define" && errors.Is(err, hostwork.ErrOtherDisks)
 	if !refused { // Any other error may have left an effect.
 		r.begun[s.Name] = true
 	}
@@ -231,7 +234,7 @@ func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
 		}
 		pause := loop.Delay(try, first, longest)
 		r.log.Info("asking again", "error", err, "in", pause)
-		if err := r.wait(ctx, pause); err != nil {
+		if err := r.access().Wait(ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -380,7 +383,7 @@ func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
 	r.undoing = cause
 	defer func() { r.undoing = nil }()
 	err := r.retryUnanswered(ctx, func() error {
-		clear(r.claimChecked)
+		r.base.DoubtClaims()
 		return s.Undo(ctx, r)
 	})
 	if !errors.As(err, new(deletionError)) || r.env.Record.State().Level < state.LevelIdentity {

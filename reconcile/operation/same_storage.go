@@ -10,9 +10,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // sameStorageStep proves that the pools which the spec calls shared are one storage. Below a mount point that isn't
@@ -39,11 +39,11 @@ func checkSameStorage(ctx context.Context, r *Runner) error {
 		return err
 	}
 	files := slices.Sorted(maps.Keys(pools))
-	dest, err := r.statFiles(ctx, r.op.To, files...)
+	dest, err := r.access().StatFiles(ctx, r.op.To, files...)
 	if err != nil {
 		return err
 	}
-	source, err := r.statFiles(ctx, r.op.From, files...)
+	source, err := r.access().StatFiles(ctx, r.op.From, files...)
 	if isSilent(err) {
 		return err
 	}
@@ -79,8 +79,8 @@ func (r *Runner) proveShared(
 		return fmt.Errorf("%s %s %s, so %s is not the storage that %s has there: mount it on both, or set "+
 			"shared = false on its pool", r.hostName(r.op.To), sees, file, disk.PoolPathOf(file), r.hostName(r.op.From))
 	}
-	if exists && !isSilent(err) && r.wait(ctx, probePatience) == nil {
-		if now, _ := r.statFiles(ctx, r.op.To, file); now[file].Modified > was.Modified {
+	if exists && !isSilent(err) && r.access().Wait(ctx, probePatience) == nil {
+		if now, _ := r.access().StatFiles(ctx, r.op.To, file); now[file].Modified > was.Modified {
 			return nil
 		}
 	}
@@ -88,19 +88,9 @@ func (r *Runner) proveShared(
 		r.hostName(r.op.From), r.hostName(r.op.To), file, err)
 }
 
-func (r *Runner) statFiles(
-	ctx context.Context, address spec.Address, files ...string,
-) (map[string]hypervisor.FileInfo, error) {
-	h, err := r.host(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	return h.StatFiles(ctx, files)
-}
-
 // probeSharedPool reports whether the destination sees a file that the source creates in a pool.
 func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (bool, error) {
-	token := newToken()
+	token := hostwork.NewToken()
 	if err := r.commitStep(ctx, journal.StepProbe+token); err != nil {
 		return false, err
 	}
@@ -110,7 +100,7 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (boo
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
 		_, err = r.readFile(ctx, disk.Named(r.op.To, pool, probe.Name))
 		if seen = err == nil; errors.Is(err, hypervisor.ErrNotFound) {
-			err = r.wait(ctx, r.times.Poll)
+			err = r.access().Wait(ctx, r.times.Poll)
 		}
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ func Observe(ctx context.Context, env *Env, op state.Operation, off ...spec.Addr
 	if err != nil || op.Instance == "" {
 		return nil, err
 	}
-	r.claimChecked = map[spec.Address]bool{r.inst.Host: true, op.From: true, op.To: true}
+	r.base.SkipClaims(r.inst.Host, op.From, op.To)
 	return r.observeSides(ctx, off...), nil
 }
 

@@ -5,12 +5,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -98,7 +98,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}
-	token := newToken()
+	token := hostwork.NewToken()
 	if err := r.commitStep(ctx, journal.StepAttempt+token); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disk", now) }
+	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disk", now) }
 	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, image.Path, r.backupBandwidth(), progress)
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (r *Runner) cacheSnapshot(
 	format := disk.TraitsOf(pool).Format
 	// The copy outlasts this call while other operations wait for it, so it gets a runner of its own.
 	own := *r
-	own.claimChecked, own.hosts = maps.Clone(r.claimChecked), maps.Clone(r.hosts)
+	own.base = r.base.Fork()
 	own.inst = nil // Its steps leave the recorded instance alone.
 	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
 		into := transfer.Request{To: disk.Named(to, pool, volume), Format: format}

@@ -72,7 +72,7 @@ func takeParts(ctx context.Context, r *Runner) error {
 // fillPart copies an idle volume of a format into the volume of a part.
 func (r *Runner) fillPart(ctx context.Context, p journal.Part, from disk.Ref, format string) error {
 	d := state.Disk{Format: format}
-	v, err := r.describeDisk(ctx, from, d)
+	v, err := r.access().DescribeDisk(ctx, from, d)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 		return err
 	}
 	var quiesced bool
-	progress := func(now hypervisor.JobProgress) { r.reportBytes("copying its disks", now) }
+	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disks", now) }
 	if len(parts) == 1 && instant == 0 && !disk.AreFiles(parts[0].To.Pool) {
 		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, 0, progress)
 	} else {

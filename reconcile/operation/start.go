@@ -24,7 +24,7 @@ func startSteps() []Step {
 func mustKeepDefinition(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.requireDomain(ctx)
 	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved || r.wouldLoseEdits(d) ||
-		len(r.recordedLayers(r.inst.Disks)) > 0), err
+		len(r.guest().RecordedLayers(r.inst.Disks)) > 0), err
 }
 
 func verifyRunning(ctx context.Context, r *Runner) error { return r.ensureRunning(ctx) }

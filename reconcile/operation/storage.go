@@ -15,35 +15,9 @@ import (
 
 const mib = 1 << 20
 
-// poolKey names a pool on a host.
-type poolKey struct {
-	host spec.Address
-	path string
-}
-
-// storageHost returns the claimed host after making sure that the instance's pool is active there. Only then does "not
-// found" prove that a volume is absent: a stopped or unmounted pool shows no files either.
+// storageHost is storageHostFor for the instance's pool.
 func (r *Runner) storageHost(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
 	return r.storageHostFor(ctx, address, r.pool())
-}
-
-// storageHostFor is storageHost for any pool.
-func (r *Runner) storageHostFor(
-	ctx context.Context, address spec.Address, pool hypervisor.Pool,
-) (hypervisor.Host, error) {
-	h, err := r.claimedHost(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	key := poolKey{address, pool.Path}
-	if _, known := r.env.pools.Load(key); known {
-		return h, nil
-	}
-	if _, err := h.EnsurePool(ctx, pool); err != nil {
-		return nil, fmt.Errorf("pool %s on %s: %w", pool.Path, r.hostName(address), err)
-	}
-	r.env.pools.Store(key, true)
-	return h, nil
 }
 
 // openRawPools makes the pools without files that an instance has disks in usable on a host. QEMU needs no pool to
@@ -52,7 +26,7 @@ func (r *Runner) openRawPools(ctx context.Context, host spec.Address, inst *stat
 	for _, d := range inst.Disks {
 		if pool := disk.HostPool(inst.PoolOf(d)); !d.Borrowed && !disk.AreFiles(pool) {
 			if r.op.Kind == state.Live && disk.TraitsOf(pool).Networked { // Nothing else brings a new key there.
-				r.env.pools.Delete(poolKey{host, pool.Path})
+				r.env.DoubtPool(host, pool)
 			}
 			if _, err := r.storageHostFor(ctx, host, pool); err != nil {
 				return err
@@ -85,7 +59,7 @@ func (r *Runner) ensureVolume(ctx context.Context, d state.Disk, image Image) er
 	made, err := disk.EnsureVolume(ctx, h, at.Pool, want)
 	r.warnIfExposed(made)
 	if isAnyOf(err, hypervisor.ErrRefused, hypervisor.ErrNotFound) { // libvirt's pool may have another path now.
-		r.env.pools.Delete(poolKey{at.Host, at.Pool.Path})
+		r.env.DoubtPool(at.Host, at.Pool)
 	}
 	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
 		return err
@@ -104,7 +78,7 @@ func (r *Runner) fillOnce(ctx context.Context, h hypervisor.Host, at disk.Ref, w
 		_, err := at.Get(ctx, h)
 		return err
 	}
-	want.Progress = r.transferProgress("filling " + at.Name)
+	want.Progress = r.access().TransferProgress("filling " + at.Name)
 	if _, err := disk.EnsureVolume(ctx, h, at.Pool, want); err != nil {
 		return err
 	}
@@ -139,19 +113,6 @@ func (r *Runner) disksExist(ctx context.Context, address spec.Address, disks []s
 	return true, nil
 }
 
-// fileExists reports whether a volume exists. A missing pool is an error.
-func (r *Runner) fileExists(ctx context.Context, at disk.Ref) (bool, error) {
-	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
-	if err != nil {
-		return false, err
-	}
-	_, err = at.Get(ctx, h)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // withMeasuredDisks wraps a step's check so that it first reads the real sizes of the disks, which a failed resize may
 // have left larger than recorded. Once the copies are committed the disks may be growing, and are not measured again.
 func withMeasuredDisks(is func(context.Context, *Runner) (bool, error)) func(context.Context, *Runner) (bool, error) {
@@ -183,6 +144,6 @@ func (r *Runner) measureDisks(ctx context.Context) (err error) {
 
 // measureDisk returns the size of a disk as its guest sees it: QEMU rounds the length of a raw file up to a sector.
 func (r *Runner) measureDisk(ctx context.Context, d state.Disk) (int64, error) {
-	v, err := r.describeDisk(ctx, r.refOf(r.inst.Host, d), d)
+	v, err := r.access().DescribeDisk(ctx, r.refOf(r.inst.Host, d), d)
 	return (v.Bytes + 511) &^ 511, err
 }

@@ -13,12 +13,11 @@ import (
 
 // transfers returns what makes the operation's copies of idle disks.
 func (r *Runner) transfers() *transfer.Env {
-	return &transfer.Env{
-		State: r.env.Record.State, Host: r.claimedHost, Pool: r.storageHostFor, Create: r.createLike, Routes: sendRoutes{r},
-		Commit: r.commitStep, Steps: r.journal().StepsWith, Progress: r.transferProgress, Warn: r.warn,
-		Copier: r.copierUUID(), CallerEndsCopiers: r.op.Action == state.Migrate && r.op.Kind == state.Cold,
-		BytesPerSecond: r.backupBandwidth(),
-	}
+	e := r.access().Transfers()
+	e.Create, e.Commit, e.Steps = r.createLike, r.commitStep, r.journal().StepsWith
+	e.Copier, e.CallerEndsCopiers = r.copierUUID(), r.op.Action == state.Migrate && r.op.Kind == state.Cold
+	e.BytesPerSecond = r.backupBandwidth()
+	return e
 }
 
 // copierUUID is the guest's UUID if possible, because hosts keep a log for each. Ending the copiers of a guest's UUID
@@ -32,24 +31,6 @@ func (r *Runner) copierUUID() string {
 	}
 	return r.inst.UUID
 }
-
-// sendRoutes lets files take the routes of live migrations.
-type sendRoutes struct{ r *Runner }
-
-func (s sendRoutes) Find(ctx context.Context, from, to spec.Address) (hypervisor.SendRequest, error) {
-	route, err := s.r.findRoute(ctx, hostPair{from, to})
-	if err != nil {
-		return hypervisor.SendRequest{}, err
-	}
-	settings := &s.r.desired.Spec.Migration
-	way := RouteRequest(settings, s.r.desired.Index.Hosts[to])
-	return hypervisor.SendRequest{
-		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption,
-		BandwidthMiBps: int64(settings.BandwidthMiBps),
-	}, nil
-}
-
-func (s sendRoutes) Forget(from, to spec.Address) { s.r.env.routes.forget(hostPair{from, to}) }
 
 // digestsSince returns the algorithm for a new digest, given the level from which its place in the record takes those
 // that hosts compute.
@@ -102,7 +83,7 @@ func sourceOf(at disk.Ref, v hypervisor.Volume, d state.Disk) transfer.Source {
 // copyStoppedDisk takes the fingerprint of a disk of the stopped guest, and makes the copy that req describes of it.
 func (r *Runner) copyStoppedDisk(ctx context.Context, host spec.Address, d state.Disk, req transfer.Request) error {
 	at := r.refOf(host, d)
-	v, err := r.describeDisk(ctx, at, d)
+	v, err := r.access().DescribeDisk(ctx, at, d)
 	if err == nil {
 		err = r.takeFingerprint(ctx, at)
 	}

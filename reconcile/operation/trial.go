@@ -93,7 +93,7 @@ func (r *Runner) renewFingerprints(ctx context.Context, host spec.Address, files
 	}
 	next := last
 	for _, at := range files {
-		now, err := r.fingerprint(ctx, at)
+		now, err := r.access().Fingerprint(ctx, at)
 		if err != nil {
 			return err
 		}

@@ -110,9 +110,9 @@ func (r *Runner) mayClear(ctx context.Context, h hypervisor.Host) (bool, error) 
 	case err != nil, claim.Cluster != r.cluster:
 		return false, err
 	case claim.Epoch > min(r.op.Epoch, r.env.Record.State().WorkedIn()):
-		return false, r.ensureClaim(ctx, r.op.From, h) // It says whether the leader or the record is outdated.
+		return false, r.access().EnsureClaim(ctx, r.op.From, h) // It says whether the leader or the record is outdated.
 	}
-	return true, r.checkLeader()
+	return true, r.base.CheckLeader()
 }
 
 // isHostGone reports whether the host being released gave no answer and is written off.

@@ -136,7 +136,7 @@ func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.Di
 		return err
 	}
 	at := r.imageRef(s, image)
-	v, err := r.describeDisk(ctx, at, image.Disk)
+	v, err := r.access().DescribeDisk(ctx, at, image.Disk)
 	if err != nil {
 		return err
 	}

@@ -239,7 +239,7 @@ func unplugVolume(ctx context.Context, r *Runner) error {
 			}
 			asked = time.Now()
 		}
-		if err := r.wait(ctx, r.pollInterval(began)); err != nil {
+		if err := r.access().Wait(ctx, r.pollInterval(began)); err != nil {
 			return err
 		}
 	}

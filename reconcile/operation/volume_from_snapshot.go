@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -45,7 +46,7 @@ func fillFromSnapshot(ctx context.Context, r *Runner) error {
 	if !from.FitsVolume(v) {
 		return volumeTooSmall(v, chain[0].ID, from.Bytes)
 	}
-	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
+	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, hostwork.NewToken(), v.Format))
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,7 +42,7 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	name := disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format)
+	name := disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, hostwork.NewToken(), v.Format)
 	if err := r.commitStep(ctx, state.StepFilling+name); err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if file == nil {
 		made, err = disk.EnsureVolume(ctx, h, pool, disk.Volume{Name: name, Format: v.Format, Bytes: v.Bytes})
 	} else {
-		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.transferProgress("filling "+v.Address.Short()))
+		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.access().TransferProgress("filling "+v.Address.Short()))
 	}
 	if r.warnIfExposed(made); err == nil && file != nil {
 		file.Discard()
@@ -69,12 +70,12 @@ func (r *Runner) imageToClone() *spec.Image {
 
 func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
 	v := r.op.Volume
-	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, newToken(), v.Format))
+	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, hostwork.NewToken(), v.Format))
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.transferProgress("image "+image.Name))
+	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.access().TransferProgress("image "+image.Name))
 	if r.noteUpload(at.Host, v.Pool, image.Address, got); err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
 	default:
 		return nil, fmt.Errorf("%w: the image or source of %s is not in the spec any more", ErrInvalid, v.Address)
 	}
-	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.transferProgress(disk.Title(image)))
+	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.access().TransferProgress(disk.Title(image)))
 	switch {
 	case errors.Is(err, disk.ErrBlank):
 		return nil, nil

@@ -31,7 +31,8 @@ var layers = []string{
 		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,marker,sweep,trash} internal/server/cloud",
 	"reconcile/internal/reach",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
-	"reconcile/firmware",
+	"reconcile/{firmware,replica}",
+	"reconcile/hostwork",
 	"reconcile/{backup/tend,operation/journal,transfer}",
 	"reconcile/{backup,dhcp,fencing/fenceagent,internal} reconcile/disk/{newest,sharedpool} " +
 		"reconcile/observe/{baseline,portability,usage}",

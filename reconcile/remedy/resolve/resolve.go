@@ -50,7 +50,7 @@ func (r *Resolver) Resolve(ctx context.Context, req wire.ResolveRequest) (*wire.
 			return nil, err
 		}
 		defer release()
-		defer r.Env.ExcludeRounds(address)()
+		defer r.Env.Rounds.Exclude(address)()
 	}
 	s, err := r.survey(ctx, address)
 	if err != nil {

@@ -5,14 +5,14 @@ import (
 	"errors"
 
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // UpdateReplicas runs the rounds of replicas that are due, as a server does by itself, and tells of their progress.
 func (c *Controller) UpdateReplicas(ctx context.Context, notef func(format string, args ...any)) error {
 	var updated []spec.Address
-	err := c.RunDueRounds(ctx, func(guest spec.Address, s operation.RoundStatus) {
+	err := c.RunDueRounds(ctx, func(guest spec.Address, s planner.RoundStatus) {
 		switch {
 		case s.Began.IsZero() && s.Waits != "":
 			notef("The replica of %s is behind: %s.", guest, s.Waits)

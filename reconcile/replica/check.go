@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -25,7 +26,7 @@ type brokenReplicaError string
 func (e brokenReplicaError) Error() string { return string(e) }
 
 func (e brokenReplicaError) Unwrap() []error {
-	return []error{errReplicaBroken, ErrInvalid, hypervisor.ErrNotFound}
+	return []error{errReplicaBroken, hostwork.ErrInvalid, hypervisor.ErrNotFound}
 }
 
 // isWrittenSince reports whether the present fingerprint of a disk's top file shows a write. After checkBasesLater the
@@ -41,7 +42,7 @@ type damage struct {
 }
 
 // canDoubt reports whether the record has room for doubts and comparisons.
-func (rd *round) canDoubt() bool { return rd.env.Record.State().Level >= state.LevelFailover }
+func (rd *round) canDoubt() bool { return rd.Record.State().Level >= state.LevelFailover }
 
 // checkFiles looks at the files of the copy, and puts back the images that they stand on. A disk that has lost a file
 // leaves the copy, and one whose file was written to is in doubt. It then returns errReplicaBroken.
@@ -73,35 +74,35 @@ func (rd *round) checkFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if kept != nil && rd.op.IsFailover() {
+	if kept != nil && rd.use.IsFailover {
 		return brokenReplicaError(fmt.Sprintf("its replica isn't used unasked, because %s; %s starts it there",
-			why, advise.Command("restore -replica %s", rd.inst.Address)))
+			why, advise.Command("restore -replica %s", rd.Instance.Address)))
 	}
 	return brokenReplicaError("its replica can't be used, because " + why)
 }
 
 // findDamage returns what is newly wrong with the files of a disk.
 func (rd *round) findDamage(ctx context.Context, host spec.Address, d state.ReplicaDisk) (found damage, err error) {
-	h, err := rd.storageHostFor(ctx, host, disk.HostPool(d.Pool))
+	h, err := rd.StorageHost(ctx, host, disk.HostPool(d.Pool))
 	if err != nil {
 		return found, err
 	}
 	for _, file := range slices.Compact([]string{d.Base, cmp.Or(d.Layer, d.Base)}) {
 		at := disk.At(host, d.Pool, file)
-		now, err := rd.fingerprint(ctx, at)
+		now, err := rd.Fingerprint(ctx, at)
 		if err == nil && now == "" { // A pool that isn't there shows no files either.
 			if _, err = h.EnsurePool(ctx, at.Pool); err == nil {
-				now, err = rd.fingerprint(ctx, at)
+				now, err = rd.Fingerprint(ctx, at)
 			}
 		}
 		switch {
 		case err != nil:
 			return found, err
 		case now == "":
-			return damage{fmt.Sprintf("%s on %s is gone", file, rd.hostName(host)), true}, nil
+			return damage{fmt.Sprintf("%s on %s is gone", file, rd.HostName(host)), true}, nil
 		case file == cmp.Or(d.Layer, d.Base) && d.Doubt == "" && isWrittenSince(d, now):
 			found.why = fmt.Sprintf("%s on %s has another length or mtime than its last round left", file,
-				rd.hostName(host))
+				rd.HostName(host))
 		}
 	}
 	if lack, err := rd.checkBacking(ctx, h, disk.At(host, d.Pool, d.Base), d.Of); err != nil || lack != "" {
@@ -121,27 +122,27 @@ func (rd *round) checkBacking(ctx context.Context, h hypervisor.Host, base disk.
 	if err != nil || v.BackingPath == "" {
 		return "", err
 	}
-	present, err := rd.fingerprint(ctx, base.Backing(v))
+	present, err := rd.Fingerprint(ctx, base.Backing(v))
 	if err != nil {
 		return "", err
 	}
 	if present != "" { // The pool's last scan then tells whether it is complete.
-		if image, err := rd.findLostImage(withoutScan(ctx), base); err != nil || image.Name == "" {
+		if image, err := rd.FindLostImage(withoutScan(ctx), base); err != nil || image.Name == "" {
 			return "", err
 		}
 	}
-	image, err := rd.findLostImage(ctx, base)
-	lack := fmt.Sprintf("%s, the backing file of %s, is gone from %s", v.BackingPath, base.Name, rd.hostName(base.Host))
-	switch n := slices.IndexFunc(rd.inst.Disks, func(d state.Disk) bool { return d.Path == of }); {
+	image, err := rd.FindLostImage(ctx, base)
+	lack := fmt.Sprintf("%s, the backing file of %s, is gone from %s", v.BackingPath, base.Name, rd.HostName(base.Host))
+	switch n := slices.IndexFunc(rd.Instance.Disks, func(d state.Disk) bool { return d.Path == of }); {
 	case err != nil, image.Name == "" && present != "":
 		return "", err
 	case image.Name != "" && n >= 0:
-		if err := rd.putImageBack(ctx, rd.inst, rd.inst.Disks[n], image); !errors.Is(err, ErrInvalid) || rd.op.IsFailover() {
+		if err := rd.PutImageBack(ctx, rd.Instance, rd.Instance.Disks[n], image); !errors.Is(err, hostwork.ErrInvalid) || rd.use.IsFailover {
 			return "", err
 		}
-	case rd.op.IsFailover():
-		return "", fmt.Errorf("%w: %s: put it back, or %s restores a backup", ErrInvalid, lack,
-			advise.Command("restore %s", rd.inst.Address))
+	case rd.use.IsFailover:
+		return "", fmt.Errorf("%w: %s: put it back, or %s restores a backup", hostwork.ErrInvalid, lack,
+			advise.Command("restore %s", rd.Instance.Address))
 	}
 	return lack, nil
 }

@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"context"
@@ -12,15 +12,17 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // After a send from host to host has failed, files of up to smallLayer go through the controller for relayPeriod.
 const (
-	smallLayer  = 16 * mib
+	smallLayer  = 16 << 20
 	relayPeriod = time.Hour
 )
 
@@ -36,17 +38,17 @@ func (rd *round) copyDisks(ctx context.Context) error {
 			full += d.toCopy
 		}
 	}
-	for _, key := range []turnKey{{from: rd.inst.Host, isLong: true}, {to: rd.replica.Host, isLong: true}} {
+	for _, key := range []turnKey{{from: rd.Instance.Host, isLong: true}, {to: rd.replica.Host, isLong: true}} {
 		if full >= longCopy {
 			release, err := rd.takeTurn(ctx, key)
 			if err != nil {
 				return err
 			}
 			defer release()
-			rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.workingSince = time.Now() })
+			rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.workingSince = time.Now() })
 		}
 	}
-	partner, err := rd.claimedHost(ctx, rd.replica.Host)
+	partner, err := rd.ClaimedHost(ctx, rd.replica.Host)
 	if err != nil {
 		return err
 	}
@@ -54,9 +56,9 @@ func (rd *round) copyDisks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	here, err := rd.findRoom(ctx, rd.inst.Host, forReading)
+	here, err := rd.findRoom(ctx, rd.Instance.Host, forReading)
 	fitsBeside := err == nil
-	if !fitsBeside && !errors.As(err, new(roomError)) {
+	if !fitsBeside && !errors.As(err, new(hostwork.RoomError)) {
 		return err
 	}
 	if !fitsBeside && rd.comparison != nil {
@@ -65,7 +67,7 @@ func (rd *round) copyDisks(ctx context.Context) error {
 	if err := rd.reserveNames(ctx); err != nil {
 		return err
 	}
-	err = whilePoolsLast(ctx, partner, there, func(ctx context.Context) error {
+	err = hostwork.WhilePoolsLast(ctx, partner, there, func(ctx context.Context) error {
 		if fitsBeside {
 			return rd.copyAndSend(ctx, partner, here)
 		}
@@ -82,18 +84,18 @@ func (rd *round) copyDisks(ctx context.Context) error {
 }
 
 func (rd *round) scratchRef(token string, n int) disk.Ref {
-	return rd.disks[n].from.Sibling(disk.ScratchName(rd.inst.UUID, token, n))
+	return rd.disks[n].from.Sibling(disk.ScratchName(rd.Instance.UUID, token, n))
 }
 
 func (rd *round) layerRef(token string, n int) disk.Ref {
-	return disk.Named(rd.replica.Host, rd.disks[n].from.Pool, disk.LayerName(rd.inst.UUID, token, n))
+	return disk.Named(rd.replica.Host, rd.disks[n].from.Pool, disk.LayerName(rd.Instance.UUID, token, n))
 }
 
 // targetRef returns the file that gets the copy of the n-th disk: a layer, or a base that can become the guest's disk.
 func (rd *round) targetRef(token string, n int) disk.Ref {
 	at := rd.layerRef(token, n)
 	if rd.disks[n].isFull {
-		return at.Sibling(rd.journal().RestoredName(rd.disks[n].NamedDisk, token, disk.CopyFormat))
+		return at.Sibling(journal.Journal{Instance: rd.Instance}.RestoredName(rd.disks[n].NamedDisk, token, disk.CopyFormat))
 	}
 	return at
 }
@@ -123,14 +125,14 @@ func (rd *round) reserveNames(ctx context.Context) error {
 		return nil
 	}
 	if rd.replica.Next == nil {
-		rd.slot.unused = newToken()
+		rd.slot.unused = hostwork.NewToken()
 	}
 	return rd.note(ctx, func(n *state.ReplicaNote) { n.Next = rd.nameRound(rd.slot.unused) })
 }
 
 // create makes an empty file of the round, for a disk of that many bytes.
 func (rd *round) create(ctx context.Context, at disk.Ref, bytes int64) (hypervisor.Volume, error) {
-	h, err := rd.storageHostFor(ctx, at.Host, at.Pool)
+	h, err := rd.StorageHost(ctx, at.Host, at.Pool)
 	if err != nil {
 		return hypervisor.Volume{}, err
 	}
@@ -142,7 +144,7 @@ type readFunc func(ctx context.Context, h hypervisor.Host, copies []hypervisor.D
 
 // read holds the guest while it drops the spent marks, creates the temporary files and calls fn. It returns those files
 // as they were while empty.
-func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (empty []hypervisor.Volume, err error) {
+func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (empty []hypervisor.Volume, err error) {
 	next := rd.replica.Next
 	rules := rd.rules()
 	err = rd.readGuest(ctx, func(ctx context.Context) (err error) {
@@ -173,7 +175,8 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 				NoQuiesce: rules == nil || !rules.Quiesce,
 			})
 		}
-		return rd.whileRoomLasts(ctx, h, rooms, !rd.isOff, func(ctx context.Context) error {
+		job := hostwork.Copy{Owner: rd.Instance.UUID, Rooms: rooms, HoldsGuest: !rd.isOff}
+		return hostwork.WhileRoomLasts(ctx, h, job, func(ctx context.Context) error {
 			if err := rd.copyRange(ctx, h); err != nil {
 				return err
 			}
@@ -182,14 +185,14 @@ func (rd *round) read(ctx context.Context, rooms []scratchRoom, fn readFunc) (em
 		})
 	})
 	if err == nil {
-		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.gaveWay = false })
+		rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.gaveWay = false })
 	}
 	return empty, err
 }
 
 // rules returns the guest's replica block, or nil.
 func (rd *round) rules() *spec.Replica {
-	if block := rd.env.Record.State().Desired.Index.Instances[rd.inst.Address]; block != nil {
+	if block := rd.Record.State().Desired.Index.Instances[rd.Instance.Address]; block != nil {
 		return block.Replica
 	}
 	return nil
@@ -201,9 +204,9 @@ func (rd *round) rules() *spec.Replica {
 func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 	marks := rd.replica.SpentMarks
 	searches := rd.tops == nil &&
-		(rd.slot.swept != rd.inst.Generation || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }))
+		(rd.slot.swept != rd.Instance.Generation || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }))
 	if searches {
-		found, err := h.ListMarks(ctx, hypervisor.OfDomain(rd.inst.UUID))
+		found, err := h.ListMarks(ctx, hypervisor.OfDomain(rd.Instance.UUID))
 		if err != nil {
 			return err
 		}
@@ -213,12 +216,12 @@ func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 		}))
 	}
 	if len(marks) > 0 {
-		if err := h.DropMarks(ctx, hypervisor.OfDomain(rd.inst.UUID), marks); err != nil {
+		if err := h.DropMarks(ctx, hypervisor.OfDomain(rd.Instance.UUID), marks); err != nil {
 			return err
 		}
 	}
 	if searches {
-		rd.slot.swept = rd.inst.Generation
+		rd.slot.swept = rd.Instance.Generation
 	}
 	return nil
 }
@@ -231,31 +234,31 @@ func (rd *round) beginReading(ctx context.Context) error {
 			return err
 		}
 	}
-	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = false })
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.isQuiet = false })
 	return nil
 }
 
 // endReading leaves the guest without a block job. An operation that has interrupted the round sees to that itself.
 func (rd *round) endReading(ctx context.Context, result error) {
 	if result == nil {
-		rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.isQuiet = true })
+		rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.isQuiet = true })
 		return
 	}
 	if errors.Is(context.Cause(ctx), errGuestNeeded) {
 		return
 	}
 	if err := rd.endAbandonedReading(context.WithoutCancel(ctx)); err != nil {
-		rd.log.Debug("the reading of the disks is ended later", "error", err)
+		rd.Log.Debug("the reading of the disks is ended later", "error", err)
 	}
 }
 
 // copyAndSend has the host copy the disks into temporary files, lets the guest go, and sends those.
-func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms []scratchRoom) error {
+func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms []hostwork.Room) error {
 	var done hypervisor.Copied
 	empty, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) (err error) {
-			done, err = h.BackUpDisks(ctx, hypervisor.OfDomain(rd.inst.UUID), copies, mark, func(now hypervisor.JobProgress) {
-				rd.reportBytes("reading its disks", now)
+			done, err = h.BackUpDisks(ctx, hypervisor.OfDomain(rd.Instance.UUID), copies, mark, func(now hypervisor.JobProgress) {
+				rd.ReportBytes("reading its disks", now)
 			})
 			return err
 		})
@@ -266,7 +269,7 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 	if err != nil {
 		return err
 	}
-	h, err := rd.host(ctx, rd.inst.Host)
+	h, err := rd.Host(ctx, rd.Instance.Host)
 	if err != nil {
 		return err
 	}
@@ -278,8 +281,8 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 		}
 		return nil
 	}
-	return whilePoolsLast(ctx, h, rooms, func(ctx context.Context) error { // The guests there may need the room.
-		return rd.inTurn(ctx, turnKey{from: rd.inst.Host, to: rd.replica.Host}, sendAll)
+	return hostwork.WhilePoolsLast(ctx, h, rooms, func(ctx context.Context) error { // The guests there may need the room.
+		return rd.inTurn(ctx, turnKey{from: rd.Instance.Host, to: rd.replica.Host}, sendAll)
 	})
 }
 
@@ -288,8 +291,8 @@ func (rd *round) warnIfUnfrozen(done hypervisor.Copied) {
 	rules, wasUnfrozen := rd.rules(), rd.slot.unfrozen
 	rd.slot.unfrozen = rules != nil && rules.Quiesce && !rd.isOff && !done.Quiesced
 	if rd.slot.unfrozen && !wasUnfrozen {
-		rd.warn(fmt.Sprintf("the replica of %s is like disks after a power cut, although its block says quiesce: "+
-			"no agent in the guest has frozen its file systems", rd.inst.Address))
+		rd.Warn(fmt.Sprintf("the replica of %s is like disks after a power cut, although its block says quiesce: "+
+			"no agent in the guest has frozen its file systems", rd.Instance.Address))
 	}
 }
 
@@ -308,7 +311,7 @@ func (rd *round) noteIncremental(done hypervisor.Copied) error {
 func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty hypervisor.Volume) error {
 	d, token := &rd.disks[n], rd.replica.Next.Token
 	from, to := rd.scratchRef(token, n), rd.targetRef(token, n)
-	v, err := rd.readFile(withoutScan(ctx), from)
+	v, err := rd.ReadFile(withoutScan(ctx), from)
 	if err != nil || d.isUnchanged() && v.FileBytes > 0 && v.FileBytes == empty.FileBytes {
 		return err
 	}
@@ -316,7 +319,7 @@ func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty
 	if err := rd.checkRoomForLayer(ctx, partner, n, to, bytes); err != nil {
 		return err
 	}
-	rd.transferProgress("sending "+d.Name)(0, v.FileBytes)
+	rd.TransferProgress("sending "+d.Name)(0, v.FileBytes)
 	v.Format = disk.CopyFormat
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
@@ -346,12 +349,15 @@ func (rd *round) deleteScratch(ctx context.Context) {
 // roundTransfers returns what makes the round's copies. They commit no steps: the replica names their files, and their
 // copiers always have the same UUID.
 func (rd *round) roundTransfers(ctx context.Context) *transfer.Env {
-	e := rd.transfers()
+	e := rd.Transfers()
+	e.Create = func(_ context.Context, at disk.Ref, _ hypervisor.Volume) error {
+		return fmt.Errorf("%w: the replica doesn't name %s, so no round would delete it", hostwork.ErrInvalid, at.Path())
+	}
 	e.Commit, e.Steps = func(context.Context, string) error { return nil }, func(...string) []string { return nil }
 	e.Copier, e.CallerEndsCopiers, e.BySums = rd.roundCopierUUID(), true, true
 	e.Routes = roundRoutes{e.Routes, rd.slot}
 	e.Pace = backup.Pace(ctx, io.Discard, func() int64 {
-		return int64(rd.env.Record.State().Desired.Spec.Migration.BandwidthMiBps) << 20
+		return int64(rd.Record.State().Desired.Spec.Migration.BandwidthMiBps) << 20
 	})
 	return e
 }
@@ -362,26 +368,26 @@ type roundRoutes struct {
 	slot *roundSlot
 }
 
-func (r roundRoutes) Forget(from, to spec.Address) {
-	r.slot.sendFailed = time.Now()
-	r.Routes.Forget(from, to)
+func (routes roundRoutes) Forget(from, to spec.Address) {
+	routes.slot.sendFailed = time.Now()
+	routes.Routes.Forget(from, to)
 }
 
 // roundCopierUUID differs from the guest's, so that an operation on the guest ends no sending and no merge.
 func (rd *round) roundCopierUUID() string {
-	return state.InstanceUUID(rd.cluster, spec.Address("replica "+rd.inst.UUID), 0)
+	return state.InstanceUUID(rd.Cluster, spec.Address("replica "+rd.Instance.UUID), 0)
 }
 
 // stream sends the disks through the controller while they are read, and so holds the guest until they have arrived.
 // The temporary files get only the blocks that the guest overwrites meanwhile.
-func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []scratchRoom) error {
-	rd.warn(noRoomBeside.Warning("the replica of " + string(rd.inst.Address)))
+func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []hostwork.Room) error {
+	rd.Warn(hostwork.NoRoomBeside.Warning("the replica of " + string(rd.Instance.Address)))
 	if !rd.isOff {
 		var disks []state.Disk
 		for _, d := range rd.disks {
 			disks = append(disks, d.Disk)
 		}
-		rd.warnIfCramped(ctx, rooms, disks)
+		rd.WarnIfCramped(ctx, rooms, disks)
 	}
 	token := rd.replica.Next.Token
 	_, err := rd.read(ctx, rooms,
@@ -392,7 +398,7 @@ func (rd *round) stream(ctx context.Context, partner hypervisor.Host, rooms []sc
 				}
 			}
 			done, err := timed.UntilAborted(ctx, func(ctx context.Context) (hypervisor.Copied, error) {
-				return h.StreamDisks(ctx, hypervisor.OfDomain(rd.inst.UUID), rd.streamsTo(ctx, partner, copies), mark)
+				return h.StreamDisks(ctx, hypervisor.OfDomain(rd.Instance.UUID), rd.streamsTo(ctx, partner, copies), mark)
 			})
 			if err != nil {
 				return err
@@ -420,7 +426,7 @@ func (rd *round) streamsTo(
 		to, transfers := rd.targetRef(rd.replica.Next.Token, n), rd.roundTransfers(ctx)
 		streams = append(streams, hypervisor.DiskStream{
 			DiskCopy: copies[n], Bytes: d.Bytes,
-			Scanned: func(offset int64) { rd.transferProgress("scanning "+d.Name)(offset, d.Bytes) },
+			Scanned: func(offset int64) { rd.TransferProgress("scanning "+d.Name)(offset, d.Bytes) },
 			Save: func(length int64, write func(io.Writer) error) error {
 				if err := rd.checkRoomForLayer(ctx, partner, n, to, length); err != nil {
 					return err

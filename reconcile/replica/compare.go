@@ -1,17 +1,17 @@
-package operation
+package replica
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
@@ -76,8 +76,8 @@ func (rd *round) planComparison(ctx context.Context) (release func()) {
 	if n < 0 {
 		return release
 	}
-	for _, host := range []spec.Address{rd.inst.Host, rd.replica.Host} {
-		if turn := rd.env.rounds.turns.TryLock(turnKey{from: host, compares: true}); turn != nil {
+	for _, host := range []spec.Address{rd.Instance.Host, rd.replica.Host} {
+		if turn := rd.rounds.turns.TryLock(turnKey{from: host, compares: true}); turn != nil {
 			turns = append(turns, turn)
 		} else if rd.scheduler != nil {
 			return release
@@ -105,26 +105,26 @@ func (rd *round) chooseLength(ctx context.Context, d roundDisk, offset int64) (i
 		}
 		length = max(roundRange, all/int64(max(1, rules.ComparePeriod()/2/rules.Interval)))
 	}
-	h, err := rd.claimedHost(ctx, rd.inst.Host)
+	h, err := rd.ClaimedHost(ctx, rd.Instance.Host)
 	if err != nil {
 		return 0, err
 	}
-	room, err := rd.measureRoom(ctx, h, poolOnHost{rd.inst.Host, d.from.Pool}, min(rest, length))
+	room, err := rd.measureRoom(ctx, h, poolOnHost{rd.Instance.Host, d.from.Pool}, min(rest, length))
 	if err != nil {
 		return 0, err
 	}
-	room.purpose = forComparing
-	most := (room.spare() - withTables(d.toCopy)) / 2
+	room.Purpose = forComparing
+	most := (room.Spare() - withTables(d.toCopy)) / 2
 	if rd.scheduler == nil && rest > min(length, most) { // A disk that is mostly holes needs only one round.
-		open := func(p hypervisor.Pool) (hypervisor.Host, error) { return rd.storageHostFor(ctx, rd.inst.Host, p) }
-		data, err := transfer.CopyBytes(ctx, open, rd.inst, []state.Disk{d.Disk}, 0)
+		open := func(p hypervisor.Pool) (hypervisor.Host, error) { return rd.StorageHost(ctx, rd.Instance.Host, p) }
+		data, err := transfer.CopyBytes(ctx, open, rd.Instance, []state.Disk{d.Disk}, 0)
 		if err != nil || data+withTables(rest)-rest <= min(length, most) {
 			return rest, err
 		}
 	}
 	length = min(length, max(0, most)) / hypervisor.PieceBytes * hypervisor.PieceBytes
 	if length == 0 {
-		return 0, room.checkSpare(2*hypervisor.PieceBytes + withTables(d.toCopy))
+		return 0, room.CheckSpare(2*hypervisor.PieceBytes + withTables(d.toCopy))
 	}
 	return min(length, rest), nil
 }
@@ -132,13 +132,13 @@ func (rd *round) chooseLength(ctx context.Context, d roundDisk, offset int64) (i
 // giveUpComparison lets the round go on without it, because a fresh replica matters more.
 func (rd *round) giveUpComparison(err error) {
 	rd.comparison, rd.compareErr, rd.slot.compareFailed = nil, err, time.Now()
-	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.status.CompareError = err.Error() })
-	rd.log.Warn("the replica can't be compared with the disks now", "error", err)
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.status.CompareError = err.Error() })
+	rd.Log.Warn("the replica can't be compared with the disks now", "error", err)
 }
 
 // rangeRef returns the temporary file for the range.
 func (rd *round) rangeRef(token string) disk.Ref {
-	return rd.disks[rd.comparison.disk].from.Sibling(disk.ScratchName(rd.inst.UUID, token, len(rd.disks)))
+	return rd.disks[rd.comparison.disk].from.Sibling(disk.ScratchName(rd.Instance.UUID, token, len(rd.disks)))
 }
 
 // copyRange copies the range that the round compares, if there is one. It fails only if the round can't go on.
@@ -151,8 +151,8 @@ func (rd *round) copyRange(ctx context.Context, h hypervisor.Host) error {
 	d, to := rd.disks[c.disk], rd.rangeRef(c.token)
 	_, err := rd.create(ctx, to, d.Bytes)
 	if err == nil {
-		err = h.CopyRange(ctx, rd.inst.UUID, hypervisor.RangeCopy{Path: d.from.Path(), To: to.Path(), Range: c.Range},
-			next.Mark()+"-range", func(now hypervisor.JobProgress) { rd.reportBytes("reading "+d.Name+" to compare it", now) })
+		err = h.CopyRange(ctx, rd.Instance.UUID, hypervisor.RangeCopy{Path: d.from.Path(), To: to.Path(), Range: c.Range},
+			next.Mark()+"-range", func(now hypervisor.JobProgress) { rd.ReportBytes("reading "+d.Name+" to compare it", now) })
 	}
 	if err == nil {
 		return nil
@@ -162,10 +162,10 @@ func (rd *round) copyRange(ctx context.Context, h hypervisor.Host) error {
 		rd.slot.compareFailed = time.Now() // It may be what has filled the pool.
 		return err
 	}
-	if rd.giveUpComparison(err); isUnanswered(err) {
+	if rd.giveUpComparison(err); hypervisor.IsUnanswered(err) {
 		return err
 	}
-	return h.EndCopy(ctx, rd.inst.UUID)
+	return h.EndCopy(ctx, rd.Instance.UUID)
 }
 
 // compareRange has both hosts compute their checksums, and notes the result. A disk that differs is in doubt, so the
@@ -180,16 +180,16 @@ func (rd *round) compareRange(ctx context.Context) error {
 		doubt, err = rd.findDifference(ctx)
 		return err
 	})
-	if ctx.Err() != nil || errors.Is(err, ErrLost) {
+	if ctx.Err() != nil || errors.Is(err, hostwork.ErrLost) {
 		return cmp.Or(err, ctx.Err())
 	} else if err != nil {
 		rd.hasCopied = false // A copier may be left.
 		rd.giveUpComparison(err)
 		return nil
 	}
-	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.status.CompareError = "" })
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.status.CompareError = "" })
 	if doubt != "" {
-		rd.warn(fmt.Sprintf("the replica of %s needs a full copy, because %s", rd.inst.Address, doubt))
+		rd.Warn(fmt.Sprintf("the replica of %s needs a full copy, because %s", rd.Instance.Address, doubt))
 	}
 	return rd.note(ctx, func(n *state.ReplicaNote) {
 		copied := n.Copy.DiskOf(d.Path)
@@ -209,11 +209,11 @@ func (rd *round) compareRange(ctx context.Context) error {
 // findDifference returns a clause if the replica's range differs from the guest's, or can't be read.
 func (rd *round) findDifference(ctx context.Context) (string, error) {
 	c, d := rd.comparison, rd.disks[rd.comparison.disk]
-	here, err := rd.claimedHost(ctx, rd.inst.Host)
+	here, err := rd.ClaimedHost(ctx, rd.Instance.Host)
 	if err != nil {
 		return "", err
 	}
-	there, err := rd.claimedHost(ctx, rd.replica.Host)
+	there, err := rd.ClaimedHost(ctx, rd.replica.Host)
 	if err != nil {
 		return "", err
 	}
@@ -222,11 +222,11 @@ func (rd *round) findDifference(ctx context.Context) (string, error) {
 	var original string
 	var originalErr error
 	var summing sync.WaitGroup
-	copier, progress := rd.roundCopierUUID(), rd.transferProgress("comparing "+d.Name+" with its replica")
+	copier, progress := rd.roundCopierUUID(), rd.TransferProgress("comparing "+d.Name+" with its replica")
 	summing.Go(func() { original, originalErr = here.SumRange(ctx, copier, ours, progress) })
 	copied, err := there.SumRange(ctx, copier, theirs, progress)
 	summing.Wait()
-	file := theirs.Path + " on " + rd.hostName(rd.replica.Host)
+	file := theirs.Path + " on " + rd.HostName(rd.replica.Host)
 	switch {
 	case originalErr == nil && errors.Is(err, hypervisor.ErrUnreadable):
 		return fmt.Sprintf("%s can't be read: %v", file, err), nil
@@ -235,30 +235,4 @@ func (rd *round) findDifference(ctx context.Context) (string, error) {
 	}
 	return fmt.Sprintf("%s differs from the guest's disk in the %s from byte %d on", file, phrase.Bytes(c.Length),
 		c.Offset), nil
-}
-
-// catchUpAndCompare is catchUpReplica for a migration. If that is to compare the replica, it runs rounds until all disks
-// were compared or copied whole since it began. A host that can't compare, or lacks the room, holds up no move.
-func (r *Runner) catchUpAndCompare(ctx context.Context) error {
-	if !r.op.Compares {
-		return r.catchUpReplica(ctx, nil)
-	}
-	for {
-		rd := r.newRound(nil)
-		rd.comparesSince = r.op.Started
-		switch err := rd.runInOperation(ctx); {
-		case err != nil:
-			return err
-		case errors.Is(rd.compareErr, hypervisor.ErrUnsupported), errors.Is(rd.compareErr, hypervisor.ErrNoSpace):
-			r.warn(fmt.Sprintf("%s moves onto its replica uncompared: %v", r.inst.Address, rd.compareErr))
-			return nil
-		case rd.compareErr != nil:
-			return fmt.Errorf("its replica can't be compared with its disks: %w; mend that, or trust the replica with "+
-				"-no-compare", rd.compareErr)
-		}
-		isOpen := func(d state.ReplicaDisk) bool { return d.Doubt != "" || d.Compared.Before(rd.comparesSince) }
-		if c := r.copyAtDest(); c == nil || !slices.ContainsFunc(c.Disks, isOpen) {
-			return nil
-		}
-	}
 }

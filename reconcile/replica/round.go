@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
@@ -21,11 +22,13 @@ import (
 
 // round brings a guest's replica up to date, in the background or as a part of an operation.
 type round struct {
-	*Runner
-	scheduler *roundScheduler // nil in an operation
+	hostwork.Guest
+	use       Use
+	rounds    *Rounds
+	scheduler *scheduler // nil in an operation
 	slot      *roundSlot
 	replica   *state.Replica    // as the round has last read or noted it
-	tops      map[string]string // see catchUpReplica
+	tops      map[string]string // see Work.CatchUp
 	stall     *time.Timer       // see inTurn; the table's mutex guards it
 
 	at           time.Time // no later than the instant of the disks
@@ -60,9 +63,9 @@ func (rd *round) isUnchanged() bool {
 	return !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() })
 }
 
-func (r *Runner) newRound(tops map[string]string) *round {
-	rd := &round{Runner: r, replica: r.env.Record.State().ReplicaOf(r.inst), tops: tops}
-	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { rd.slot = s })
+func (t *Rounds) newRound(g hostwork.Guest, use Use) *round {
+	rd := &round{Guest: g, use: use, rounds: t, replica: g.Record.State().ReplicaOf(g.Instance)}
+	t.update(g.Instance.UUID, func(s *roundSlot) { rd.slot = s })
 	return rd
 }
 
@@ -73,15 +76,15 @@ func (rd *round) run(ctx context.Context) error {
 		return err
 	}
 	err = rd.advance(ctx)
-	if ctx.Err() != nil || errors.Is(err, ErrLost) {
+	if ctx.Err() != nil || errors.Is(err, hostwork.ErrLost) {
 		return err
 	}
-	rd.replica = rd.env.Record.State().ReplicaOf(rd.inst)
+	rd.replica = rd.Record.State().ReplicaOf(rd.Instance)
 	if rd.replica == nil {
 		return err
 	}
 	if failure := rd.cleanUp(ctx); failure != nil {
-		rd.log.Debug("the files of a round stay until the next", "error", failure)
+		rd.Log.Debug("the files of a round stay until the next", "error", failure)
 	}
 	if err == nil && len(rd.slot.gone) > 0 && rd.scheduler != nil && !rd.scheduler.keepsOn {
 		return rd.note(ctx, func(*state.ReplicaNote) {}) // The next controller wouldn't know that they are gone.
@@ -103,9 +106,9 @@ func (rd *round) cleanUp(ctx context.Context) error {
 	}
 	var hosts []spec.Address
 	for _, f := range rd.undeleted(rd.replica.Spent) {
-		isNeeded := f.Host == rd.inst.Host || f.Host == rd.replica.Host
+		isNeeded := f.Host == rd.Instance.Host || f.Host == rd.replica.Host
 		if rd.scheduler != nil {
-			isNeeded = rd.scheduler.whyUnusable(rd.env.Record.State(), f.Host) == ""
+			isNeeded = rd.scheduler.whyUnusable(rd.Record.State(), f.Host) == ""
 		}
 		if isNeeded && !slices.Contains(hosts, f.Host) {
 			hosts = append(hosts, f.Host)
@@ -113,7 +116,7 @@ func (rd *round) cleanUp(ctx context.Context) error {
 	}
 	for _, host := range hosts {
 		if err := rd.deleteSpent(ctx, host); err != nil && ctx.Err() == nil {
-			rd.log.Warn("files that a replica no longer needs stay for now", "host", string(host), "error", err)
+			rd.Log.Warn("files that a replica no longer needs stay for now", "host", string(host), "error", err)
 		}
 	}
 	return nil
@@ -129,8 +132,8 @@ func (rd *round) spendNext(n *state.ReplicaNote) {
 
 // advance takes the replica to the present instant.
 func (rd *round) advance(ctx context.Context) error {
-	if why := rd.inst.WhyNoReplica(); why != "" {
-		return fmt.Errorf("%w: %s", ErrInvalid, why)
+	if why := rd.Instance.WhyNoReplica(); why != "" {
+		return fmt.Errorf("%w: %s", hostwork.ErrInvalid, why)
 	}
 	if rd.copyAtPartner() != nil {
 		if err := rd.checkFiles(ctx); err != nil && !errors.Is(err, errReplicaBroken) {
@@ -159,7 +162,7 @@ func (rd *round) advance(ctx context.Context) error {
 	if err := rd.copyDisks(ctx); err != nil {
 		return err
 	}
-	if err := rd.noteCopy(ctx); err != nil {
+	if err := rd.commitCopy(ctx); err != nil {
 		return err
 	}
 	if err := rd.merge(ctx); err != nil || rd.comparison == nil {
@@ -179,15 +182,15 @@ func (rd *round) copyAtPartner() *state.ReplicaCopy {
 // survey finds out what has to be copied of each disk.
 func (rd *round) survey(ctx context.Context) error {
 	if rd.scheduler != nil { // An operation sees to its layers itself.
-		if err := rd.mergeLayers(ctx); errors.Is(err, ErrFrozen) { // No round freezes its instance.
-			return fmt.Errorf("%w; %s", err, advise.Resolve(rd.address()))
+		if err := rd.MergeLayers(ctx); errors.Is(err, hostwork.ErrFrozen) { // No round freezes its instance.
+			return fmt.Errorf("%w; %s", err, advise.Resolve(rd.Address()))
 		} else if err != nil {
 			return err
 		}
 	}
 	rd.at = time.Now().UTC()
-	for _, d := range rd.inst.ReplicatedDisks() {
-		from := disk.At(rd.inst.Host, rd.inst.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))
+	for _, d := range rd.Instance.ReplicatedDisks() {
+		from := disk.At(rd.Instance.Host, rd.Instance.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))
 		rd.disks = append(rd.disks, roundDisk{NamedDisk: d, from: from, was: rd.copyAtPartner().DiskOf(d.Path)})
 	}
 	h, err := rd.checkDomain(ctx)
@@ -196,7 +199,7 @@ func (rd *round) survey(ctx context.Context) error {
 	}
 	for i := range rd.disks {
 		d := &rd.disks[i]
-		v, err := rd.describeDisk(withoutScan(ctx), d.from, d.Disk)
+		v, err := rd.DescribeDisk(withoutScan(ctx), d.from, d.Disk)
 		if err != nil {
 			return err
 		}
@@ -220,16 +223,16 @@ func withoutScan(ctx context.Context) context.Context { return hypervisor.WithMa
 // checkDomain returns the guest's host, and fails unless the domain there is the recorded one, on the recorded disks.
 // Its generation may be lower than the record's, which a failed operation has raised.
 func (rd *round) checkDomain(ctx context.Context) (hypervisor.Host, error) {
-	h, err := rd.claimedHost(ctx, rd.inst.Host)
+	h, err := rd.ClaimedHost(ctx, rd.Instance.Host)
 	if err != nil {
 		return nil, err
 	}
-	domain, err := h.GetDomain(ctx, rd.inst.UUID)
+	domain, err := h.GetDomain(ctx, rd.Instance.UUID)
 	if err == nil {
-		err = rd.checkStamp(domain, rd.inst.Generation, rd.inst.Host)
+		err = rd.CheckStamp(domain, rd.Instance.Generation, rd.Instance.Host)
 	}
 	if err == nil && rd.tops == nil {
-		err = rd.checkDisksInUse(ctx, rd.inst.Host, &domain)
+		err = rd.CheckDisksInUse(ctx, rd.Instance.Host, &domain)
 	}
 	if err != nil {
 		return nil, err
@@ -237,10 +240,10 @@ func (rd *round) checkDomain(ctx context.Context) (hypervisor.Host, error) {
 	for _, d := range rd.disks {
 		if !slices.Contains(domain.Disks, d.from.Path()) {
 			return nil, fmt.Errorf("%w: domain %s on %s doesn't write to %s; `novaplan plan` shows how to go on",
-				errOtherDisks, domain.Name, rd.hostName(rd.inst.Host), d.from.Path())
+				hostwork.ErrOtherDisks, domain.Name, rd.HostName(rd.Instance.Host), d.from.Path())
 		}
 	}
-	if domain.Migrating || domain.Held || isInTransition(&domain) {
+	if domain.Migrating || domain.Held || hostwork.IsInTransition(&domain) {
 		return nil, fmt.Errorf("%w: libvirt is busy with domain %s", hypervisor.ErrState, domain.Name)
 	}
 	rd.isOff = !domain.Power.Active()
@@ -261,7 +264,7 @@ func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
 			return err
 		}
 	}
-	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return rd.storageHostFor(ctx, rd.inst.Host, p) }
+	open := func(p hypervisor.Pool) (hypervisor.Host, error) { return rd.StorageHost(ctx, rd.Instance.Host, p) }
 	for i := range rd.disks {
 		d := &rd.disks[i]
 		bytes, isKnown := changes[d.from.Path()]
@@ -272,7 +275,7 @@ func (rd *round) measure(ctx context.Context, h hypervisor.Host) (err error) {
 		}
 		file := d.Disk
 		file.Path = d.from.Path()
-		d.toCopy, err = transfer.CopyBytes(ctx, open, rd.inst, []state.Disk{file}, 0)
+		d.toCopy, err = transfer.CopyBytes(ctx, open, rd.Instance, []state.Disk{file}, 0)
 		if err != nil {
 			return err
 		}
@@ -291,7 +294,7 @@ func (rd *round) measureChanges(
 		}
 		defer func() { rd.endReading(ctx, err) }()
 	}
-	return h.MeasureChanges(ctx, hypervisor.OfDomain(rd.inst.UUID), marked)
+	return h.MeasureChanges(ctx, hypervisor.OfDomain(rd.Instance.UUID), marked)
 }
 
 // fingerprintGuest returns a text that stays the same while nothing writes to the guest's disks, and the replica keeps
@@ -299,7 +302,7 @@ func (rd *round) measureChanges(
 func (rd *round) fingerprintGuest(ctx context.Context) (string, error) {
 	var all []string
 	for _, d := range rd.disks {
-		fingerprint, err := rd.fingerprint(ctx, d.from)
+		fingerprint, err := rd.Fingerprint(ctx, d.from)
 		if err != nil {
 			return "", err
 		}
@@ -334,9 +337,9 @@ func (rd *round) rememberIfIdle(ctx context.Context) error {
 	return err
 }
 
-// noteCopy makes the files that have arrived a part of the replica, for all disks at once.
-func (rd *round) noteCopy(ctx context.Context) error {
-	clear(rd.claimChecked)
+// commitCopy makes the files that have arrived a part of the replica, for all disks at once.
+func (rd *round) commitCopy(ctx context.Context) error {
+	rd.DoubtClaims()
 	if rd.copyAtPartner() != nil { // The copy may have taken hours, and a layer hides the fingerprint of its base.
 		if err := rd.checkFiles(ctx); err != nil {
 			return err
@@ -361,7 +364,7 @@ func (rd *round) noteCopy(ctx context.Context) error {
 		})
 		slices.Reverse(old) // A layer may name its base as its backing file, and so has to go first.
 		scratch := slices.DeleteFunc(rd.undeleted(n.Next.Files), func(f state.ReplicaFile) bool {
-			return f.Host != rd.inst.Host
+			return f.Host != rd.Instance.Host
 		})
 		if len(recopied) > 0 && !rd.slot.explained {
 			n.Event = "its replica got a full copy of " + phrase.Join(recopied, "and") + ", because " + whyRecopied(n.Copy)
@@ -387,7 +390,7 @@ func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.Re
 	if d.arrived == "" {
 		return *d.was, nil
 	}
-	copied = state.ReplicaDisk{Of: d.Path, Pool: rd.inst.PoolOf(d.Disk), Base: d.arrived, Bytes: d.Bytes}
+	copied = state.ReplicaDisk{Of: d.Path, Pool: rd.Instance.PoolOf(d.Disk), Base: d.arrived, Bytes: d.Bytes}
 	if !d.isFull {
 		copied.Base, copied.Layer = d.was.Base, d.arrived
 		copied.Compared, copied.Comparing = d.was.Compared, d.was.Comparing
@@ -402,8 +405,8 @@ func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.Re
 func (rd *round) announceFullCopies() {
 	for _, d := range rd.disks {
 		if d.isFull {
-			rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.status.Full = rd.scheduler != nil })
-			rd.report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
+			rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.status.Full = rd.scheduler != nil })
+			rd.Report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
 				"the replica needs a full copy of %s, with %s", d.Name, phrase.RoughBytes(d.toCopy))})
 		}
 	}

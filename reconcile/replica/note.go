@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"bytes"
@@ -25,22 +25,16 @@ type noteBatch struct {
 	err   error
 }
 
-// changeReplica notes a change of the guest's replica, and fails unless that has taken effect. change gets a note that
-// repeats the record, and may edit all of it.
-func (r *Runner) changeReplica(ctx context.Context, change func(*state.ReplicaNote)) error {
-	return r.newRound(nil).note(ctx, change)
-}
-
-// note is changeReplica for a round. It gives way if somebody else has changed what the round builds on.
+// note is Work.Change for a round. It gives way if somebody else has changed what the round builds on.
 func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) error {
 	for ctx.Err() == nil {
-		old := rd.env.Record.State().ReplicaOf(rd.inst)
+		old := rd.Record.State().ReplicaOf(rd.Instance)
 		if old == nil || rd.replica == nil || old.Host != rd.replica.Host ||
 			!hasWork(old, rd.replica.Copy, rd.replica.Next) {
 			return errRoundGivesWay
 		}
 		n := state.ReplicaNote{
-			UUID: old.UUID, Version: old.Version, Operation: rd.op.ID, Next: old.Next, Spent: rd.undeleted(old.Spent),
+			UUID: old.UUID, Version: old.Version, Operation: rd.use.Operation, Next: old.Next, Spent: rd.undeleted(old.Spent),
 			SpentMarks: slices.DeleteFunc(slices.Clone(old.SpentMarks), func(mark string) bool {
 				return slices.Contains(rd.droppedMarks, mark)
 			}),
@@ -53,7 +47,7 @@ func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) erro
 		if err := rd.commitNote(ctx, n); err != nil {
 			return err
 		}
-		switch now := rd.env.Record.State().ReplicaOf(rd.inst); {
+		switch now := rd.Record.State().ReplicaOf(rd.Instance); {
 		case now != nil && now.Version == old.Version:
 			return errors.New("the record has skipped the round, because its guest has changed meanwhile")
 		case now != nil && hasWork(now, n.Copy, n.Next):
@@ -81,7 +75,7 @@ func hasWork(replica *state.Replica, c *state.ReplicaCopy, next *state.ReplicaRo
 // commitNote commits a note, together with those of other background rounds. It waits for the result even if ctx ends,
 // so that an operation which has ended the round reads the record after it.
 func (rd *round) commitNote(ctx context.Context, n state.ReplicaNote) error {
-	table := &rd.env.rounds
+	table := rd.rounds
 	table.mu.Lock()
 	lingers := rd.scheduler != nil && rd.scheduler.keepsOn && table.running > 1
 	b := table.batch
@@ -99,7 +93,7 @@ func (rd *round) commitNote(ctx context.Context, n state.ReplicaNote) error {
 		return b.err
 	}
 	if lingers {
-		_ = rd.wait(ctx, noteLinger) // The others need their notes even if this round was stopped.
+		_ = rd.Wait(ctx, noteLinger) // The others need their notes even if this round was stopped.
 	}
 	table.mu.Lock()
 	if table.batch == b {
@@ -107,8 +101,8 @@ func (rd *round) commitNote(ctx context.Context, n state.ReplicaNote) error {
 	}
 	table.mu.Unlock()
 	defer close(b.done)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rd.times.Call)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rd.Limits.Call)
 	defer cancel()
-	b.err = rd.commit(ctx, state.Command{NoteReplicas: &state.NoteReplicas{Epoch: rd.op.Epoch, Notes: b.notes}})
+	b.err = rd.Commit(ctx, state.Command{NoteReplicas: &state.NoteReplicas{Epoch: rd.Epoch, Notes: b.notes}})
 	return b.err
 }

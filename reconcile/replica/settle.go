@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"cmp"
@@ -11,31 +11,26 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// catchUpReplica runs a whole round in the operation, for a running or stopped guest. tops gives, by the recorded path
-// of a disk, the layer that the guest writes to now. It may be nil.
-func (r *Runner) catchUpReplica(ctx context.Context, tops map[string]string) error {
-	return r.newRound(tops).runInOperation(ctx)
-}
-
 func (rd *round) runInOperation(ctx context.Context) error {
 	if rd.replica == nil {
-		return fmt.Errorf("%w: %s has no replica any more", ErrInvalid, rd.inst.Address)
+		return fmt.Errorf("%w: %s has no replica any more", hostwork.ErrInvalid, rd.Instance.Address)
 	}
 	return rd.run(ctx)
 }
 
-// settleReplica makes the bases alone the disks of the replica, and returns them. It needs only their host, and may be
+// Settle makes the bases alone the disks of the replica, and returns them. It needs only their host, and may be
 // repeated. The bases lose their fingerprints, because the operation is about to write to them.
-func (r *Runner) settleReplica(ctx context.Context) (*state.ReplicaCopy, error) {
-	rd := r.newRound(nil)
+func (w Work) Settle(ctx context.Context) (*state.ReplicaCopy, error) {
+	rd := w.newRound()
 	if rd.replica == nil || rd.replica.Copy == nil {
 		return nil, brokenReplicaError("the replica has no copy of the disks")
 	}
-	if rd.replica.Copy.IsInDoubt() && r.op.Doubt == "" {
+	if rd.replica.Copy.IsInDoubt() && !rd.use.AcceptsDoubt {
 		return nil, brokenReplicaError("the replica is in doubt")
 	}
 	host := rd.replica.Copy.Host
@@ -72,9 +67,9 @@ func isUnsettled(d state.ReplicaDisk) bool { return d.Layer != "" || d.Fingerpri
 // fingerprintTop returns the present value for ReplicaDisk.Fingerprint, and fails if the file is missing.
 func (rd *round) fingerprintTop(ctx context.Context, host spec.Address, d state.ReplicaDisk) (string, error) {
 	top := disk.At(host, d.Pool, cmp.Or(d.Layer, d.Base))
-	fingerprint, err := rd.fingerprint(ctx, top)
+	fingerprint, err := rd.Fingerprint(ctx, top)
 	if err == nil && fingerprint == "" {
-		err = fmt.Errorf("%s on %s has vanished", top.Path(), rd.hostName(host))
+		err = fmt.Errorf("%s on %s has vanished", top.Path(), rd.HostName(host))
 	}
 	return fingerprint, err
 }
@@ -84,7 +79,7 @@ func (rd *round) fingerprintTop(ctx context.Context, host spec.Address, d state.
 func (rd *round) merge(ctx context.Context) error {
 	c := rd.replica.Copy
 	// Files in doubt stay as they are, unless a person wants the guest on them.
-	needsMerge := func(d state.ReplicaDisk) bool { return isUnsettled(d) && (d.Doubt == "" || rd.op.Doubt != "") }
+	needsMerge := func(d state.ReplicaDisk) bool { return isUnsettled(d) && (d.Doubt == "" || rd.use.AcceptsDoubt) }
 	if !slices.ContainsFunc(c.Disks, needsMerge) {
 		return nil
 	}
@@ -112,7 +107,7 @@ func (rd *round) merge(ctx context.Context) error {
 	}
 	var next *state.ReplicaRound
 	if rd.hasCopied && rd.scheduler != nil && rd.scheduler.keepsOn && !rd.isOff { // This saves the next round a note.
-		rd.slot.unused = newToken()
+		rd.slot.unused = hostwork.NewToken()
 		next = rd.nameRound(rd.slot.unused)
 	}
 	err := rd.note(ctx, func(n *state.ReplicaNote) {
@@ -127,8 +122,8 @@ func (rd *round) merge(ctx context.Context) error {
 // mergeDisk merges one layer, unless a domain has one of the two files.
 func (rd *round) mergeDisk(ctx context.Context, d state.ReplicaDisk) error {
 	host := rd.replica.Copy.Host
-	clear(rd.claimChecked)
-	h, err := rd.storageHostFor(ctx, host, disk.HostPool(d.Pool))
+	rd.DoubtClaims()
+	h, err := rd.StorageHost(ctx, host, disk.HostPool(d.Pool))
 	if err != nil {
 		return err
 	}
@@ -143,14 +138,14 @@ func (rd *round) mergeDisk(ctx context.Context, d state.ReplicaDisk) error {
 		}
 		if slices.Contains(files, d.Base) || slices.Contains(files, d.Layer) {
 			return fmt.Errorf("domain %s on %s has the replica's %s as a disk: `virsh undefine` removes it",
-				domain.Name, rd.hostName(host), disk.NameOf(d.Base))
+				domain.Name, rd.HostName(host), disk.NameOf(d.Base))
 		}
 	}
-	if err := cmp.Or(rd.endCopier(ctx, host), rd.checkLeader()); err != nil || mutant.SkipMerge {
+	if err := cmp.Or(rd.endCopier(ctx, host), rd.CheckLeader()); err != nil || mutant.SkipMerge {
 		return err
 	}
 	return h.MergeLayer(ctx, rd.roundCopierUUID(), hypervisor.Layer{Base: d.Base, Top: d.Layer},
-		func(now hypervisor.JobProgress) { rd.reportBytes("merging "+disk.NameOf(d.Of), now) })
+		func(now hypervisor.JobProgress) { rd.ReportBytes("merging "+disk.NameOf(d.Of), now) })
 }
 
 // endCopier ends the sending or the merge that an earlier round may have left on a host.
@@ -158,7 +153,7 @@ func (rd *round) endCopier(ctx context.Context, host spec.Address) error {
 	if rd.hasCopied {
 		return nil
 	}
-	h, err := rd.claimedHost(ctx, host)
+	h, err := rd.ClaimedHost(ctx, host)
 	if err != nil {
 		return err
 	}
@@ -176,7 +171,7 @@ func (rd *round) deleteSpent(ctx context.Context, host spec.Address) error {
 	}
 	for _, f := range files {
 		if err := rd.deleteReplicaFile(ctx, f); errors.Is(err, disk.ErrInUse) {
-			rd.log.Debug("a file that the replica no longer needs stays", "error", err)
+			rd.Log.Debug("a file that the replica no longer needs stays", "error", err)
 		} else if err != nil {
 			return err
 		}
@@ -188,15 +183,15 @@ func (rd *round) deleteSpent(ctx context.Context, host spec.Address) error {
 // pool is that for a missing file.
 func (rd *round) deleteReplicaFile(ctx context.Context, f state.ReplicaFile) error {
 	at := disk.At(f.Host, f.Pool, f.Path)
-	h, err := rd.storageHostFor(ctx, at.Host, at.Pool)
+	h, err := rd.StorageHost(ctx, at.Host, at.Pool)
 	if err == nil {
 		err = disk.Delete(ctx, h, at.Pool, at.Name)
 	}
 	if err == nil && !rd.hasCopied {
-		rd.env.pools.Delete(poolKey{at.Host, at.Pool.Path})
+		rd.DoubtPool(at.Host, at.Pool)
 		var exists bool
-		if exists, err = rd.fileExists(ctx, at); exists {
-			err = fmt.Errorf("%s on %s is still there after its deletion", f.Path, rd.hostName(f.Host))
+		if exists, err = rd.FileExists(ctx, at); exists {
+			err = fmt.Errorf("%s on %s is still there after its deletion", f.Path, rd.HostName(f.Host))
 		}
 	}
 	if err == nil {

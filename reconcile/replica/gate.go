@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"context"
@@ -10,6 +10,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,22 +25,28 @@ var errGuestNeeded = fmt.Errorf("%w to an operation", errRoundGivesWay)
 // backupPatience is how long a round may read before a scheduled backup stops waiting for it.
 const backupPatience = time.Minute
 
-// roundTable is what a controller knows of the rounds of replicas, beyond the record.
-type roundTable struct {
+// Rounds is what a controller knows of the rounds of replicas, beyond the record.
+type Rounds struct {
+	env   *hostwork.Env
+	stall time.Duration
+
 	mu          sync.Mutex
 	slots       map[string]*roundSlot // by the UUID of the guest
 	batch       *noteBatch            // the notes that wait for company
 	running     int
-	isScheduled bool // RunRounds is running
+	isScheduled bool // Run is running
 
 	turns loop.Locks[turnKey]
 	rooms sync.Map // by poolOnHost, a measuredRoom
 }
 
-// roundSlot is the part of the roundTable for one replica.
+// New returns the rounds of a controller. stall is how long a migration may go without progress.
+func New(env *hostwork.Env, stall time.Duration) *Rounds { return &Rounds{env: env, stall: stall} }
+
+// roundSlot is the part of the Rounds for one replica.
 type roundSlot struct {
 	// The table's mutex guards these.
-	status       RoundStatus
+	status       planner.RoundStatus
 	job, reading *roundWork      // the background round, and the part of it that holds the guest
 	guest        *state.Instance // as it was when job began
 	workingSince time.Time       // when job began, or got its turn for a full copy
@@ -45,7 +54,7 @@ type roundSlot struct {
 	notBefore    time.Time       // the end of the pause after a failure
 	isQuiet      bool            // no round has left a block job, a freeze or a copier
 	gaveWay      bool            // a scheduled backup has ended a reading, and none was completed since
-	isExcluded   bool            // see Env.ExcludeRounds
+	isExcluded   bool            // see Rounds.Exclude
 
 	// These belong to the round that runs: job, or that of an operation with OntoReplica.
 	unused    string              // the token of Replica.Next, if none of its names was used
@@ -80,7 +89,7 @@ func (w *roundWork) end() {
 }
 
 // slotOf returns the slot of a guest. The caller holds the mutex.
-func (t *roundTable) slotOf(uuid string) *roundSlot {
+func (t *Rounds) slotOf(uuid string) *roundSlot {
 	if t.slots == nil {
 		t.slots = map[string]*roundSlot{}
 	}
@@ -91,78 +100,76 @@ func (t *roundTable) slotOf(uuid string) *roundSlot {
 }
 
 // update calls change with the slot of a guest, under the mutex.
-func (t *roundTable) update(uuid string, change func(*roundSlot)) {
+func (t *Rounds) update(uuid string, change func(*roundSlot)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(t.slotOf(uuid))
 }
 
-// endRound takes the guest from the rounds of its replica, and the replica too if the operation uses it. No new round
-// takes them while the record has the operation as running. It never calls the replica's host.
-func (r *Runner) endRound(ctx context.Context) {
-	if r.inst == nil || r.op.Action == state.CheckReady {
-		return
-	}
-	replica := r.env.Record.State().ReplicaOf(r.inst)
+// TakeGuest takes a guest from the rounds of its replica for an operation, and the replica too if the operation uses it.
+// No new round takes them while the record has the operation as running. It never calls the replica's host.
+func (t *Rounds) TakeGuest(ctx context.Context, g hostwork.Guest, op *state.Operation) {
+	replica := g.Record.State().ReplicaOf(g.Instance)
 	if replica == nil {
 		return
 	}
+	rd := t.newRound(g, Use{})
 	var job, reading *roundWork
-	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) {
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) {
 		job, reading = s.job, s.reading
 		if reading != nil {
-			s.isQuiet, s.gaveWay = false, s.gaveWay || r.op.MakesBackup()
+			s.isQuiet, s.gaveWay = false, s.gaveWay || op.MakesBackup()
 		}
 	})
-	if r.op.OntoReplica {
+	if op.OntoReplica {
 		job.end()
 	}
 	reading.end()
 	// An operation with steps has come by here before, and the guest's block jobs are its own.
 	// The record names no round for the copier that measures the changes of a stopped guest.
-	if reading == nil && replica.Next == nil && !r.inst.Stopped || r.journal().HasSteps() || r.op.Kind.FromDead() {
+	if reading == nil && replica.Next == nil && !rd.Instance.Stopped || journal.StepsOf(*op).HasSteps() || op.Kind.FromDead() {
 		return
 	}
-	if err := r.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.
-		r.log.Warn("a round of the replica may still be reading the disks", "error", err)
+	if err := rd.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.
+		rd.Log.Warn("a round of the replica may still be reading the disks", "error", err)
 	}
 }
 
-func (r *Runner) isQuiet() (is bool) {
-	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { is = s.isQuiet })
+func (rd *round) isQuiet() (is bool) {
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { is = s.isQuiet })
 	return is
 }
 
 // endAbandonedReading thaws the guest and ends its block job or copier, if a round of any controller may have left one.
-func (r *Runner) endAbandonedReading(ctx context.Context) error {
-	if r.isQuiet() || r.isFenced(r.inst.Host) {
+func (rd *round) endAbandonedReading(ctx context.Context) error {
+	if rd.isQuiet() || rd.IsFenced(rd.Instance.Host) {
 		return nil
 	}
-	if err := r.checkLeader(); err != nil {
+	if err := rd.CheckLeader(); err != nil {
 		return err
 	}
-	h, err := r.claimedHost(ctx, r.inst.Host)
+	h, err := rd.ClaimedHost(ctx, rd.Instance.Host)
 	if err == nil {
-		err = h.EndCopy(ctx, r.inst.UUID)
+		err = h.EndCopy(ctx, rd.Instance.UUID)
 	}
-	r.env.rounds.update(r.inst.UUID, func(s *roundSlot) { s.isQuiet = err == nil })
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.isQuiet = err == nil })
 	return err
 }
 
-// ExcludeRounds waits until no round works on the guest of an instance, and admits none until release is called. It
+// Exclude waits until no round works on the guest of an instance, and admits none until release is called. It
 // does nothing unless the guest has layers, because a round changes its disks only by merging those.
-func (w *Env) ExcludeRounds(instance spec.Address) (release func()) {
-	in, ok := w.Record.State().Instances.Get(string(instance))
-	if !ok || len(in.Layers) == 0 || w.Record.State().ReplicaOf(in) == nil {
+func (t *Rounds) Exclude(instance spec.Address) (release func()) {
+	in, ok := t.env.Record.State().Instances.Get(string(instance))
+	if !ok || len(in.Layers) == 0 || t.env.Record.State().ReplicaOf(in) == nil {
 		return func() {}
 	}
 	var reading *roundWork
-	w.rounds.update(in.UUID, func(s *roundSlot) { reading, s.isExcluded = s.reading, true })
+	t.update(in.UUID, func(s *roundSlot) { reading, s.isExcluded = s.reading, true })
 	if reading != nil {
 		reading.stop(errRoundGivesWay)
 		<-reading.ended
 	}
-	return func() { w.rounds.update(in.UUID, func(s *roundSlot) { s.isExcluded = false }) }
+	return func() { t.update(in.UUID, func(s *roundSlot) { s.isExcluded = false }) }
 }
 
 // holdGuest runs work that needs the guest's domain or its disks. An operation on the guest interrupts it.
@@ -173,11 +180,11 @@ func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error
 	ctx, reading := beginRoundWork(ctx)
 	defer reading.stop(nil)
 	isFree := false
-	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) {
-		st := rd.env.Record.State()
-		now, ok := st.Instances.Get(string(rd.inst.Address))
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) {
+		st := rd.Record.State()
+		now, ok := st.Instances.Get(string(rd.Instance.Address))
 		isFree = ok && !s.isExcluded && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
-			now.Host == rd.inst.Host && slices.Equal(now.Disks, rd.inst.Disks)
+			now.Host == rd.Instance.Host && slices.Equal(now.Disks, rd.Instance.Disks)
 		if isFree {
 			s.reading = reading
 		}
@@ -186,27 +193,19 @@ func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error
 		return errRoundGivesWay
 	}
 	defer close(reading.ended)
-	defer rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) { s.reading = nil })
-	clear(rd.claimChecked)
-	if err := rd.checkLeader(); err != nil {
+	defer rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.reading = nil })
+	rd.DoubtClaims()
+	if err := rd.CheckLeader(); err != nil {
 		return err
 	}
-	return causeOf(ctx, work(ctx))
+	return hostwork.CauseOf(ctx, work(ctx))
 }
 
-// causeOf returns the reason for which ctx has ended instead of err, which is only its effect then.
-func causeOf(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
-
-// AwaitRound lets a scheduled backup that hasn't begun wait for a round that reads the same guest. A reading that
-// outlasts backupPatience loses its turn to the backup, but only once: for the next one, AwaitRound returns an error,
+// Await lets a scheduled backup that hasn't begun wait for a round that reads the same guest. A reading that
+// outlasts backupPatience loses its turn to the backup, but only once: for the next one, Await returns an error,
 // and the backup must be tried again later.
-func (w *Env) AwaitRound(ctx context.Context, op *state.Operation) error {
-	st := w.Record.State()
+func (t *Rounds) Await(ctx context.Context, op *state.Operation) error {
+	st := t.env.Record.State()
 	in, ok := st.Instances.Get(string(op.Instance))
 	if !ok || op.Phase != state.Pending || !op.MakesBackup() || st.ReplicaOf(in) == nil {
 		return nil
@@ -218,7 +217,7 @@ func (w *Env) AwaitRound(ctx context.Context, op *state.Operation) error {
 	}
 	var reading *roundWork
 	var gaveWay bool
-	w.rounds.update(in.UUID, func(s *roundSlot) { reading, gaveWay = s.reading, s.gaveWay })
+	t.update(in.UUID, func(s *roundSlot) { reading, gaveWay = s.reading, s.gaveWay })
 	if reading == nil {
 		return nil
 	}

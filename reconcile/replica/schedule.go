@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,27 +26,24 @@ const (
 	roundRecheck = 10 * time.Second
 	// These are the pauses after one failed round, and after many.
 	firstRoundPause, longestRoundPause = 30 * time.Second, 15 * time.Minute
-	// roundReportInterval is how often RunDueRounds shows the progress of a round.
+	// roundReportInterval is how often RunDue shows the progress of a round.
 	roundReportInterval = 10 * time.Second
 )
 
-// RoundStatus is declared in package planner, so that the API can show it.
-type RoundStatus = planner.RoundStatus
-
-// RoundStatuses returns the status of each replica's rounds, by the UUID of its guest.
-func (w *Env) RoundStatuses() map[string]RoundStatus {
-	w.rounds.mu.Lock()
-	defer w.rounds.mu.Unlock()
-	all := make(map[string]RoundStatus, len(w.rounds.slots))
-	for uuid, slot := range w.rounds.slots {
+// Statuses returns the status of each replica's rounds, by the UUID of its guest.
+func (t *Rounds) Statuses() map[string]planner.RoundStatus {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make(map[string]planner.RoundStatus, len(t.slots))
+	for uuid, slot := range t.slots {
 		all[uuid] = slot.status
 	}
 	return all
 }
 
-// roundScheduler starts the background rounds of one epoch.
-type roundScheduler struct {
-	env      *Env
+// scheduler starts the background rounds of one epoch.
+type scheduler struct {
+	rounds   *Rounds
 	epoch    uint64
 	isSilent func(spec.Address) bool
 	keepsOn  bool // it will start further rounds
@@ -54,21 +52,21 @@ type roundScheduler struct {
 	started  map[string]spec.Address // the partner that each guest's last round has counted on, or ""
 }
 
-func (w *Env) newRoundScheduler(isSilent func(spec.Address) bool) *roundScheduler {
-	return &roundScheduler{
-		env: w, epoch: w.Record.Term(), isSilent: isSilent, ended: make(chan struct{}, 1),
+func (t *Rounds) newScheduler(isSilent func(spec.Address) bool) *scheduler {
+	return &scheduler{
+		rounds: t, epoch: t.env.Record.Term(), isSilent: isSilent, ended: make(chan struct{}, 1),
 		started: map[string]spec.Address{},
 	}
 }
 
-// RunRounds keeps the replicas up to date, until ctx ends or another epoch begins. changes returns a channel that is
+// Run keeps the replicas up to date, until ctx ends or another epoch begins. changes returns a channel that is
 // closed when the record changes. isSilent reports whether a host is known not to answer.
-func (w *Env) RunRounds(ctx context.Context, changes func() <-chan struct{}, isSilent func(spec.Address) bool) error {
-	s := w.newRoundScheduler(isSilent)
+func (t *Rounds) Run(ctx context.Context, changes func() <-chan struct{}, isSilent func(spec.Address) bool) error {
+	s := t.newScheduler(isSilent)
 	s.keepsOn = true
-	w.rounds.mu.Lock()
-	w.rounds.isScheduled = true
-	w.rounds.mu.Unlock()
+	t.mu.Lock()
+	t.isScheduled = true
+	t.mu.Unlock()
 	defer s.jobs.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -76,8 +74,8 @@ func (w *Env) RunRounds(ctx context.Context, changes func() <-chan struct{}, isS
 		changed := changes()
 		var wake <-chan time.Time
 		if next := s.startDue(ctx); !next.IsZero() {
-			if term := w.Record.Term(); term != s.epoch {
-				return fmt.Errorf("%w: epoch %d is over, it is %d", ErrLost, s.epoch, term)
+			if term := t.env.Record.Term(); term != s.epoch {
+				return fmt.Errorf("%w: epoch %d is over, it is %d", hostwork.ErrLost, s.epoch, term)
 			}
 			wake = time.After(time.Until(next))
 			task.Report(ctx, nil)
@@ -92,18 +90,18 @@ func (w *Env) RunRounds(ctx context.Context, changes func() <-chan struct{}, isS
 	}
 }
 
-// RunDueRounds runs the rounds that are due once, unless RunRounds does. It calls show now and then for each that runs,
+// RunDue runs the rounds that are due once, unless Run does. It calls show now and then for each that runs,
 // and at the end for each that has succeeded or has to wait. It returns the errors of the others.
-func (w *Env) RunDueRounds(
-	ctx context.Context, isSilent func(spec.Address) bool, show func(spec.Address, RoundStatus),
+func (t *Rounds) RunDue(
+	ctx context.Context, isSilent func(spec.Address) bool, show func(spec.Address, planner.RoundStatus),
 ) error {
-	w.rounds.mu.Lock()
-	isScheduled := w.rounds.isScheduled
-	w.rounds.mu.Unlock()
-	if isScheduled || w.Record.State().Replicas.Len() == 0 {
+	t.mu.Lock()
+	isScheduled := t.isScheduled
+	t.mu.Unlock()
+	if isScheduled || t.env.Record.State().Replicas.Len() == 0 {
 		return nil
 	}
-	s, done := w.newRoundScheduler(isSilent), make(chan struct{})
+	s, done := t.newScheduler(isSilent), make(chan struct{})
 	s.startDue(ctx)
 	go func() {
 		s.jobs.Wait()
@@ -116,8 +114,8 @@ func (w *Env) RunDueRounds(
 			isOver = true
 		case <-time.After(roundReportInterval):
 		}
-		all := w.RoundStatuses()
-		for uuid, replica := range w.Record.State().Replicas.All() {
+		all := t.Statuses()
+		for uuid, replica := range t.env.Record.State().Replicas.All() {
 			switch status := all[uuid]; {
 			case !status.Began.IsZero():
 				show(replica.Instance, status)
@@ -134,11 +132,11 @@ func (w *Env) RunDueRounds(
 
 // startDue starts the rounds that are due, and stops those that the record no longer allows. It returns when to call it
 // again, or the zero time if only a change can bring work.
-func (s *roundScheduler) startDue(ctx context.Context) (next time.Time) {
-	table := &s.env.rounds
+func (s *scheduler) startDue(ctx context.Context) (next time.Time) {
+	table := s.rounds
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	st, now := s.env.Record.State(), time.Now() // An operation that starts later will find the round in its slot.
+	st, now := s.rounds.env.Record.State(), time.Now() // An operation that starts later will find the round in its slot.
 	for _, uuid := range slices.Collect(maps.Keys(table.slots)) {
 		if _, exists := st.Replicas.Get(uuid); !exists && table.slots[uuid].job != nil {
 			table.slots[uuid].job.stop(errRoundGivesWay)
@@ -161,7 +159,7 @@ func (s *roundScheduler) startDue(ctx context.Context) (next time.Time) {
 }
 
 // consider is startDue for one guest.
-func (s *roundScheduler) consider(
+func (s *scheduler) consider(
 	ctx context.Context, st state.State, in *state.Instance, slot *roundSlot, now time.Time,
 ) time.Time {
 	replica := st.ReplicaOf(in)
@@ -269,7 +267,7 @@ func whyHostRests(st state.State, address spec.Address) string {
 }
 
 // whyUnusable returns why no new work goes to a host, or "". One missed observation doesn't end a round that runs.
-func (s *roundScheduler) whyUnusable(st state.State, host spec.Address) string {
+func (s *scheduler) whyUnusable(st state.State, host spec.Address) string {
 	if why := whyHostRests(st, host); why != "" || !s.isSilent(host) {
 		return why
 	}
@@ -278,31 +276,31 @@ func (s *roundScheduler) whyUnusable(st state.State, host spec.Address) string {
 
 // start begins a round towards a partner. Without one, it only cleans up after an abandoned round. The caller holds the
 // table's mutex.
-func (s *roundScheduler) start(
+func (s *scheduler) start(
 	ctx context.Context, st state.State, in *state.Instance, slot *roundSlot, partner spec.Address,
 ) {
-	table := &s.env.rounds
+	table := s.rounds
 	ctx, job := beginRoundWork(ctx)
 	slot.job, slot.status.Began, s.started[in.UUID] = job, job.began, partner
 	slot.guest, slot.workingSince = in, job.began
 	table.running++
 	s.jobs.Go(func() {
 		defer job.stop(nil)
-		err := causeOf(ctx, s.runRound(ctx, st, in, partner))
+		err := hostwork.CauseOf(ctx, s.runRound(ctx, st, in, partner))
 		table.update(in.UUID, func(slot *roundSlot) {
 			table.running--
 			slot.ended = time.Now()
 			was := slot.status
-			slot.job, slot.status = nil, RoundStatus{Error: was.Error, Failures: was.Failures, CompareError: was.CompareError}
+			slot.job, slot.status = nil, planner.RoundStatus{Error: was.Error, Failures: was.Failures, CompareError: was.CompareError}
 			switch {
-			case isAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
+			case hostwork.IsAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
 				slot.status.Waits = s.whyInterrupted(in)
 				slot.notBefore = slot.ended.Add(max(roundRecheck, slot.notBefore.Sub(slot.ended)))
 			case err != nil:
 				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
 				slot.notBefore = slot.ended.Add(pauseAfter(slot.status.Failures, slot.ended.Sub(slot.workingSince)))
 			default:
-				slot.status, slot.notBefore = RoundStatus{CompareError: was.CompareError}, slot.ended.Add(time.Second)
+				slot.status, slot.notBefore = planner.RoundStatus{CompareError: was.CompareError}, slot.ended.Add(time.Second)
 			}
 		})
 		close(job.ended)
@@ -323,33 +321,34 @@ func pauseAfter(failures int, took time.Duration) time.Duration {
 }
 
 // whyInterrupted returns what a guest's round waits for that has ended early without a failure.
-func (s *roundScheduler) whyInterrupted(in *state.Instance) string {
-	st := s.env.Record.State()
+func (s *scheduler) whyInterrupted(in *state.Instance) string {
+	st := s.rounds.env.Record.State()
 	if replica := st.ReplicaOf(in); replica != nil && s.whyUnusable(st, replica.Host) != "" {
 		return s.whyUnusable(st, replica.Host)
 	}
 	return errRoundGivesWay.Error()
 }
 
-// runRound runs a round with a Runner of its own, whose operation is in no record.
-func (s *roundScheduler) runRound(ctx context.Context, st state.State, in *state.Instance, partner spec.Address) error {
-	r, err := NewRunner(s.env, state.Operation{Action: state.PlaceReplica, Instance: in.Address, Epoch: s.epoch},
-		FirstRun, nil)
-	if err != nil {
+// runRound runs a round for a guest that the record st has made due.
+func (s *scheduler) runRound(ctx context.Context, st state.State, in *state.Instance, partner spec.Address) error {
+	now := s.rounds.env.Record.State()
+	current, ok := now.Instances.Get(string(in.Address))
+	if !ok || current.UUID != in.UUID {
 		return errRoundGivesWay // The guest has gone meanwhile.
 	}
-	r.log = s.env.Log.With("replica", string(in.Address))
-	rd := r.newRound(nil)
-	if rd.replica == nil || r.inst.UUID != in.UUID || rd.replica.Host != st.ReplicaOf(in).Host {
+	access := s.rounds.env.Begin(now, s.epoch)
+	access.Log = access.Log.With("replica", string(in.Address))
+	rd := s.rounds.newRound(access.For(current), Use{})
+	if rd.replica == nil || rd.replica.Host != st.ReplicaOf(in).Host {
 		return errRoundGivesWay
 	}
-	rd.scheduler, r.onProgress = s, rd.noteProgress
+	rd.scheduler, rd.Progress = s, rd.noteProgress
 	if partner == "" {
 		return rd.cleanUp(ctx)
 	}
-	err = rd.run(ctx)
+	err := rd.run(ctx)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errRoundGivesWay) {
-		r.log.Warn("a round of a replica has failed", "error", err)
+		rd.Log.Warn("a round of a replica has failed", "error", err)
 	}
 	return err
 }
@@ -359,7 +358,7 @@ func (rd *round) noteProgress(p planner.Progress) {
 	if p.Step == state.StepWarning || p.Step == state.StepNote {
 		return
 	}
-	rd.env.rounds.update(rd.inst.UUID, func(s *roundSlot) {
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) {
 		if rd.stall != nil && (s.status.Activity != p.Step || s.status.Done != p.Done) {
 			rd.stall.Reset(rd.stallLimit())
 		}

@@ -1,4 +1,4 @@
-package operation
+package replica
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,16 +34,16 @@ func (rd *round) takeTurn(ctx context.Context, key turnKey) (release func(), err
 	limit := roundTurns
 	if key.isLong {
 		limit = 1
-		rd.report(planner.Progress{Step: "waiting for another full copy"})
+		rd.Report(planner.Progress{Step: "waiting for another full copy"})
 	}
-	if release, err = rd.env.rounds.turns.Share(ctx, key, limit); err != nil {
+	if release, err = rd.rounds.turns.Share(ctx, key, limit); err != nil {
 		return nil, context.Cause(ctx)
 	}
 	return release, nil
 }
 
 // stallLimit is how long a background round may have a turn without any progress. It outlasts a guest's slowest freeze.
-func (rd *round) stallLimit() time.Duration { return 3 * rd.times.Stall }
+func (rd *round) stallLimit() time.Duration { return 3 * rd.rounds.stall }
 
 // inTurn runs a stage of the round in its turn, and ends it if it stalls.
 func (rd *round) inTurn(ctx context.Context, key turnKey, work func(context.Context) error) error {
@@ -61,12 +62,12 @@ func (rd *round) inTurn(ctx context.Context, key turnKey, work func(context.Cont
 			phrase.Duration(rd.stallLimit())))
 	})
 	defer stall.Stop()
-	rd.env.rounds.update(rd.inst.UUID, func(*roundSlot) { rd.stall = stall })
-	defer rd.env.rounds.update(rd.inst.UUID, func(*roundSlot) { rd.stall = nil })
-	return causeOf(ctx, work(ctx))
+	rd.rounds.update(rd.Instance.UUID, func(*roundSlot) { rd.stall = stall })
+	defer rd.rounds.update(rd.Instance.UUID, func(*roundSlot) { rd.stall = nil })
+	return hostwork.CauseOf(ctx, work(ctx))
 }
 
 // readGuest is holdGuest in a turn of the guest's host.
 func (rd *round) readGuest(ctx context.Context, work func(context.Context) error) error {
-	return rd.inTurn(ctx, turnKey{from: rd.inst.Host}, func(ctx context.Context) error { return rd.holdGuest(ctx, work) })
+	return rd.inTurn(ctx, turnKey{from: rd.Instance.Host}, func(ctx context.Context) error { return rd.holdGuest(ctx, work) })
 }
