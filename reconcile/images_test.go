@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -24,7 +25,7 @@ func TestRetargetedBuildMayFetch(t *testing.T) {
 		t.Fatal(err)
 	}
 	image := spec.Image{Address: "red/image.os", Location: mirror.URL, Format: "raw"}
-	it, op := &item{fetched: map[spec.Address]error{}}, &state.Operation{Action: state.Create}
+	it, op := &queue.Item{Fetched: map[spec.Address]error{}}, &state.Operation{Action: state.Create}
 	for _, want := range []error{errNotFetched, nil} {
 		if _, err := store.Fetch(withoutSlowFetches(t.Context(), it, op), image, nil); !errors.Is(err, want) {
 			t.Errorf("after %v: %v", op.Tried, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 )
 
 // rescanInterval is how long a busy loop may take to notice changes of the record that it didn't make itself.
@@ -17,10 +18,10 @@ const rescanInterval = 250 * time.Millisecond
 type loop struct {
 	c        *Controller
 	epoch    uint64
-	queue    *queue
+	queue    *queue.Queue
 	results  chan workerResult
-	idle     chan *item    // idle workers receive their next operation here
-	lookups  chan struct{} // bounds the prefetches that are asking a host
+	idle     chan *queue.Item // idle workers receive their next operation here
+	lookups  chan struct{}    // bounds the prefetches that are asking a host
 	workers  int
 	scanned  uint64
 	lastScan time.Time
@@ -37,15 +38,17 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &loop{c: c, epoch: c.rec.Term(), queue: newQueue(), results: make(chan workerResult), idle: make(chan *item)}
-	l.lookups = make(chan struct{}, c.opts.Parallelism)
+	l := &loop{
+		c: c, epoch: c.rec.Term(), queue: queue.New(), results: make(chan workerResult), idle: make(chan *queue.Item),
+		lookups: make(chan struct{}, c.opts.Parallelism),
+	}
 	defer close(l.idle)
 	retry := time.NewTicker(c.opts.Retry)
 	defer retry.Stop()
 	for changed := true; ; {
 		changes := c.rec.Changes()
 		changed = changed || c.rec.State().Index != l.scanned
-		if changed && (l.lastScan.IsZero() || time.Since(l.lastScan) >= rescanInterval || l.queue.running == 0) {
+		if changed && (l.lastScan.IsZero() || time.Since(l.lastScan) >= rescanInterval || l.queue.CountRunning() == 0) {
 			l.scan()
 			changed = false
 		}
@@ -69,7 +72,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			l.scan()
 		case <-l.rescanTimer():
 		case <-retry.C:
-			l.queue.retryParked()
+			l.queue.RetryParked()
 		}
 	}
 }
@@ -77,7 +80,7 @@ func (c *Controller) Run(ctx context.Context) error {
 // changesIfIdle returns changes if no operation is running, and nil otherwise. Running operations change the record
 // constantly, so a periodic scan is enough then.
 func (l *loop) changesIfIdle(changes <-chan struct{}) <-chan struct{} {
-	if l.queue.running > 0 {
+	if l.queue.CountRunning() > 0 {
 		return nil
 	}
 	return changes
@@ -86,7 +89,7 @@ func (l *loop) changesIfIdle(changes <-chan struct{}) <-chan struct{} {
 // rescanTimer returns the timer for the periodic scan, or nil if there is no work. An idle server sleeps until the
 // record changes.
 func (l *loop) rescanTimer() <-chan time.Time {
-	if l.queue.running == 0 && l.queue.countReady() == 0 {
+	if l.queue.CountRunning() == 0 && l.queue.CountReady() == 0 {
 		return nil
 	}
 	return time.After(rescanInterval)
@@ -95,7 +98,7 @@ func (l *loop) rescanTimer() <-chan time.Time {
 func (l *loop) scan() {
 	st := l.c.rec.State()
 	// A refused start also changes the record's index, so only new or withdrawn operations justify a retry.
-	withdrawn, changed := l.queue.scan(st)
+	withdrawn, changed := l.queue.Scan(st)
 	if changed {
 		l.stalled = false
 	}
@@ -103,8 +106,8 @@ func (l *loop) scan() {
 		l.reportEnd(op)
 	}
 	l.abortCancelled()
-	l.queue.retryIfFenced(st)
-	l.queue.cancelOutdatedPrefetches(st)
+	l.queue.RetryIfFenced(st)
+	l.queue.CancelOutdatedPrefetches(st)
 	l.scanned, l.lastScan = st.Index, time.Now()
 }
 
@@ -114,7 +117,7 @@ func (l *loop) startReady(ctx context.Context) {
 		return
 	}
 	for {
-		it := l.queue.next(l.c.opts.Parallelism, l.c.rec.State().Desired)
+		it := l.queue.Next(l.c.opts.Parallelism, l.c.rec.State().Desired)
 		if it == nil {
 			if !l.resolveStall(ctx) {
 				return
@@ -124,7 +127,7 @@ func (l *loop) startReady(ctx context.Context) {
 		if l.startPrefetch(ctx, it) {
 			continue
 		}
-		if l.workers < l.queue.running {
+		if l.workers < l.queue.CountRunning() {
 			l.workers++
 			go l.runWorker(ctx)
 		}
@@ -144,25 +147,23 @@ func (l *loop) runWorker(ctx context.Context) {
 // reports whether any operation is ready.
 func (l *loop) resolveStall(ctx context.Context) bool {
 	q := l.queue
-	if q.countActive() > 0 || len(q.held) == 0 {
+	if q.CountActive() > 0 || !q.HasHeld() {
 		return false
 	}
 	if !l.stalled {
 		l.stalled = true
-		q.releaseAll()
+		q.ReleaseAll()
 		return true
 	}
-	if len(q.parked) > 0 {
+	if q.HasParked() {
 		return false
 	}
-	for id := range q.held {
-		if op := q.items[id].op; !q.isFetchingFor(op) && (q.running == 0 || !mayWaitForUpload(op)) {
-			l.withdraw(ctx, id, state.Unstartable+": "+q.items[id].refusal)
-		}
+	for it := range q.HeldInVain() {
+		l.withdraw(ctx, it.Op.ID, state.Unstartable+": "+it.Refusal)
 	}
 	l.scan()
 	l.stalled = true
-	return q.countReady() > 0
+	return q.CountReady() > 0
 }
 
 // withdraw cancels an operation that can't be executed, and notifies followers.
@@ -175,16 +176,15 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 	if op, ok := st.Operations.Get(id); ok && op.Phase.Final() {
 		l.reportEnd(op)
 	}
-	for _, op := range l.queue.removeFinished(st, id) {
+	for _, op := range l.queue.Withdraw(st, id) {
 		l.reportEnd(op)
 	}
-	delete(l.queue.held, id)
 }
 
 // publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
-	idle := l.queue.countActive() == 0 && (l.queue.countReady()+len(l.queue.fetching) == 0 || l.c.isHalted())
-	l.c.loop.set(loopState{idle: idle, uploading: l.queue.atStage[stored] > 0, scanned: l.scanned})
+	idle := l.queue.CountActive() == 0 && (l.queue.CountReady()+l.queue.CountFetching() == 0 || l.c.isHalted())
+	l.c.loop.set(loopState{idle: idle, uploading: l.queue.IsUploading(), scanned: l.scanned})
 }
 
 // handleResult updates the queue with a worker's result.
@@ -194,36 +194,36 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 	st := l.c.rec.State()
 	switch e.kind {
 	case endFinal:
-		if op, ok := st.Operations.Get(e.item.op.ID); ok {
+		if op, ok := st.Operations.Get(e.item.Op.ID); ok {
 			l.reportEnd(op)
 		}
-		for _, op := range l.queue.done(st, e.item) {
+		for _, op := range l.queue.Done(st, e.item) {
 			l.reportEnd(op)
 		}
 	case endHeld:
 		l.explainWait(e.item, e.err)
-		e.item.refusal = e.err.Error()
-		l.queue.hold(e.item)
+		e.item.Refusal = e.err.Error()
+		l.queue.Hold(e.item)
 		// The obstacle may have gone since the refusal, so one refusal proves nothing. Only a refusal in the retry that
 		// resolveStall starts, with nothing running, is conclusive.
 		l.stalled = stalled
 	case endFetched:
-		l.queue.endPrefetch(e.item)
+		l.queue.EndPrefetch(e.item)
 	case endImpossible:
-		l.queue.freeSlot(e.item)
-		l.withdraw(ctx, e.item.op.ID, e.err.Error())
+		l.queue.FreeSlot(e.item)
+		l.withdraw(ctx, e.item.Op.ID, e.err.Error())
 	case endParked:
-		l.queue.park(e.item)
-		if op, ok := st.Operations.Get(e.item.op.ID); ok {
-			e.item.op = op
+		l.queue.Park(e.item)
+		if op, ok := st.Operations.Get(e.item.Op.ID); ok {
+			e.item.Op = op
 			l.c.parkedCauses.Store(op.ID, parkedCause{e.err, op.CancelReason})
 			l.c.feed.send(planner.Progress{
 				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
 			})
 		}
-		l.queue.retryIfFenced(st)
+		l.queue.RetryIfFenced(st)
 	case endLost:
-		l.queue.park(e.item)
+		l.queue.Park(e.item)
 		if ctx.Err() == nil {
 			return fmt.Errorf("%w: %w", ErrNotLeader, e.err)
 		}
@@ -238,7 +238,19 @@ func (l *loop) reportEnd(op *state.Operation) {
 
 // waitForWorkers waits until all running operations have returned.
 func (l *loop) waitForWorkers() {
-	for range l.queue.running + len(l.queue.fetching) {
+	for range l.queue.CountRunning() + l.queue.CountFetching() {
 		<-l.results
+	}
+}
+
+// explainWait tells followers why the record refuses to start an operation on backups, whenever that reason is new.
+func (l *loop) explainWait(it *queue.Item, refusal error) {
+	if it.Op.Backup == nil || it.Op.MakesBackup() || it.Refusal == refusal.Error() {
+		return
+	}
+	if why := l.c.rec.State().WhyBackupWaits(it.Op); why != "" {
+		l.c.feed.send(planner.Progress{
+			At: time.Now(), Operation: *it.Op, Step: state.StepNote, Message: "pending: " + why,
+		})
 	}
 }

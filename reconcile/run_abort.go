@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 )
 
 // aborts tells the workers which operations to abort. The zero value is ready for use.
@@ -70,7 +72,7 @@ func (c *Controller) EndCancelled(ctx context.Context) error {
 			continue
 		}
 		workers.Go(func() error {
-			switch result := c.executeOperation(ctx, &item{op: op, resumed: true}, c.rec.Term()); result.kind {
+			switch result := c.executeOperation(ctx, &queue.Item{Op: op, Resumed: true}, c.rec.Term()); result.kind {
 			case endFinal:
 			case endParked:
 				c.parkedCauses.Store(op.ID, parkedCause{result.err, op.CancelReason})
@@ -85,10 +87,7 @@ func (c *Controller) EndCancelled(ctx context.Context) error {
 
 // abortCancelled passes the cancellations that a scan has found on to the workers. A parked operation gets one.
 func (l *loop) abortCancelled() {
-	for _, it := range l.queue.cancelled {
-		if l.c.AbortOperation(it.op.ID); it.status == parked {
-			l.queue.retry(it)
-		}
+	for _, it := range l.queue.TakeCancelled() {
+		l.c.AbortOperation(it.Op.ID)
 	}
-	l.queue.cancelled = nil
 }

@@ -3,6 +3,9 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 )
 
 // AwaitOperations blocks until none of the operations can make progress: each has ended, is parked, or can't start. It
@@ -59,4 +62,13 @@ func (c *Controller) skipFinished(ids []string) []string {
 		ids = ids[1:]
 	}
 	return ids
+}
+
+// needsUploads reports whether any of the operations can still make progress while only stored backups are running.
+func (c *Controller) needsUploads(ids []string) bool {
+	st := c.rec.State()
+	return slices.ContainsFunc(ids, func(id string) bool {
+		op, ok := st.Operations.Get(id)
+		return ok && !op.Phase.Final() && (op.IsReleased() || queue.MayWaitForUpload(op))
+	})
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
 // workerResult is the result of a worker's run of an operation.
 type workerResult struct {
-	item *item
+	item *queue.Item
 	kind endKind
 	err  error
 }
@@ -37,8 +38,8 @@ const (
 )
 
 // executeOperation starts an operation in the record, runs it, and commits its end. Workers call it.
-func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint64) workerResult {
-	aborted, done := c.aborts.watch(it.op.ID)
+func (c *Controller) executeOperation(ctx context.Context, it *queue.Item, epoch uint64) workerResult {
+	aborted, done := c.aborts.watch(it.Op.ID)
 	defer done()
 	op, end := c.startOperation(ctx, it, epoch)
 	if op == nil {
@@ -65,7 +66,7 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 		defer c.frozen.RUnlock()
 	}
 	run := operation.FirstRun
-	if it.resumed {
+	if it.Resumed {
 		run = operation.ResumedRun
 	}
 	for {
@@ -100,9 +101,11 @@ func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint6
 
 // startOperation starts or takes over the operation in this epoch. If that fails, it returns nil and the worker's
 // result.
-func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64) (*state.Operation, workerResult) {
+func (c *Controller) startOperation(
+	ctx context.Context, it *queue.Item, epoch uint64,
+) (*state.Operation, workerResult) {
 	st := c.rec.State()
-	op, ok := st.Operations.Get(it.op.ID)
+	op, ok := st.Operations.Get(it.Op.ID)
 	if !ok || op.Phase.Final() {
 		return nil, workerResult{it, endFinal, nil}
 	}
@@ -116,7 +119,7 @@ func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64)
 		return nil, workerResult{it, endParked, err}
 	}
 	// Every finished operation wakes many refused ones. Check the limits first, to keep refusals out of the raft log.
-	if op.Phase == state.Pending && it.refusal != "" {
+	if op.Phase == state.Pending && it.Refusal != "" {
 		if r := st.OverLimit(op); r != nil {
 			return nil, workerResult{it, endHeld, r}
 		}
@@ -135,7 +138,7 @@ func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64)
 	}
 	op, ok = c.rec.State().Operations.Get(op.ID)
 	if !ok || op.Epoch != epoch {
-		return nil, workerResult{it, endLost, fmt.Errorf("operation %s was taken over", it.op.ID)}
+		return nil, workerResult{it, endLost, fmt.Errorf("operation %s was taken over", it.Op.ID)}
 	}
 	return op, workerResult{}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/internal/queue"
 )
 
 // emptyRecord is a record in which nothing happens.
@@ -15,11 +16,13 @@ func (emptyRecord) State() state.State { return state.State{} }
 // A refusal that arrives after its cause has ended must be retried. Otherwise some of six instances built one at a time
 // would be skipped.
 func TestLateRefusalIsTriedAgain(t *testing.T) {
-	l := &loop{c: &Controller{rec: emptyRecord{}}, queue: newQueue()}
+	l := &loop{c: &Controller{rec: emptyRecord{}}, queue: queue.New()}
+	var st state.State
 	for _, id := range []string{"first", "second"} {
-		l.queue.add(state.State{}, &state.Operation{ID: id, To: "host.kvm1"})
+		st.Operations = st.Operations.With(id, &state.Operation{ID: id, To: "host.kvm1"})
 	}
-	first, second := l.queue.next(nil), l.queue.next(nil)
+	l.queue.Scan(st)
+	first, second := l.queue.Next(2, nil), l.queue.Next(2, nil)
 	conclude := func(e workerResult) {
 		t.Helper()
 		if err := l.handleResult(t.Context(), e); err != nil {
@@ -28,7 +31,7 @@ func TestLateRefusalIsTriedAgain(t *testing.T) {
 	}
 	conclude(workerResult{first, endFinal, nil})
 	conclude(workerResult{second, endHeld, errors.New("host.kvm1 has 1 build under way")})
-	if !l.resolveStall(t.Context()) || l.queue.next(nil) != second {
+	if !l.resolveStall(t.Context()) || l.queue.Next(2, nil) != second {
 		t.Fatal("the second is not tried again")
 	}
 	// This refusal comes with nothing else running, so it is final.

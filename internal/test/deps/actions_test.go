@@ -32,7 +32,9 @@ func TestRunnerAndQueueNameNoAction(t *testing.T) {
 	if !names["Migrate"] || !names["Cold"] {
 		t.Fatal("the constants of actions and kinds were not found")
 	}
-	for _, name := range []string{"operation/run.go", "run_queue.go"} {
+	for _, name := range []string{
+		"operation/run.go", "internal/queue/queue.go", "internal/queue/lanes.go", "internal/queue/retry.go",
+	} {
 		for node := range ast.Preorder(parse("../../../reconcile/" + name)) {
 			if s, ok := node.(*ast.SelectorExpr); ok && names[s.Sel.Name] {
 				if in, ok := s.X.(*ast.Ident); ok && in.Name == "state" {

@@ -1,4 +1,4 @@
-package reconcile
+package queue
 
 import (
 	"fmt"
@@ -9,14 +9,14 @@ import (
 )
 
 // rollingUpdate returns a record with n operations that go one at a time, and a queue that has scanned it.
-func rollingUpdate(n int) (state.State, *queue) {
+func rollingUpdate(n int) (state.State, *Queue) {
 	var st state.State
 	for i := range n {
 		id := state.OperationID(st, i+1)
 		st.Operations = st.Operations.With(id, &state.Operation{ID: id, Block: "instance.web", Phase: state.Pending})
 	}
-	q := newQueue()
-	q.scan(st)
+	q := New()
+	q.Scan(st)
 	return st, q
 }
 
@@ -29,14 +29,14 @@ func TestAnEndTouchesOneOtherOperation(t *testing.T) {
 	const n = 2000
 	st, q := rollingUpdate(n)
 	for i := range n {
-		it := q.next(math.MaxInt, nil)
-		if it == nil || it.op.ID != state.OperationID(st, i+1) || q.next(math.MaxInt, nil) != nil {
+		it := q.Next(math.MaxInt, nil)
+		if it == nil || it.Op.ID != state.OperationID(st, i+1) || q.Next(math.MaxInt, nil) != nil {
 			t.Fatalf("turn %d is not that of its operation alone: %+v", i+1, it)
 		}
-		st = withPhase(st, it.op.ID, state.Done)
-		q.done(st, it)
-		if scanned, tried := len(q.changedOperations(st)), q.countReady(); scanned != 1 || tried > 1 {
-			t.Fatalf("after the end of %s, %d operations are scanned and %d tried", it.op.ID, scanned, tried)
+		st = withPhase(st, it.Op.ID, state.Done)
+		q.Done(st, it)
+		if scanned, tried := len(q.changedOperations(st)), q.CountReady(); scanned != 1 || tried > 1 {
+			t.Fatalf("after the end of %s, %d operations are scanned and %d tried", it.Op.ID, scanned, tried)
 		}
 	}
 	if len(q.items)+len(q.lines) > 0 {
@@ -46,31 +46,31 @@ func TestAnEndTouchesOneOtherOperation(t *testing.T) {
 
 func TestWithdrawnWhileItsStartIsRefused(t *testing.T) {
 	st, q := rollingUpdate(1)
-	it := q.next(math.MaxInt, nil)
-	st = withPhase(st, it.op.ID, state.Cancelled)
-	q.scan(st)
-	q.hold(it)
-	if withdrawn, _ := q.scan(st); len(withdrawn) != 1 || len(q.held) != 0 {
+	it := q.Next(math.MaxInt, nil)
+	st = withPhase(st, it.Op.ID, state.Cancelled)
+	q.Scan(st)
+	q.Hold(it)
+	if withdrawn, _ := q.Scan(st); len(withdrawn) != 1 || len(q.held) != 0 {
 		t.Errorf("%d are told as withdrawn, %d are held", len(withdrawn), len(q.held))
 	}
 }
 
 func TestAnEndThatWasNotCommittedIsTriedAgain(t *testing.T) {
 	st, q := rollingUpdate(1)
-	q.done(st, q.next(math.MaxInt, nil))
-	if q.scan(st); q.next(math.MaxInt, nil) == nil {
+	q.Done(st, q.Next(math.MaxInt, nil))
+	if q.Scan(st); q.Next(math.MaxInt, nil) == nil {
 		t.Error("a pending operation is forgotten")
 	}
 }
 
 func TestALineGoesOnWhenItsFirstIsWithdrawn(t *testing.T) {
 	st, q := rollingUpdate(3)
-	first := q.next(math.MaxInt, nil)
-	q.next(math.MaxInt, nil)
+	first := q.Next(math.MaxInt, nil)
+	q.Next(math.MaxInt, nil)
 	st = withPhase(st, "1-1", state.Done)
-	q.done(st, first)
-	q.scan(withPhase(st, "1-2", state.Cancelled))
-	if it := q.next(math.MaxInt, nil); it == nil || it.op.ID != "1-3" {
+	q.Done(st, first)
+	q.Scan(withPhase(st, "1-2", state.Cancelled))
+	if it := q.Next(math.MaxInt, nil); it == nil || it.Op.ID != "1-3" {
 		t.Errorf("the next one is %+v", it)
 	}
 }
@@ -81,11 +81,11 @@ func BenchmarkQueue(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				st, q := rollingUpdate(n)
-				for it := q.next(math.MaxInt, nil); it != nil; it = q.next(math.MaxInt, nil) {
-					q.next(math.MaxInt, nil)
-					st = withPhase(st, it.op.ID, state.Done)
-					q.done(st, it)
-					q.scan(st)
+				for it := q.Next(math.MaxInt, nil); it != nil; it = q.Next(math.MaxInt, nil) {
+					q.Next(math.MaxInt, nil)
+					st = withPhase(st, it.Op.ID, state.Done)
+					q.Done(st, it)
+					q.Scan(st)
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/operation")
