@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/housekeeping/sweep"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/progress"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/operation/recovery"
@@ -37,7 +38,7 @@ type Controller struct {
 	driver       hypervisor.Driver
 	hosts        *connections
 	env          *operation.Env
-	feed         *progressFeed
+	feed         *progress.Feed
 	loop         *loopStatus
 	fencer       *fencing.Fencer
 	fleet        *reach.Fleet
@@ -86,7 +87,7 @@ func (l chanMutex) Unlock() { <-l }
 func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	opts = opts.withDefaults()
 	c := &Controller{
-		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
+		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: progress.NewFeed(),
 		loop:      newLoopStatus(),
 		driver:    drv,
 		approving: make(chanMutex, 1),
@@ -110,7 +111,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 			Record: rec, Hosts: c.hosts, Endpoint: opts.Endpoint, Log: opts.Log, Limits: times.CallLimits(),
 			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor,
 		},
-		Judge: recovery.Judge, Images: images, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
+		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
 		Unseal: c.unseal,
 	}
@@ -154,7 +155,10 @@ func (c *Controller) isHalted() bool {
 
 // Follow delivers the progress of operations until ctx ends, and then closes the channel. A slow reader may miss
 // progress, but never the end of an operation.
-func (c *Controller) Follow(ctx context.Context) <-chan planner.Progress { return c.feed.follow(ctx) }
+func (c *Controller) Follow(ctx context.Context) <-chan planner.Progress { return c.feed.Follow(ctx) }
+
+// Transfer returns the latest report of the copy that an operation is making, or nil.
+func (c *Controller) Transfer(id string) *planner.Progress { return c.feed.Transfer(id) }
 
 // specOrCurrent returns given if it is not nil, or else the spec in force, or else an empty spec.
 func (c *Controller) specOrCurrent(given *spec.Spec) *spec.Spec {

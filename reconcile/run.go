@@ -217,7 +217,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 		if op, ok := st.Operations.Get(e.item.Op.ID); ok {
 			e.item.Op = op
 			l.c.parkedCauses.Store(op.ID, parkedCause{e.err, op.CancelReason})
-			l.c.feed.send(planner.Progress{
+			l.c.feed.Send(planner.Progress{
 				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
 			})
 		}
@@ -233,7 +233,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 
 func (l *loop) reportEnd(op *state.Operation) {
 	l.c.parkedCauses.Delete(op.ID)
-	l.c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Message: op.Error})
+	l.c.feed.Send(planner.Progress{At: time.Now(), Operation: *op, Message: op.Error})
 }
 
 // waitForWorkers waits until all running operations have returned.
@@ -249,8 +249,16 @@ func (l *loop) explainWait(it *queue.Item, refusal error) {
 		return
 	}
 	if why := l.c.rec.State().WhyBackupWaits(it.Op); why != "" {
-		l.c.feed.send(planner.Progress{
+		l.c.feed.Send(planner.Progress{
 			At: time.Now(), Operation: *it.Op, Step: state.StepNote, Message: "pending: " + why,
 		})
+	}
+}
+
+// warnOfStalls tells followers and the log of each copy that has stalled, once.
+func (c *Controller) warnOfStalls() {
+	for _, p := range c.feed.TakeStalls(time.Now()) {
+		c.log.Warn(p.Message, "request", p.Operation.Request, "operation", p.Operation.ID)
+		c.feed.Send(p)
 	}
 }

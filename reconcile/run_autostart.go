@@ -24,7 +24,7 @@ func (c *Controller) settleAutostart(ctx context.Context, op *state.Operation, o
 		return
 	}
 	if err := c.switchAutostart(ctx, in); err != nil && ctx.Err() == nil {
-		c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Step: state.StepWarning,
+		c.feed.Send(planner.Progress{At: time.Now(), Operation: *op, Step: state.StepWarning,
 			Message: fmt.Sprintf("its autostart is left to a server or the next apply: %v", err)})
 	}
 }

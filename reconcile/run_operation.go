@@ -335,7 +335,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
 			st, next := c.rec.State(), *op
 			next.To = to // Warnings that differ only in the operation's hosts are shown as one.
-			c.feed.send(planner.Progress{At: time.Now(), Operation: next, Step: state.StepWarning, Message: fmt.Sprintf(
+			c.feed.Send(planner.Progress{At: time.Now(), Operation: next, Step: state.StepWarning, Message: fmt.Sprintf(
 				"the attempt with %s failed, so %s is tried: %v", reach.HostName(st, op.To), reach.HostName(st, to), cause)})
 			c.logDecision(op.Request, op.Instance, retry.Decision)
 			return true

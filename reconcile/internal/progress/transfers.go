@@ -1,4 +1,4 @@
-package reconcile
+package progress
 
 import (
 	"time"
@@ -20,7 +20,7 @@ type transferWatch struct {
 
 // measure gives the report of a copy its rate and time left, and reports whether p is worth publishing. The caller
 // holds f.mu.
-func (f *progressFeed) measure(p *planner.Progress) bool {
+func (f *Feed) measure(p *planner.Progress) bool {
 	t := f.transfers[p.Operation.ID]
 	switch {
 	case p.Done == 0 && p.Remaining == 0:
@@ -44,10 +44,10 @@ func (f *progressFeed) measure(p *planner.Progress) bool {
 }
 
 // Transfer returns the latest report of the copy that an operation is making, or nil.
-func (c *Controller) Transfer(id string) *planner.Progress {
-	c.feed.mu.Lock()
-	defer c.feed.mu.Unlock()
-	t := c.feed.transfers[id]
+func (f *Feed) Transfer(id string) *planner.Progress {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := f.transfers[id]
 	if t == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package reconcile
+package progress_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/progress"
 )
 
 func TestStalls(t *testing.T) {
@@ -19,13 +20,13 @@ func TestStalls(t *testing.T) {
 		"full pool":         {func(s int64) (int64, int64) { return min(s, 9), 99 - min(s, 9) }, "no data moves"},
 		"never catches up":  {func(s int64) (int64, int64) { return 100 * s, 50 + s%7 }, "writes as fast"},
 	} {
-		feed, said := newProgressFeed(), []planner.Progress(nil)
+		feed, said := progress.NewFeed(), []planner.Progress(nil)
 		for s := range int64(3600) {
 			p := planner.Progress{At: time.Unix(s, 0), Step: "copying"}
 			p.Done, p.Remaining = c.at(s)
 			p.Total = p.Done + p.Remaining
-			feed.send(p)
-			said = append(said, feed.takeStalls(p.At)...)
+			feed.Send(p)
+			said = append(said, feed.TakeStalls(p.At)...)
 		}
 		if len(said) != min(len(c.want), 1) || len(said) == 1 && !strings.Contains(said[0].Message, c.want) {
 			t.Errorf("%s: %d warnings, want %q", name, len(said), c.want)

@@ -1,4 +1,4 @@
-package reconcile
+package progress
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 // maxBacklog is the number of queued messages at which a follower starts to lose progress updates.
 const maxBacklog = 256
 
-// progressFeed broadcasts the progress of operations to followers.
-type progressFeed struct {
+// Feed broadcasts the progress of operations to followers. It is safe for concurrent use.
+type Feed struct {
 	mu        sync.Mutex
 	followers map[*follower]struct{}
 	transfers map[string]*transferWatch // by operation ID
@@ -22,13 +22,14 @@ type follower struct {
 	waiting []planner.Progress
 }
 
-func newProgressFeed() *progressFeed {
-	return &progressFeed{followers: map[*follower]struct{}{}, transfers: map[string]*transferWatch{}}
+// NewFeed returns a feed without followers.
+func NewFeed() *Feed {
+	return &Feed{followers: map[*follower]struct{}{}, transfers: map[string]*transferWatch{}}
 }
 
-// send queues p for all followers without blocking. A follower with a full backlog misses p, unless p is the end of an
+// Send queues p for all followers without blocking. A follower with a full backlog misses p, unless p is the end of an
 // operation.
-func (f *progressFeed) send(p planner.Progress) {
+func (f *Feed) Send(p planner.Progress) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.measure(&p) {
@@ -46,8 +47,8 @@ func (f *progressFeed) send(p planner.Progress) {
 	}
 }
 
-// follow returns a channel that receives the messages sent from now on.
-func (f *progressFeed) follow(ctx context.Context) <-chan planner.Progress {
+// Follow returns a channel that receives the messages sent from now on, and is closed when ctx ends.
+func (f *Feed) Follow(ctx context.Context) <-chan planner.Progress {
 	x := &follower{wake: make(chan struct{}, 1)}
 	f.mu.Lock()
 	f.followers[x] = struct{}{}
@@ -77,7 +78,7 @@ func (f *progressFeed) follow(ctx context.Context) <-chan planner.Progress {
 }
 
 // takeBacklog returns a follower's queued messages. It reuses before, the previous result, for the next ones.
-func (f *progressFeed) takeBacklog(x *follower, before []planner.Progress) []planner.Progress {
+func (f *Feed) takeBacklog(x *follower, before []planner.Progress) []planner.Progress {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	waiting := x.waiting
@@ -88,7 +89,7 @@ func (f *progressFeed) takeBacklog(x *follower, before []planner.Progress) []pla
 	return waiting
 }
 
-func (f *progressFeed) removeFollower(x *follower) {
+func (f *Feed) removeFollower(x *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.followers, x)

@@ -1,4 +1,4 @@
-package reconcile
+package progress
 
 import (
 	"fmt"
@@ -46,15 +46,8 @@ func (s *stallWatch) duration(now time.Time) time.Duration {
 	return now.Sub(s.gained).Truncate(time.Second)
 }
 
-// warnOfStalls tells followers and the log of each copy that has stalled, once.
-func (c *Controller) warnOfStalls() {
-	for _, p := range c.feed.takeStalls(time.Now()) {
-		c.log.Warn(p.Message, "request", p.Operation.Request, "operation", p.Operation.ID)
-		c.feed.send(p)
-	}
-}
-
-func (f *progressFeed) takeStalls(now time.Time) (warnings []planner.Progress) {
+// TakeStalls returns a warning for each copy that has stalled, unless an earlier call has returned one for that stall.
+func (f *Feed) TakeStalls(now time.Time) (warnings []planner.Progress) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for id, t := range f.transfers {
