@@ -270,7 +270,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 	if err := commit.All(ctx, c.rec, append(commands, refreshCommands(st, seen)...)); err != nil {
 		return fmt.Errorf("record inventories: %w", err)
 	}
-	if err := c.notePCI(ctx, seen); err != nil {
+	if err := c.upkeep.NotePCI(ctx, seen); err != nil {
 		return fmt.Errorf("record the addresses of devices: %w", err)
 	}
 	return c.markHostsRead(ctx, seen, ours)

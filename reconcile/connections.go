@@ -19,12 +19,11 @@ import (
 
 // connections keeps one open connection for each host and set of connection parameters. It implements hostwork.Hosts.
 type connections struct {
-	rec             Record
-	drv             hypervisor.Driver
-	unseal          func(spec.Secret) (string, error)
-	cephMeter       observe.CephMeter
-	pastLogins      pastLogins
-	installedLogins sync.Map // by hostPool; see installCephLogins
+	rec        Record
+	drv        hypervisor.Driver
+	unseal     func(spec.Secret) (string, error)
+	cephMeter  observe.CephMeter
+	pastLogins pastLogins
 
 	guard *sharedpool.Guard
 

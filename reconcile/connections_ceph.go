@@ -6,13 +6,9 @@ import (
 	"fmt"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,38 +58,6 @@ func (c *Controller) measureCephPool(ctx context.Context, pool string) (observed
 	return ceph.MeasurePool(ctx, login, pool)
 }
 
-// installCephLogins gives the logins in force to the hosts with guests in a pool, once for each login. A host without
-// it could be observed only by a scan.
-func (c *Controller) installCephLogins(ctx context.Context) error {
-	st, seen := c.rec.State(), c.LastObservation()
-	var calls errgroup.Group
-	calls.SetLimit(c.opts.ParallelHosts)
-	for _, p := range st.Whole().Pools {
-		if p.Ceph == nil || seen == nil || st.IsHeld("") { // An archive may have an earlier key.
-			continue
-		}
-		login := fmt.Sprint(p.Ceph.Monitors, p.Ceph.User, p.Ceph.Key.HMAC)
-		for _, address := range reach.KnownHosts(st) {
-			o, at := seen.Hosts[address], hostPool{address, disk.HostPool(state.NewPool(p))}
-			if has, _ := c.hosts.installedLogins.Load(at); has == login || o == nil || !o.Claimed ||
-				!o.UsesPool(p.Path) || o.PoolProblem(p.Path) != nil || st.HostMode(address) == spec.ModeFenced {
-				continue
-			}
-			calls.Go(func() error {
-				h, err := c.fleet.OpenClaimed(ctx, st, address)
-				if err == nil {
-					_, err = h.EnsurePool(ctx, at.pool)
-				}
-				if err == nil {
-					c.hosts.installedLogins.Store(at, login)
-				}
-				return err
-			})
-		}
-	}
-	return calls.Wait()
-}
-
 // pastLogins remembers the ceph blocks of the kept revisions, so that each revision is decoded only once.
 type pastLogins struct {
 	mu    sync.Mutex
@@ -119,9 +83,4 @@ func (l *pastLogins) find(st state.State, pool string) (found *spec.Ceph) {
 	}
 	l.pools = kept
 	return found
-}
-
-type hostPool struct {
-	host spec.Address
-	pool hypervisor.Pool
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/housekeeping/sweep"
 	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/chore"
 	"github.com/novaplan/novaplan/reconcile/internal/progress"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -47,6 +48,7 @@ type Controller struct {
 	images       *imagecache.Cache
 	markers      *marker.Keeper
 	sweeper      *sweep.Sweeper
+	upkeep       *chore.Keeper
 	resolver     *resolve.Resolver
 	watchesHosts atomic.Bool // RunFencing is running
 
@@ -120,6 +122,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,
 	}
 	c.sweeper.Salvage = c.env.Firmware.Salvage
+	c.upkeep = &chore.Keeper{Fleet: c.fleet, Firmware: c.env.Firmware}
 	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName, IsRead: c.isDownloading}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,

@@ -36,7 +36,7 @@ func (c *Controller) runChores(ctx context.Context, mayBegin func() bool) error 
 // again before it changes a host, and none may hold c.approving while it waits for one.
 func (c *Controller) chores(every time.Duration) []task.Task {
 	after := func(names ...string) []string { return names }
-	notePCI := func(ctx context.Context) error { return c.notePCI(ctx, c.LastObservation()) }
+	notePCI := func(ctx context.Context) error { return c.upkeep.NotePCI(ctx, c.LastObservation()) }
 	noteReturns := func(ctx context.Context) error { // An apply may have finished the start of the site.
 		_, err := c.site.NoteReturns(ctx)
 		return err
@@ -46,9 +46,9 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		{Name: "survey", About: "reads all hosts, removes stale definitions", Round: c.sweepHosts, Advice: hosts},
 		{Name: "ceph-blocklists", About: "lets returned hosts back into Ceph", Round: c.tendBlocklists,
 			After: after("survey"), Advice: hosts},
-		{Name: "ceph-logins", About: "gives hosts their logins for Ceph", Round: c.installCephLogins,
+		{Name: "ceph-logins", About: "gives hosts their logins for Ceph", Round: c.upkeep.InstallCephLogins,
 			After: after("ceph-blocklists"), Advice: pools},
-		{Name: "firmware-copies", About: "copies UEFI variables and TPM state", Round: c.refreshFirmware,
+		{Name: "firmware-copies", About: "copies UEFI variables and TPM state", Round: c.upkeep.RefreshFirmware,
 			After: after("survey"), Advice: "check that the key file for secrets is there, then " + hosts},
 		{Name: "dhcp-check", About: "reads back DHCP in libvirt networks", Round: c.checkReservations,
 			After: after("survey"), Advice: hosts},
@@ -62,12 +62,12 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 			After: after("ceph-logins")},
 		{Name: "image-use", About: "records which cached images are in use", Round: c.images.RecordUse,
 			After: after("ceph-logins"), Advice: pools},
-		{Name: "labels", About: "labels snapshots and volumes in pools", Round: c.syncLabels,
+		{Name: "labels", About: "labels snapshots and volumes in pools", Round: c.upkeep.SyncLabels,
 			After: after("ceph-logins"), Advice: pools},
 		{Name: "trash-purge", About: "deletes expired trash", Round: c.trash.PurgeDue,
 			After:  after("trash-identities", "image-use", "labels"),
 			Advice: "see what is left with `novaplan trash list`"},
-		{Name: "firmware-prune", About: "drops unused copies of firmware state", Round: c.pruneFirmware,
+		{Name: "firmware-prune", About: "drops unused copies of firmware state", Round: c.upkeep.PruneFirmware,
 			After: after("firmware-copies", "trash-purge")},
 		{Name: "image-eviction", About: "deletes unused cached images", Round: c.images.Evict,
 			After: after("trash-purge"), Advice: pools},
@@ -189,5 +189,5 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (pl
 	if err != nil {
 		return out, err
 	}
-	return out, c.pruneFirmware(ctx)
+	return out, c.upkeep.PruneFirmware(ctx)
 }

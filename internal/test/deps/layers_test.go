@@ -27,7 +27,7 @@ var layers = []string{
 
 	// Only the command wires the raft node, the controller, the drivers and the server together.
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
-	"reconcile/{doctor,driftcontrol,fencing,observe/discover,operation/recovery,site} " +
+	"reconcile/{doctor,driftcontrol,fencing,internal/chore,observe/discover,operation/recovery,site} " +
 		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,marker,sweep,trash} internal/server/cloud",
 	"reconcile/internal/{progress,queue,reach}",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",

@@ -1,5 +1,5 @@
 // Package reach finds and opens the hosts through which a file can be read or deleted outside an operation.
-// The packages trash, imagecache, marker and sweep share it.
+// The packages trash, imagecache, marker, sweep and chore share it.
 package reach
 
 import (

@@ -1,4 +1,4 @@
-package reconcile
+package chore
 
 import (
 	"cmp"
@@ -21,9 +21,9 @@ import (
 // firmwareReads limits the copies that one round renews on a host. Each takes about ten calls.
 const firmwareReads = 32
 
-// refreshFirmware renews the oldest copies of UEFI variables and TPM state on each host, and makes the missing ones.
-func (c *Controller) refreshFirmware(ctx context.Context) error {
-	st, seen := c.rec.State(), c.LastObservation()
+// RefreshFirmware renews the oldest copies of UEFI variables and TPM state on each host, and makes the missing ones.
+func (k *Keeper) RefreshFirmware(ctx context.Context) error {
+	st, seen := k.Fleet.Record.State(), k.Fleet.LastObservation()
 	if st.Level < state.LevelRealSize || seen == nil || !reach.IsSurveyed(st) {
 		return nil
 	}
@@ -48,11 +48,11 @@ func (c *Controller) refreshFirmware(ctx context.Context) error {
 	}
 	var mu sync.Mutex
 	var failed []error
-	c.fleet.ForEachHost(slices.Sorted(maps.Keys(guests)), func(host spec.Address) {
+	k.Fleet.ForEachHost(slices.Sorted(maps.Keys(guests)), func(host spec.Address) {
 		if o := seen.Hosts[host]; o == nil || !o.Reachable || !o.Claimed {
 			return
 		}
-		if err := c.refreshFirmwareOn(ctx, st, host, guests[host]); err != nil {
+		if err := k.refreshFirmwareOn(ctx, st, host, guests[host]); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			failed = append(failed, fmt.Errorf("copies of UEFI variables and TPM state on %s: %w",
@@ -63,10 +63,10 @@ func (c *Controller) refreshFirmware(ctx context.Context) error {
 }
 
 // refreshFirmwareOn goes on after a guest has failed, and returns the first error.
-func (c *Controller) refreshFirmwareOn(
+func (k *Keeper) refreshFirmwareOn(
 	ctx context.Context, st state.State, host spec.Address, guests []*state.Instance,
 ) (failed error) {
-	h, err := c.fleet.OpenClaimed(ctx, st, host)
+	h, err := k.Fleet.OpenClaimed(ctx, st, host)
 	if err != nil {
 		return err
 	}
@@ -75,15 +75,15 @@ func (c *Controller) refreshFirmwareOn(
 	same, renewed := &state.NoteFirmware{At: time.Now().UTC()}, 0
 	for _, in := range guests {
 		var note *state.NoteFirmware
-		err := c.env.Firmware.Salvage(ctx, h, host, in.Address, in.UUID)
+		err := k.Firmware.Salvage(ctx, h, host, in.Address, in.UUID)
 		if err == nil && in.Host == host && renewed < firmwareReads {
-			note, err = c.readFirmware(ctx, h, in)
+			note, err = k.readFirmware(ctx, h, in)
 		}
 		if note != nil && !readAt(in).IsZero() {
 			renewed++
 		}
 		if note != nil && note.Put != nil {
-			err = cmp.Or(commit.One(ctx, c.rec, state.Command{NoteFirmware: note}), err)
+			err = cmp.Or(commit.One(ctx, k.Fleet.Record, state.Command{NoteFirmware: note}), err)
 		} else if note != nil {
 			same.Unchanged = append(same.Unchanged, in.UUID)
 		}
@@ -95,12 +95,12 @@ func (c *Controller) refreshFirmwareOn(
 		}
 	}
 	if len(same.Unchanged) > 0 {
-		err = commit.One(ctx, c.rec, state.Command{NoteFirmware: same})
+		err = commit.One(ctx, k.Fleet.Record, state.Command{NoteFirmware: same})
 	}
 	return cmp.Or(failed, err)
 }
 
-func (c *Controller) readFirmware(
+func (k *Keeper) readFirmware(
 	ctx context.Context, h hypervisor.Host, in *state.Instance,
 ) (*state.NoteFirmware, error) {
 	d, err := h.GetDomain(ctx, in.UUID)
@@ -110,13 +110,13 @@ func (c *Controller) readFirmware(
 	if err != nil || d.Stamp == nil || d.Stamp.Generation > in.Generation || d.Held {
 		return nil, nil // Plans deal with such a domain.
 	}
-	return c.env.Firmware.Read(ctx, h, in, &d)
+	return k.Firmware.Read(ctx, h, in, &d)
 }
 
-// pruneFirmware drops the copies that nothing can use any more.
-func (c *Controller) pruneFirmware(ctx context.Context) error {
-	if st := c.rec.State(); len(st.UnusedFirmware()) == 0 || !reach.IsSurveyed(st) {
+// PruneFirmware drops the copies that nothing can use any more.
+func (k *Keeper) PruneFirmware(ctx context.Context) error {
+	if st := k.Fleet.Record.State(); len(st.UnusedFirmware()) == 0 || !reach.IsSurveyed(st) {
 		return nil
 	}
-	return commit.One(ctx, c.rec, state.Command{NoteFirmware: &state.NoteFirmware{Prune: true}})
+	return commit.One(ctx, k.Fleet.Record, state.Command{NoteFirmware: &state.NoteFirmware{Prune: true}})
 }

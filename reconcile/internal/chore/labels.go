@@ -1,4 +1,4 @@
-package reconcile
+package chore
 
 import (
 	"context"
@@ -23,17 +23,17 @@ type poolLabels struct {
 	trashed map[string]bool   // names of files in the trash, whose labels must go
 }
 
-// syncLabels makes the labels in the pools match the record. They differ for files that predate labels, after a rename,
+// SyncLabels makes the labels in the pools match the record. They differ for files that predate labels, after a rename,
 // and after a failed unshelve. Files in the trash lose their labels, so that a takeover doesn't restore them.
-func (c *Controller) syncLabels(ctx context.Context) error {
-	st := c.rec.State()
+func (k *Keeper) SyncLabels(ctx context.Context) error {
+	st := k.Fleet.Record.State()
 	if st.Restoration.NeedsTakeover() { // The labels may be newer than the record, and the takeover reads them.
 		return nil
 	}
 	var errs []error
 	pools := wantedLabels(st)
 	for _, key := range slices.Sorted(maps.Keys(pools)) {
-		if err := c.syncPoolLabels(ctx, st, pools[key]); err != nil && !st.HasLeftPool(pools[key].pool) {
+		if err := k.syncPoolLabels(ctx, st, pools[key]); err != nil && !st.HasLeftPool(pools[key].pool) {
 			errs = append(errs, fmt.Errorf("labels in %s: %w", pools[key].pool.Dir(), err))
 		}
 	}
@@ -88,14 +88,14 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 }
 
 // syncPoolLabels lists a pool through a host that was reachable in the last observation, and updates its labels.
-func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *poolLabels) error {
+func (k *Keeper) syncPoolLabels(ctx context.Context, st state.State, p *poolLabels) error {
 	var last error
-	seen := c.LastObservation()
-	for _, address := range c.fleet.HostsReaching(st, p.host, p.pool) {
+	seen := k.Fleet.LastObservation()
+	for _, address := range k.Fleet.HostsReaching(st, p.host, p.pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
-		h, err := c.fleet.OpenClaimed(ctx, st, address)
+		h, err := k.Fleet.OpenClaimed(ctx, st, address)
 		if err != nil {
 			last = err
 			continue
@@ -105,7 +105,7 @@ func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *pool
 			continue
 		}
 		if last = err; err == nil {
-			return c.writeLabels(ctx, h, p, volumes)
+			return k.writeLabels(ctx, h, p, volumes)
 		}
 	}
 	return last
@@ -113,7 +113,7 @@ func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *pool
 
 // writeLabels writes missing and outdated labels, and deletes those of trash. Comparing names is enough, because a
 // label's name includes a checksum of its content.
-func (c *Controller) writeLabels(
+func (k *Keeper) writeLabels(
 	ctx context.Context, h hypervisor.Host, p *poolLabels, volumes []hypervisor.Volume,
 ) error {
 	labels, files := map[string][]string{}, map[string]bool{}
@@ -131,7 +131,7 @@ func (c *Controller) writeLabels(
 		image := l.Files()[0]
 		if has := labels[disk.TrimExtension(image)]; files[disk.HolderOf(image)] &&
 			(len(has) != 1 || has[0] != l.Name()) {
-			errs = append(errs, c.writeLabelIfIdle(ctx, h, pool, l))
+			errs = append(errs, k.writeLabelIfIdle(ctx, h, pool, l))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
@@ -144,7 +144,7 @@ func (c *Controller) writeLabels(
 
 // writeLabelIfIdle writes a label, unless it belongs to a shelved instance that has an open operation or is no longer
 // shelved. An unshelve deletes the label, which must not reappear.
-func (c *Controller) writeLabelIfIdle(
+func (k *Keeper) writeLabelIfIdle(
 	ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, l operation.Label,
 ) error {
 	if l.Shelved == nil {
@@ -161,7 +161,7 @@ func (c *Controller) writeLabelIfIdle(
 		return ok && now.Instance.UUID == l.Shelved.Instance.UUID
 	}
 	isWritten := false
-	wasIdle, err := c.fleet.ChangeWhile(isIdle, func() error {
+	wasIdle, err := k.Fleet.ChangeWhile(isIdle, func() error {
 		isWritten = true
 		return l.Write(ctx, h, pool)
 	})

@@ -1,4 +1,4 @@
-package reconcile
+package chore
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
-// notePCI records the addresses of the devices of guests that no operation has read yet, such as those of an earlier
+// NotePCI records the addresses of the devices of guests that no operation has read yet, such as those of an earlier
 // release. An evacuation can't ask their host.
-func (c *Controller) notePCI(ctx context.Context, seen *planner.Observed) error {
-	st := c.rec.State()
+func (k *Keeper) NotePCI(ctx context.Context, seen *planner.Observed) error {
+	st := k.Fleet.Record.State()
 	if st.Level < state.LevelRealSize || seen == nil {
 		return nil
 	}
@@ -31,5 +31,5 @@ func (c *Controller) notePCI(ctx context.Context, seen *planner.Observed) error 
 			}
 		}
 	}
-	return commit.All(ctx, c.rec, commands)
+	return commit.All(ctx, k.Fleet.Record, commands)
 }
