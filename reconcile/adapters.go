@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
@@ -25,11 +26,11 @@ func (a hostsAdapter) Name(st state.State, host spec.Address) string {
 }
 
 func (a hostsAdapter) Target(host *spec.Host) hypervisor.Target {
-	return targetOf(host)
+	return connections.TargetOf(host)
 }
 
 func (a hostsAdapter) Connect(ctx context.Context, host *spec.Host) (hypervisor.Host, error) {
-	return a.c.hosts.connect(ctx, host)
+	return a.c.hosts.Connect(ctx, host)
 }
 
 func (a hostsAdapter) Open(ctx context.Context, host spec.Address) (hypervisor.Host, error) {

@@ -20,8 +20,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/chore"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/reconcile/internal/progress"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
+	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/operation/recovery"
 	"github.com/novaplan/novaplan/reconcile/remedy/resolve"
@@ -37,7 +39,7 @@ type Controller struct {
 	opts         Options
 	log          *slog.Logger
 	driver       hypervisor.Driver
-	hosts        *connections
+	hosts        *connections.Set
 	env          *operation.Env
 	feed         *progress.Feed
 	loop         *loopStatus
@@ -54,6 +56,8 @@ type Controller struct {
 
 	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
 	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
+
+	cephMeter observe.CephMeter
 
 	// The controller has three locks, and takes them in the order approving, frozen, mu.
 	//
@@ -89,12 +93,12 @@ func (l chanMutex) Unlock() { <-l }
 func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	opts = opts.withDefaults()
 	c := &Controller{
-		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: progress.NewFeed(),
+		rec: rec, opts: opts, log: opts.Log, feed: progress.NewFeed(),
 		loop:      newLoopStatus(),
 		driver:    drv,
 		approving: make(chanMutex, 1),
 	}
-	c.hosts.unseal = c.unseal
+	c.hosts = connections.New(rec, drv, c.unseal)
 	c.fleet = &reach.Fleet{
 		Record: rec, Log: opts.Log, Limits: opts.Times.CallLimits(), Parallel: opts.ParallelHosts,
 		Approving: c.approving,
@@ -105,7 +109,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Fleet: c.fleet, Changes: rec.Changes, Servers: c.Servers, Abort: c.AbortOperation, ParkedCause: c.ParkedCause,
 	})
 	c.images = &imagecache.Cache{Fleet: c.fleet}
-	c.markers = &marker.Keeper{Fleet: c.fleet, Guard: c.hosts.guard}
+	c.markers = &marker.Keeper{Fleet: c.fleet, Guard: c.hosts.Guard}
 	c.sweeper = &sweep.Sweeper{Fleet: c.fleet, Relocate: c.relocateInstance}
 	images, times := operation.AbortableImages(opts.Images), opts.Times.WithDefaults()
 	c.env = &operation.Env{
@@ -140,7 +144,7 @@ func (c *Controller) unseal(s spec.Secret) (string, error) { return unseal(c.opt
 func (c *Controller) State() state.State { return c.rec.State() }
 
 // Close closes the connections to all hosts. Guests and migrations continue.
-func (c *Controller) Close() error { return c.hosts.close() }
+func (c *Controller) Close() error { return c.hosts.Close() }
 
 // Halt stops starting operations. Running operations finish, and the others stay pending in the record.
 func (c *Controller) Halt() {

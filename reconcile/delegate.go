@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/reconcile/remedy/takeover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,7 +24,7 @@ import (
 
 // Doctor checks the hosts of desired, or of the spec in force if desired is nil. It changes nothing. See [doctor.Run].
 func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	s := c.wholeWith(desired)
 	st := c.rec.State().HostsAs(s)
 	seen, err := c.observeAnew(ctx, s)
@@ -33,7 +34,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 	req := c.newDoctorRequest()
 	req.Spec, req.State, req.Observed, req.Servers = s, st, seen, c.Servers(ctx)
 	req.Members, _ = c.opts.Cluster.(doctor.Members)
-	return doctor.Run(withProposedLogins(ctx, s), hostsAdapter{c}, req)
+	return doctor.Run(connections.WithProposedLogins(ctx, s), hostsAdapter{c}, req)
 }
 
 // observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it,
@@ -57,7 +58,7 @@ func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Ob
 func (c *Controller) newDoctorRequest() doctor.Request {
 	return doctor.Request{
 		Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer, Served: c.watchesHosts.Load(),
-		Blocklist: c.opts.Blocklist, CephLogin: c.hosts.findCephLogin,
+		Blocklist: c.opts.Blocklist, CephLogin: c.hosts.FindCephLogin,
 		ProbeBucket: func(ctx context.Context, b *spec.Bucket) (string, error) {
 			s := &spec.Spec{Buckets: []spec.Bucket{*b}}
 			return backup.Access{Spec: s, Unseal: c.unseal, Folders: c.opts.Backups}.ProbeBucket(ctx, b.URL())
@@ -74,7 +75,7 @@ func (c *Controller) AnswerMember(ctx context.Context, question []byte) []byte {
 	if !doctor.IsQuestion(question) {
 		return c.fencer.Answer(ctx, question)
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	return doctor.Answer(ctx, hostsAdapter{c}, c.newDoctorRequest(), question)
 }
 
@@ -94,7 +95,7 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
 	}
 	s := c.wholeWith(desired)
-	return takeover.Run(withProposedLogins(ctx, s), env, takeover.Request{Spec: s, Gone: gone, By: by})
+	return takeover.Run(connections.WithProposedLogins(ctx, s), env, takeover.Request{Spec: s, Gone: gone, By: by})
 }
 
 // RunDriftController reports and repairs drift until ctx ends or this process no longer leads. [Controller.Run] must

@@ -117,7 +117,7 @@ func (a fleetAdapter) silence(host spec.Address) observe.Partial {
 	return observe.Partial{Brief: true, Observed: &planner.Observed{
 		At: time.Now().UTC(),
 		Hosts: map[spec.Address]*planner.HostObservation{
-			host: {Error: "no member hears it", LastSeen: a.c.hosts.lastSeen(host)},
+			host: {Error: "no member hears it", LastSeen: a.c.hosts.LastSeen(host)},
 		},
 	}}
 }

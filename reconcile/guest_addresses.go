@@ -20,7 +20,7 @@ const guestAddressTimeout = 2 * time.Second
 func (c *Controller) GuestAddresses(
 	ctx context.Context, skip func(*state.Instance) bool,
 ) map[string][]planner.GuestAddress {
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	ctx, cancel := context.WithTimeout(ctx, guestAddressTimeout)
 	defer cancel()
 	on := map[spec.Address][]string{}

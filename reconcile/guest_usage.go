@@ -18,7 +18,7 @@ func (c *Controller) NewSampler() *usage.Sampler {
 		if seen := c.LastObservation(); seen != nil && seen.Hosts[address] != nil && !seen.Hosts[address].Reachable {
 			return nil, hypervisor.ErrUnreachable // A status must not wait for it a second time.
 		}
-		defer c.hosts.hold()()
+		defer c.hosts.Hold()()
 		host, err := c.hosts.Host(ctx, address)
 		if err != nil {
 			return nil, err

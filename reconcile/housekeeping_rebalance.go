@@ -29,7 +29,7 @@ func (c *Controller) withLoads(ctx context.Context, opts planner.Options) (plann
 	if opts.Rebalance == nil || opts.Rebalance.By != spec.ByLoad || opts.Loads != nil {
 		return opts, nil
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	seen, err := c.Observe(ctx, nil)
 	if err != nil {
 		return opts, err
@@ -55,7 +55,7 @@ func (c *Controller) withLoads(ctx context.Context, opts planner.Options) (plann
 }
 
 func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[string]planner.Load, error) {
-	host, err := c.hosts.connect(ctx, block)
+	host, err := c.hosts.Connect(ctx, block)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +38,7 @@ const followUpAge = time.Minute
 
 // observeFor is Observe for a given purpose.
 func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.Spec) (*planner.Observed, error) {
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
 	needsTopology, cpus := observe.NeedsTopology(record, desired), observe.RecordedCPUs(record, desired)
@@ -53,7 +56,7 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 	request.Disks, request.CPUs = observe.RecordedDisks(st), cpus
 	request.Copies = observe.RecordedCopies(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
-	seen, err := request.Observe(withProposedLogins(ctx, desired), time.Now().UTC())
+	seen, err := request.Observe(connections.WithProposedLogins(ctx, desired), time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +88,7 @@ func (c *Controller) noteAnswers(seen *planner.Observed) {
 	unclaimed := map[spec.Address]bool{}
 	for address, h := range seen.Hosts {
 		if h.Reachable {
-			c.hosts.markSeen(address, seen.At)
+			c.hosts.MarkSeen(address, seen.At)
 		}
 		if h.Reachable && !h.Claimed {
 			unclaimed[address] = true
@@ -98,11 +101,11 @@ func (c *Controller) noteAnswers(seen *planner.Observed) {
 
 // observeBriefly observes some hosts without their pools and CPUs. It skips unknown addresses.
 func (c *Controller) observeBriefly(ctx context.Context, addresses []spec.Address) (observe.Partial, error) {
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	request := c.newObserveRequest(c.rec.State(), nil)
 	request.Brief = true
 	for _, a := range addresses {
-		if h, err := c.hosts.findBlock(a); err == nil {
+		if h, err := c.hosts.FindBlock(a); err == nil {
 			request.Hosts = append(request.Hosts, h)
 		}
 	}
@@ -115,7 +118,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 	c.simulateNetworks(desired)
 	return observe.Observer{
 		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
-		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen, Adoptions: observe.AdoptionsOf(st, desired),
+		Open: c.hosts.Connect, LastSeen: c.hosts.LastSeen, Adoptions: observe.AdoptionsOf(st, desired),
 		Promised: func(p state.Pool) int64 { return c.rec.State().PoolUsed("", p) },
 		Recorded: func(a spec.Address) *state.Inventory {
 			if h, ok := st.Hosts.Get(string(a)); ok {
@@ -124,8 +127,8 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 			return nil
 		},
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
-		Ceph: &c.hosts.cephMeter, MeasureCeph: c.measureCephPool, Specs: []*spec.Spec{st.Whole(), desired},
-		Judge: c.hosts.guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
+		Ceph: &c.cephMeter, MeasureCeph: c.measureCephPool, Specs: []*spec.Spec{st.Whole(), desired},
+		Judge: c.hosts.Guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
 	}
 }
 
@@ -176,7 +179,7 @@ func (c *Controller) hostsToObserve(st state.State, desired *spec.Spec) []*spec.
 			add(block)
 			continue
 		}
-		if h, err := c.hosts.findBlock(spec.Address(address)); err == nil {
+		if h, err := c.hosts.FindBlock(spec.Address(address)); err == nil {
 			add(h)
 		}
 	}
@@ -224,4 +227,19 @@ func hasDefaultPool(st state.State) bool {
 		}
 	}
 	return false
+}
+
+// measureCephPool is an observe.MeasureFunc. It uses the controller's own access to Ceph, which simulations lack.
+func (c *Controller) measureCephPool(ctx context.Context, pool string) (observed.Space, error) {
+	ceph, ok := c.opts.Blocklist.(interface {
+		MeasurePool(context.Context, hypervisor.CephLogin, string) (observed.Space, error)
+	})
+	if !ok {
+		return observed.Space{}, hypervisor.ErrUnsupported
+	}
+	login, err := c.hosts.FindCephLogin(ctx, pool)
+	if err != nil {
+		return observed.Space{}, err
+	}
+	return ceph.MeasurePool(ctx, login, pool)
 }

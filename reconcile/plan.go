@@ -105,8 +105,8 @@ func warnOfDetours(st state.State, plan *planner.Plan) {
 func (c *Controller) planWithVerdicts(
 	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
 ) *planner.Plan {
-	defer c.hosts.hold()()
-	return portability.Plan(ctx, c.hosts.connect, st, seen, func(seen *planner.Observed) *planner.Plan {
+	defer c.hosts.Hold()()
+	return portability.Plan(ctx, c.hosts.Connect, st, seen, func(seen *planner.Observed) *planner.Plan {
 		plan := extscheduler.Plan(ctx, st, seen, seen.At, opts)
 		opts.Answers = plan.Answers
 		return plan
@@ -194,6 +194,6 @@ func (c *Controller) Explain(
 	if desired != nil {
 		st = planner.Propose(st, desired, planner.Options{})
 	}
-	defer c.hosts.hold()()
-	return extscheduler.Explain(ctx, st, portability.Explain(ctx, c.hosts.connect, st, seen, address), address), nil
+	defer c.hosts.Hold()()
+	return extscheduler.Explain(ctx, st, portability.Explain(ctx, c.hosts.Connect, st, seen, address), address), nil
 }

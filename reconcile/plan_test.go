@@ -8,6 +8,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// fixedRecord is a record whose state a test sets.
+type fixedRecord struct {
+	ReadOnly
+	st state.State
+}
+
+func (f *fixedRecord) State() state.State { return f.st }
+
 // TestAnEarlyProposalYieldsToANewerRecord: a plan is made from the record as it is when the hosts have answered.
 func TestAnEarlyProposalYieldsToANewerRecord(t *testing.T) {
 	rec := &fixedRecord{st: state.State{Index: 7}}

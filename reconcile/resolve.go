@@ -16,7 +16,7 @@ func (c *Controller) Resolve(ctx context.Context, req wire.ResolveRequest) (*wir
 	if err := c.checkLeader(); err != nil {
 		return nil, err
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	return c.resolver.Resolve(ctx, req)
 }
 

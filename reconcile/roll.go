@@ -21,7 +21,7 @@ func (c *Controller) AdvanceRoll(ctx context.Context, req planner.RollRequest) (
 	if err := c.checkLeader(); err != nil {
 		return planner.RollResult{}, err
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	s := &rollStep{c: c, st: c.rec.State(), roll: &state.Roll{}, waits: map[string]string{}}
 	if s.st.Level < state.LevelMaintenance {
 		return planner.RollResult{}, levelError{s.st.Level, state.LevelMaintenance}
@@ -254,7 +254,7 @@ func (s *rollStep) checkReboots(ctx context.Context, hosts []*state.RollHost) []
 	}
 	return s.each(hosts, func(_ *state.RollHost, block *spec.Host) string {
 		marked := false
-		host, err := s.c.hosts.connect(ctx, block)
+		host, err := s.c.hosts.Connect(ctx, block)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, hypervisor.Allow(host, s.c.opts.Connect))
 			defer cancel()

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -96,7 +97,7 @@ func (c *Controller) CheckOwnScheduler(ctx context.Context) []string {
 
 // TryLogin fails unless this machine can read a host. It keeps no connection, each of which may cost an ssh process.
 func (c *Controller) TryLogin(ctx context.Context, host *spec.Host) error {
-	h, err := c.hosts.drv.Open(ctx, targetOf(host))
+	h, err := c.driver.Open(ctx, connections.TargetOf(host))
 	if err == nil {
 		defer h.Close()
 		_, err = timed.Wrap(h, timed.Limits{Call: c.opts.Connect}).GetClaim(ctx)

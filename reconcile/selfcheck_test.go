@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,6 +58,28 @@ func TestAMemberChecksItsRouteToTheScheduler(t *testing.T) {
 	if down := c.CheckOwnScheduler(t.Context()); len(up) != 0 || len(down) != 1 {
 		t.Errorf("up: %q; down: %q", up, down)
 	}
+}
+
+// trackingDriver is a driver that notes which URIs have a connection.
+type trackingDriver struct {
+	hypervisor.Driver
+	open []string
+}
+
+type trackedHost struct {
+	hypervisor.Host
+	driver *trackingDriver
+	uri    string
+}
+
+func (d *trackingDriver) Open(_ context.Context, t hypervisor.Target) (hypervisor.Host, error) {
+	d.open = append(d.open, t.URI)
+	return &trackedHost{driver: d, uri: t.URI}, nil
+}
+
+func (h *trackedHost) Close() error {
+	h.driver.open = slices.DeleteFunc(h.driver.open, func(uri string) bool { return uri == h.uri })
+	return nil
 }
 
 func (h *trackedHost) GetClaim(context.Context) (hypervisor.Claim, error) {

@@ -24,7 +24,7 @@ func (c *Controller) ShutDownSite(ctx context.Context, req planner.SiteShutdown)
 	if err := c.checkLeader(); err != nil {
 		return planner.SiteResult{}, err
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	return c.site.Shutdown(ctx, req)
 }
 
@@ -39,7 +39,7 @@ func (c *Controller) StartSite(ctx context.Context, by string) (result planner.S
 	if err := c.checkLeader(); err != nil || was == nil {
 		return result, err
 	}
-	defer c.hosts.hold()()
+	defer c.hosts.Hold()()
 	if err := c.site.Release(ctx, by); err != nil {
 		return result, err
 	}

@@ -29,7 +29,7 @@ var layers = []string{
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",
 	"reconcile/{doctor,driftcontrol,fencing,internal/chore,observe/discover,operation/recovery,site} " +
 		"reconcile/remedy/{resolve,takeover} reconcile/housekeeping/{imagecache,marker,sweep,trash} internal/server/cloud",
-	"reconcile/internal/{progress,queue,reach}",
+	"reconcile/internal/{connections,progress,queue,reach}",
 	"reconcile/{apistack,extscheduler,observe,operation} internal/server/api",
 	"reconcile/{firmware,replica}",
 	"reconcile/hostwork",

@@ -1,4 +1,4 @@
-package reconcile
+package connections
 
 import (
 	"cmp"
@@ -7,25 +7,24 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
 type proposedKey struct{}
 
-// withProposedLogins returns a context whose calls reach Ceph as a proposed spec says, which may be nil. Operations
+// WithProposedLogins returns a context whose calls reach Ceph as a proposed spec says, which may be nil. Operations
 // share the connections, and keep the logins in force.
-func withProposedLogins(ctx context.Context, proposed *spec.Spec) context.Context {
+func WithProposedLogins(ctx context.Context, proposed *spec.Spec) context.Context {
 	if proposed == nil {
 		return ctx
 	}
 	return context.WithValue(ctx, proposedKey{}, proposed)
 }
 
-// findCephLogin implements hypervisor.Target.Ceph. A pool that has left the spec may still hold trash, so it keeps its
+// FindCephLogin implements hypervisor.Target.Ceph. A pool that has left the spec may still hold trash, so it keeps its
 // last login for as long as a revision has that and its key opens.
-func (h *connections) findCephLogin(ctx context.Context, pool string) (hypervisor.CephLogin, error) {
+func (h *Set) FindCephLogin(ctx context.Context, pool string) (hypervisor.CephLogin, error) {
 	st := h.rec.State()
 	proposed, _ := ctx.Value(proposedKey{}).(*spec.Spec)
 	block := cmp.Or(proposed.CephOf(pool), st.Whole().CephOf(pool))
@@ -41,21 +40,6 @@ func (h *connections) findCephLogin(ctx context.Context, pool string) (hyperviso
 		return hypervisor.CephLogin{}, fmt.Errorf("%w: the key of %s can't be unsealed: %v", failure, pool, err)
 	}
 	return hypervisor.CephLogin{Monitors: block.Monitors, User: block.User, Key: key}, nil
-}
-
-// measureCephPool is an observe.MeasureFunc. It uses the controller's own access to Ceph, which simulations lack.
-func (c *Controller) measureCephPool(ctx context.Context, pool string) (observed.Space, error) {
-	ceph, ok := c.opts.Blocklist.(interface {
-		MeasurePool(context.Context, hypervisor.CephLogin, string) (observed.Space, error)
-	})
-	if !ok {
-		return observed.Space{}, hypervisor.ErrUnsupported
-	}
-	login, err := c.hosts.findCephLogin(ctx, pool)
-	if err != nil {
-		return observed.Space{}, err
-	}
-	return ceph.MeasurePool(ctx, login, pool)
 }
 
 // pastLogins remembers the ceph blocks of the kept revisions, so that each revision is decoded only once.

@@ -16,7 +16,7 @@ type networkSimulator interface {
 
 // simulateNetworks gives simulated hosts the networks of the spec in force and of desired.
 func (c *Controller) simulateNetworks(desired *spec.Spec) {
-	w, ok := c.hosts.drv.(networkSimulator)
+	w, ok := c.driver.(networkSimulator)
 	if !ok {
 		return
 	}

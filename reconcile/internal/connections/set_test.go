@@ -1,4 +1,4 @@
-package reconcile
+package connections_test
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -34,11 +36,12 @@ func (h *trackedHost) Close() error {
 
 // fixedRecord is a record whose state a test sets.
 type fixedRecord struct {
-	ReadOnly
+	sharedpool.Record
 	st state.State
 }
 
 func (f *fixedRecord) State() state.State { return f.st }
+func (f *fixedRecord) Term() uint64       { return 0 }
 
 // TestAPlanTakesNoConnectionAway: a plan that connects to a host differently leaves the connection of running
 // operations open. The unused connection is closed with the last observation, once the work is done.
@@ -51,11 +54,11 @@ func TestAPlanTakesNoConnectionAway(t *testing.T) {
 	drv, rec := &trackingDriver{}, &fixedRecord{}
 	rec.st.Desired = inForce("old")
 	rec.st.Operations = rec.st.Operations.With("1", move)
-	h := newConnections(rec, drv)
+	h := connections.New(rec, drv, nil)
 	look := func(uri string) hypervisor.Host {
 		t.Helper()
-		defer h.hold()()
-		host, err := h.connect(t.Context(), at(uri))
+		defer h.Hold()()
+		host, err := h.Connect(t.Context(), at(uri))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +73,8 @@ func TestAPlanTakesNoConnectionAway(t *testing.T) {
 	work := look("old")
 	look("new")
 	open("planned during work", "old", "new")
-	if again, err := h.Host(t.Context(), "host.a"); err != nil || again != h.guard.Wrap(&rec.st.Desired.Spec.Hosts[0], work) {
+	again, err := h.Host(t.Context(), "host.a")
+	if err != nil || again != h.Guard.Wrap(&rec.st.Desired.Spec.Hosts[0], work) {
 		t.Errorf("work goes on with %v, %v; want the connection that it has", again, err)
 	}
 	look("newer")
@@ -81,7 +85,7 @@ func TestAPlanTakesNoConnectionAway(t *testing.T) {
 	rec.st.Desired = inForce("newest")
 	look("newest")
 	open("applied", "newest")
-	if err := h.close(); err != nil {
+	if err := h.Close(); err != nil {
 		t.Fatal(err)
 	}
 	open("closed")

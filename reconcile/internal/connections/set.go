@@ -1,4 +1,4 @@
-package reconcile
+package connections
 
 import (
 	"context"
@@ -13,19 +13,19 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// connections keeps one open connection for each host and set of connection parameters. It implements hostwork.Hosts.
-type connections struct {
-	rec        Record
+// Set keeps one open connection for each host and its connection parameters. It implements hostwork.Hosts, and is safe
+// for concurrent use.
+type Set struct {
+	// Guard decides which hosts may use a shared pool. Host applies it, and Connect doesn't.
+	Guard *sharedpool.Guard
+
+	rec        sharedpool.Record
 	drv        hypervisor.Driver
 	unseal     func(spec.Secret) (string, error)
-	cephMeter  observe.CephMeter
 	pastLogins pastLogins
-
-	guard *sharedpool.Guard
 
 	mu    sync.Mutex
 	open  map[spec.Address][]*connection // several if a proposed spec changes the host's parameters
@@ -41,20 +41,21 @@ type connection struct {
 	host   hypervisor.Host
 }
 
-func newConnections(rec Record, drv hypervisor.Driver) *connections {
-	h := &connections{
-		rec: rec, drv: drv, open: map[spec.Address][]*connection{},
+// New returns a set without connections. unseal opens the keys of Ceph pools.
+func New(rec sharedpool.Record, drv hypervisor.Driver, unseal func(spec.Secret) (string, error)) *Set {
+	h := &Set{
+		rec: rec, drv: drv, unseal: unseal, open: map[spec.Address][]*connection{},
 		specs: map[spec.Address]*spec.Host{}, last: map[spec.Address]time.Time{},
 		past: map[spec.Address]*spec.Host{}, read: map[uint64]bool{},
 	}
-	h.guard = &sharedpool.Guard{Record: rec, Block: h.findBlock, Connect: h.connect}
+	h.Guard = &sharedpool.Guard{Record: rec, Block: h.FindBlock, Connect: h.Connect}
 	return h
 }
 
-// connect returns a connection with the parameters of the given host block. A proposed spec with other parameters gets
+// Connect returns a connection with the parameters of the given host block. A proposed spec with other parameters gets
 // a separate connection, so that operations in progress keep theirs.
-func (h *connections) connect(ctx context.Context, s *spec.Host) (hypervisor.Host, error) {
-	target := targetOf(s)
+func (h *Set) Connect(ctx context.Context, s *spec.Host) (hypervisor.Host, error) {
+	target := TargetOf(s)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.specs[s.Address] = s
@@ -64,7 +65,7 @@ func (h *connections) connect(ctx context.Context, s *spec.Host) (hypervisor.Hos
 		}
 	}
 	withLogins := target // Targets with a function are never equal.
-	withLogins.Ceph = h.findCephLogin
+	withLogins.Ceph = h.FindCephLogin
 	host, err := h.drv.Open(ctx, withLogins)
 	if err != nil {
 		return nil, fmt.Errorf("host %s: %w", s.Name, err)
@@ -73,8 +74,8 @@ func (h *connections) connect(ctx context.Context, s *spec.Host) (hypervisor.Hos
 	return host, nil
 }
 
-// hold keeps all connections open until done is called. Releasing the last hold closes the obsolete ones.
-func (h *connections) hold() (done func()) {
+// Hold keeps all connections open until done is called. Releasing the last hold closes the obsolete ones.
+func (h *Set) Hold() (done func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.holds++
@@ -90,7 +91,7 @@ func (h *connections) hold() (done func()) {
 
 // closeObsolete closes the connections whose parameters match neither the spec in force nor the block that was used
 // last, unless an operation is working on the host.
-func (h *connections) closeObsolete() {
+func (h *Set) closeObsolete() {
 	st := h.rec.State()
 	for address, all := range h.open {
 		if len(all) < 2 || hasActiveOperation(st, address) {
@@ -102,7 +103,7 @@ func (h *connections) closeObsolete() {
 		}
 		h.open[address] = slices.DeleteFunc(all, func(o *connection) bool {
 			for _, s := range wanted {
-				if s != nil && reflect.DeepEqual(o.target, targetOf(s)) {
+				if s != nil && reflect.DeepEqual(o.target, TargetOf(s)) {
 					return false
 				}
 			}
@@ -122,8 +123,8 @@ func hasActiveOperation(st state.State, host spec.Address) bool {
 	return false
 }
 
-// targetOf returns a host's connection parameters.
-func targetOf(s *spec.Host) hypervisor.Target {
+// TargetOf returns a host's connection parameters.
+func TargetOf(s *spec.Host) hypervisor.Target {
 	t := hypervisor.Target{
 		Name: s.Name, URI: s.URI, PeerURI: s.PeerURI, VirtType: s.VirtType, Capabilities: maps.Clone(s.Capabilities),
 	}
@@ -135,9 +136,9 @@ func targetOf(s *spec.Host) hypervisor.Target {
 	return t
 }
 
-// findBlock returns a host's block. It tries the spec in force, the host's entry in the record, the block that was used
+// FindBlock returns a host's block. It tries the spec in force, the host's entry in the record, the block that was used
 // last, and finally earlier revisions.
-func (h *connections) findBlock(address spec.Address) (*spec.Host, error) {
+func (h *Set) FindBlock(address spec.Address) (*spec.Host, error) {
 	st := h.rec.State()
 	if st.Desired != nil {
 		if s := st.Desired.Index.Hosts[address]; s != nil {
@@ -157,7 +158,7 @@ func (h *connections) findBlock(address spec.Address) (*spec.Host, error) {
 
 // findPastBlock returns the newest block of a host that left the spec. It decodes each revision only once, for all
 // hosts.
-func (h *connections) findPastBlock(st state.State, address spec.Address) (*spec.Host, error) {
+func (h *Set) findPastBlock(st state.State, address spec.Address) (*spec.Host, error) {
 	rev, ok := st.RevisionByNumber(st.Head(""))
 	for ; ok && h.past[address] == nil; rev, ok = st.RevisionByNumber(rev.Base) {
 		if h.read[rev.Number] {
@@ -181,41 +182,43 @@ func (h *connections) findPastBlock(st state.State, address spec.Address) (*spec
 }
 
 // Host returns a connection to the host. Whatever changes a pool or starts a guest must get its host here.
-func (h *connections) Host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
-	s, err := h.findBlock(address)
+func (h *Set) Host(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
+	s, err := h.FindBlock(address)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := h.connect(ctx, s)
+	conn, err := h.Connect(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	return h.guard.Wrap(s, conn), nil
+	return h.Guard.Wrap(s, conn), nil
 }
 
 // Target returns the host's connection parameters.
-func (h *connections) Target(address spec.Address) (hypervisor.Target, error) {
-	s, err := h.findBlock(address)
+func (h *Set) Target(address spec.Address) (hypervisor.Target, error) {
+	s, err := h.FindBlock(address)
 	if err != nil {
 		return hypervisor.Target{}, err
 	}
-	return targetOf(s), nil
+	return TargetOf(s), nil
 }
 
-// markSeen notes when a host last answered.
-func (h *connections) markSeen(address spec.Address, at time.Time) {
+// MarkSeen notes when a host last answered.
+func (h *Set) MarkSeen(address spec.Address, at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last[address] = at
 }
 
-func (h *connections) lastSeen(address spec.Address) time.Time {
+// LastSeen returns when a host last answered, or the zero time.
+func (h *Set) LastSeen(address spec.Address) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.last[address]
 }
 
-func (h *connections) close() error {
+// Close closes all connections.
+func (h *Set) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var errs []error
