@@ -277,7 +277,8 @@ func countsAgainstCap(ch *Change) bool {
 		return false
 	}
 	switch ch.Action {
-	case ActCreate, ActAdopt, ActContinue, ActUpload, ActStart, ActResume, ActReplicate, ActPlaceReplica, ActCheckReady:
+	case ActCreate, ActAdopt, ActContinue, ActUpload, ActStart, ActResume, ActCopyShelvedImages, ActPlaceReplica,
+		ActCheckReady:
 		return false
 	case ActMigrateLive, ActMigrateCold:
 		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop || ch.Reason.Code == ReasonMakeRoom

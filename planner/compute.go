@@ -128,7 +128,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	snapshot.Reconcile(given, holds, hosts, out)
 	volumes.Reconcile(found.Kept)
 	create.ReportUnrevived(given, holds, out)
-	updater.Replicate(holds)
+	updater.CopyShelvedImages(holds)
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
 	snapshot.WarnRestoreProblems(given, out)

@@ -161,7 +161,7 @@ func (w *testFleet) finish(id string) {
 			Disk: state.Disk{Role: "root", Path: "/p/" + string(op.Snapshot.Address), Bytes: 1 << 30},
 		}
 	}
-	if op.Action == state.Shelve || op.Action == state.Replicate {
+	if op.Action == state.Shelve || op.Action == state.CopyShelvedImages {
 		finish.Images = []state.DiskImage{
 			{Disk: state.Disk{Role: "root", Path: op.Pool.Dir() + "/image.qcow2", Format: "qcow2", Bytes: 1 << 30}},
 		}

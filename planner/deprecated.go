@@ -15,6 +15,11 @@ const ActAnew = ActRebuildElsewhere
 // Deprecated: Use [ActRevertRebuild].
 const ActTakeBack = ActRevertRebuild
 
+// ActReplicate is the former name of [ActCopyShelvedImages].
+//
+// Deprecated: Use [ActCopyShelvedImages].
+const ActReplicate = ActCopyShelvedImages
+
 // Waste is the former name of [TrashItem].
 //
 // Deprecated: Use [TrashItem].

@@ -83,7 +83,7 @@ func TestShelvedImagesStayIfTheirReplicaIsLost(t *testing.T) {
 			l.apply()
 			l.passDays(2)
 			if afterApproval {
-				l.checkFailedWith(state.Replicate, disk.NameOf(file))
+				l.checkFailedWith(state.CopyShelvedImages, disk.NameOf(file))
 			}
 			l.spec.Hosts = hosts
 			l.setPower(spec.Running)

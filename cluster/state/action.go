@@ -51,9 +51,10 @@ const (
 	// has goes from From to To, which may be the same host.
 	MoveDisks Action = "move-disks"
 
-	// Replicate copies the images of a shelved instance from From to To, or only verifies them if these are the same
-	// host. Its images on any other host then go to the trash.
-	Replicate Action = "replicate"
+	// CopyShelvedImages copies the images of a shelved instance from From to To, or only verifies them if these are
+	// the same host. Its images on any other host then go to the trash. Despite its stored name, it has nothing to do
+	// with a [Replica].
+	CopyShelvedImages Action = "replicate"
 
 	// PlaceReplica puts the Replica of an instance on To, or gives it up if To is empty. It copies nothing.
 	PlaceReplica Action = "place-replica"

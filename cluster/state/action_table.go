@@ -89,7 +89,7 @@ var actionTable = []actionRow{
 	{Shelve, noRedefinition, !rolling, checksDisks, "shelving", []variantRow{
 		{plain, "shelve", LevelLifecycle, LaneMain, GuestStopped, DefinitionReplaced, ReadyUnchecked},
 	}},
-	{Replicate, noRedefinition, !rolling, checksDisks, "", []variantRow{
+	{CopyShelvedImages, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{plain, "replicate", LevelTeams, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Confirm, redefines, !rolling, checksDisks, "", []variantRow{

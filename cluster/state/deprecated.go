@@ -32,6 +32,18 @@ type Want = PutObjects
 // Deprecated: Use [Revertible].
 const Keeping = Revertible
 
+// Replicate is the former name of [CopyShelvedImages].
+//
+// Deprecated: Use [CopyShelvedImages].
+const Replicate = CopyShelvedImages
+
+// Replicated is the former name of [Shelved.WithImageCopies].
+//
+// Deprecated: Use [Shelved.WithImageCopies].
+func (s *Shelved) Replicated(op *Operation, copies []DiskImage) *Shelved {
+	return s.WithImageCopies(op, copies)
+}
+
 // LackIn is the former name of [BackupStore.DescribeMissingBlock].
 //
 // Deprecated: Use [BackupStore.DescribeMissingBlock].

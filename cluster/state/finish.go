@@ -132,8 +132,8 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.recordSnapshot(op, c.Snapshot)
 	if op.Action == Shelve {
 		t.recordShelve(op, c.Images)
-	} else if op.Action == Replicate {
-		t.recordReplica(op, c.Images)
+	} else if op.Action == CopyShelvedImages {
+		t.recordImageCopies(op, c.Images)
 	}
 	if op.Action == CacheImage && c.Cached != nil {
 		cached := *c.Cached
@@ -217,7 +217,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.dropOfferedBases(op)
 		in, _ := t.Instances.Get(string(op.Instance))
 		t.followLayers(op, in)
-	case Replicate:
+	case CopyShelvedImages:
 		t.demoteImages(op)
 	case Terminate:
 		t.setPhase(op.Instance, Active)

@@ -17,7 +17,7 @@ type Shelved struct {
 	Images   []DiskImage  `json:"images"`
 	At       time.Time    `json:"at"`
 	// Replica is a second set of local images, on another host. WantsReplica is set if plans keep one; otherwise only
-	// a drain makes it. Both need LevelTeams.
+	// a drain makes it. Both need LevelTeams. They come from [CopyShelvedImages], and are unrelated to the type Replica.
 	Replica      *ImageSet `json:"replica,omitempty"`
 	WantsReplica bool      `json:"wants_replica,omitempty"`
 }
@@ -121,7 +121,7 @@ func (t *transition) clearShelvedDigests(address spec.Address) {
 		return
 	}
 	s := *old
-	t.trashReplica("", old, nil)
+	t.trashSecondSet("", old, nil)
 	s.Images, s.Replica = slices.Clone(old.Images), nil
 	for i := range s.Images {
 		s.Images[i].Digest, s.Images[i].FileBytes = "", 0
@@ -138,7 +138,7 @@ func (t *transition) recordUnshelve(op *Operation) {
 		return
 	}
 	t.dropShelved(op.Instance)
-	t.trashReplica(op.ID, s, nil)
+	t.trashSecondSet(op.ID, s, nil)
 	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
 		t.trashImages(s, in.UUID+"-"+op.ID, op.ID, unused, nil)
 	}
@@ -170,7 +170,7 @@ func (t *transition) discardShelved(address spec.Address, c *Approve) {
 		return
 	}
 	t.dropShelved(address)
-	t.trashReplica("", s, nil)
+	t.trashSecondSet("", s, nil)
 	var was *Instance
 	if s.InReach(s.Host) {
 		was = &s.Instance
@@ -202,7 +202,7 @@ func (t *transition) moveShelved(m spec.Moved) {
 		t.followInstances()
 	}
 	for op := range t.Open() {
-		if op.Action == Replicate && !t.hasInstance(op.Instance) {
+		if op.Action == CopyShelvedImages && !t.hasInstance(op.Instance) {
 			next := *op
 			next.Instance = m.Now(op.Instance)
 			t.Operations = t.Operations.With(op.ID, &next)

@@ -46,7 +46,7 @@ func (t *transition) start(c *Start) *Refusal {
 		t.beginRescue(&next)
 	case Revert:
 		t.beginRevert(&next)
-	case Create, Replicate:
+	case Create, CopyShelvedImages:
 		t.chooseImages(op)
 	}
 	t.setOperation(&next)
@@ -151,8 +151,8 @@ func (t *transition) checkInstance(op *Operation) *Refusal {
 	if op.Instance == "" {
 		return nil
 	}
-	if op.Action == Replicate {
-		return t.checkReplication(op)
+	if op.Action == CopyShelvedImages {
+		return t.checkImageCopy(op)
 	}
 	in, exists := t.Instances.Get(string(op.Instance))
 	if op.Brings() {

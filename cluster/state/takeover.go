@@ -228,7 +228,7 @@ func (t *transition) dropStaleShelved(in *Instance) {
 		return
 	}
 	t.dropShelved(in.Address)
-	t.trashReplica("", s, in.Disks)
+	t.trashSecondSet("", s, in.Disks)
 	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
 		t.trashImages(s, fmt.Sprintf("%s@g%d", s.Instance.UUID, s.Instance.Generation), "", unused, nil)
 	}

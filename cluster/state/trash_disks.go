@@ -83,7 +83,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 		}
 		t.trashDisks(op, lone, disks)
 	}
-	if s, shelved := t.Shelved.Get(string(op.Instance)); shelved && op.Action == Replicate {
+	if s, shelved := t.Shelved.Get(string(op.Instance)); shelved && op.Action == CopyShelvedImages {
 		in, ok = &s.Instance, true
 	}
 	if !ok || len(disks) == 0 {
@@ -91,7 +91,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	}
 	there := *op.Recovery.Relocate(in).Rehomed(op.Kind, op.Pool)
 	switch op.Action {
-	case Migrate, Replicate:
+	case Migrate, CopyShelvedImages:
 		there.Host = op.To
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool

@@ -148,11 +148,12 @@ const (
 	ActPlaceReplica ChangeAction = "place-replica" // choose the host that has the replica of an instance's disks
 	ActDropReplica  ChangeAction = "drop-replica"
 
+	ActCopyShelvedImages ChangeAction = "replicate" // copy the images of a shelved instance to a second host
+
 	ActCreateVolume ChangeAction = "create-volume"
 	ActDeleteVolume ChangeAction = "delete-volume"
 	ActGrowVolume   ChangeAction = "grow-volume"
 	ActMoveDisks    ChangeAction = "move-disks" // of an instance, or a volume, to another pool
-	ActReplicate    ChangeAction = "replicate"  // copy the images of a shelved instance to a second host
 	ActAttach       ChangeAction = "attach"     // a volume
 	ActDetach       ChangeAction = "detach"
 )

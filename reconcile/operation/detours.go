@@ -32,7 +32,8 @@ func DetourOf(st state.State, op *state.Operation) (why transfer.Detour) {
 	case op.Action == state.MoveDisks && op.Instance == "":
 		v := op.Volume
 		consider(sourceOf(disk.At(op.From, v.Pool, v.Path), hypervisor.Volume{}, v.DiskFor(nil)), op.Pool)
-	case (op.Kind == state.Unshelve || op.Action == state.Replicate) && shelved != nil && !shelved.InReach(op.To):
+	case (op.Kind == state.Unshelve || op.Action == state.CopyShelvedImages) &&
+		shelved != nil && !shelved.InReach(op.To):
 		for _, image := range shelved.Images {
 			from := sourceOf(disk.At(shelved.Host, shelved.Pool, image.Disk.Path), hypervisor.Volume{}, image.Disk)
 			from.Digest = image.Digest

@@ -33,7 +33,7 @@ func Steps() []Sequence {
 		{state.Migrate, state.RestoreElsewhere, !ontoReplica, restoreElsewhereSteps(), migration},
 		{state.Create, state.Undelete, !ontoReplica, undeleteSteps(), creation},
 		{state.Shelve, "", !ontoReplica, shelveSteps(), shelving},
-		{state.Replicate, "", !ontoReplica, replicateSteps(), imageCopy},
+		{state.CopyShelvedImages, "", !ontoReplica, copyShelvedImagesSteps(), imageCopy},
 		{state.Create, state.Unshelve, !ontoReplica, unshelveSteps(), creation},
 		{state.StartUp, "", !ontoReplica, startSteps(), Rules{Binding: binds("start")}},
 		{state.Stop, "", !ontoReplica, stopSteps(), powerChange("cut")},

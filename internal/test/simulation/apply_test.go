@@ -142,7 +142,7 @@ func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
 	for _, op := range plan.Operations {
 		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
 		movesLater := func(next state.Operation) bool { return next.Instance == op.Instance && next.Action == state.Migrate }
-		drains := !part.Tenant && (op.Overrules || op.Action == state.Replicate ||
+		drains := !part.Tenant && (op.Overrules || op.Action == state.CopyShelvedImages ||
 			op.Action == state.PutBack && slices.ContainsFunc(plan.Operations, movesLater) ||
 			op.Action == state.CheckReady && drained[op.Instance] ||
 			moved[op.Instance] && slices.Contains(emptyingActions, op.Action))

@@ -35,7 +35,7 @@ type meter struct {
 
 func (m meter) cargoOf(op *state.Operation) (c cargo) {
 	switch {
-	case op.Action == state.Replicate, op.Kind == state.Unshelve:
+	case op.Action == state.CopyShelvedImages, op.Kind == state.Unshelve:
 		if s, shelved := m.st.Shelved.Get(string(op.Instance)); shelved {
 			for _, image := range s.Images {
 				c.addDisk(cmp.Or(image.FileBytes, image.Disk.Bytes))

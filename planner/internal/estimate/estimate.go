@@ -144,7 +144,7 @@ func fixedSeconds(action state.Action) float64 {
 		return secondsPerCreate
 	case state.CheckReady:
 		return 0
-	case state.Migrate, state.MoveDisks, state.Replicate:
+	case state.Migrate, state.MoveDisks, state.CopyShelvedImages:
 		return secondsPerMove
 	case state.Stop, state.Terminate, state.Reboot, state.Resize, state.Rebuild, state.Rescue, state.Unrescue,
 		state.Revert, state.Shelve:

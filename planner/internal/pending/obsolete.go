@@ -53,7 +53,7 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return want == nil || want.Adopt == nil || op.Build != nil && want.Adopt.UUID != op.Build.UUID
 	case state.Migrate:
 		return isMigrationObsolete(given, hosts, op, want)
-	case state.Replicate:
+	case state.CopyShelvedImages:
 		return isReplicaObsolete(given, hosts, op, want)
 	case state.PlaceReplica:
 		return want == nil || isPlacementObsolete(given, hosts, op, want)

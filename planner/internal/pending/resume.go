@@ -90,7 +90,8 @@ func resumeOperation(
 	}
 	out.Track(address, j)
 	applyOutcome(given, future, out, j, shrink)
-	if op.Action == state.Adopt || op.Action == state.Replicate || op.Action == state.PlaceReplica { // No guest arrives.
+	if op.Action == state.Adopt || op.Action == state.CopyShelvedImages ||
+		op.Action == state.PlaceReplica { // No guest arrives.
 		j.To = -1
 	}
 	if op.Instance != "" && op.Action != state.Migrate && !j.Vacates() { // The instance stays, and frees no room.
@@ -130,7 +131,7 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 		return false
 	}
 	return given.Owns(address) || given.Options.IsMaintenance() ||
-		(op.Action == state.Migrate || op.Action == state.Replicate) && given.Evicts(address)
+		(op.Action == state.Migrate || op.Action == state.CopyShelvedImages) && given.Evicts(address)
 }
 
 // applyOutcome changes the future fleet to how it will be once the job is done.

@@ -93,7 +93,7 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		return j.replacementFiles(token)
 	case j.Op.Action == state.Create && j.Op.Revives():
 		return j.revivedFiles(token)
-	case j.Op.Action == state.Create, j.Op.Action == state.Replicate:
+	case j.Op.Action == state.Create, j.Op.Action == state.CopyShelvedImages:
 		return j.returningFiles(token)
 	case j.IsStreamed(token):
 		return j.streamFiles(token)

@@ -22,8 +22,8 @@ func LoneVolume(op state.Operation) *state.Instance {
 func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	recorded, found := st.Instances.Get(string(op.Instance))
 	switch {
-	case op.Action == state.Replicate:
-		return replicatedInstance(st, op)
+	case op.Action == state.CopyShelvedImages:
+		return imageCopyInstance(st, op)
 	case op.Action == state.Create && found && recorded.UUID == buildUUID(op):
 		return createdInstance(op, recorded), nil
 	case op.Action == state.Create && op.Build != nil:
@@ -117,8 +117,8 @@ func createdInstance(op state.Operation, known *state.Instance) *state.Instance 
 	return &c
 }
 
-// replicatedInstance returns the working copy of a Replicate. Its host is the one that gets files.
-func replicatedInstance(st state.State, op state.Operation) (*state.Instance, error) {
+// imageCopyInstance returns the working copy of a CopyShelvedImages. Its host is the one that gets files.
+func imageCopyInstance(st state.State, op state.Operation) (*state.Instance, error) {
 	s, ok := st.Shelved.Get(string(op.Instance))
 	if !ok {
 		return nil, fmt.Errorf("%s isn't shelved", op.Instance)

@@ -8,15 +8,15 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-// replicateSteps copy the images of a shelved instance to a second host, as an unshelve there would. The copies get no
-// label, because that of the images names them.
-func replicateSteps() []Step {
+// copyShelvedImagesSteps copy the images of a shelved instance to a second host, as an unshelve there would. The
+// copies get no label, because that of the images names them.
+func copyShelvedImagesSteps() []Step {
 	return []Step{
 		{Name: "copy", Does: "Copy the images to the destination, unless it has them.",
-			Do: withShelved(copyReplica), Undo: retireFiles},
+			Do: withShelved(copySecondSet), Undo: retireFiles},
 		{Name: "verify", Does: "Read the destination's images back, and compare their checksums.",
-			Do: withShelved(verifyReplica)},
-		{Name: "label", Does: "Name the copies in the label of the images.", Do: withShelved(labelReplica)},
+			Do: withShelved(verifySecondSet)},
+		{Name: "label", Does: "Name the copies in the label of the images.", Do: withShelved(labelSecondSet)},
 	}
 }
 
@@ -31,14 +31,14 @@ func withShelved(do func(context.Context, *Runner, *state.Shelved) error) func(c
 	}
 }
 
-func copyReplica(ctx context.Context, r *Runner, s *state.Shelved) (err error) {
+func copySecondSet(ctx context.Context, r *Runner, s *state.Shelved) (err error) {
 	if r.op.To != r.op.From {
 		_, err = r.copyImagesToDisks(ctx, s)
 	}
 	return err
 }
 
-func verifyReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
+func verifySecondSet(ctx context.Context, r *Runner, s *state.Shelved) error {
 	files := s.Sets()[0].Disks()
 	if r.op.To != r.op.From {
 		files = r.journal().ImageCopies(s, r.lastAttempt())
@@ -59,11 +59,11 @@ func verifyReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
 	return nil
 }
 
-// labelReplica leaves the label to housekeeping if the source is gone. The copies are then all that is left.
-func labelReplica(ctx context.Context, r *Runner, s *state.Shelved) error {
+// labelSecondSet leaves the label to housekeeping if the source is gone. The copies are then all that is left.
+func labelSecondSet(ctx context.Context, r *Runner, s *state.Shelved) error {
 	h, err := r.imageHost(ctx, s)
 	if err == nil {
-		err = ShelvedLabel(r.env.Record.State(), s.Replicated(&r.op, r.images)).Write(ctx, h, r.pool())
+		err = ShelvedLabel(r.env.Record.State(), s.WithImageCopies(&r.op, r.images)).Write(ctx, h, r.pool())
 	}
 	if err != nil && isUnanswered(err) {
 		r.log.Warn("the label of its images doesn't name their replica yet", "error", err)

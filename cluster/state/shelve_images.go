@@ -18,7 +18,7 @@ func (set ImageSet) Disks() []Disk { return (&Shelved{Images: set.Images}).image
 // IsLocal reports whether the instance has images that only their own host can read.
 func (s *Shelved) IsLocal() bool { return len(s.Images) > 0 && !s.Pool.Shared }
 
-// Sets returns the images, and then their replica if there is one.
+// Sets returns the images, and then their second set if there is one.
 func (s *Shelved) Sets() []ImageSet {
 	if s.Replica == nil {
 		return []ImageSet{{s.Host, s.Images}}
@@ -31,7 +31,7 @@ func (s *Shelved) IsOn(host spec.Address) bool {
 	return s.Host == host || s.Replica != nil && s.Replica.Host == host
 }
 
-// Promoted returns the entry with the roles of its images and its replica exchanged.
+// Promoted returns the entry with the roles of its two sets of images exchanged.
 func (s *Shelved) Promoted() *Shelved {
 	next := *s
 	next.Host, next.Images, next.Replica = s.Replica.Host, s.Replica.Images, &ImageSet{s.Host, s.Images}
@@ -39,8 +39,9 @@ func (s *Shelved) Promoted() *Shelved {
 	return &next
 }
 
-// Replicated returns the entry after a Replicate. Its generation tells a takeover which label is the newest.
-func (s *Shelved) Replicated(op *Operation, copies []DiskImage) *Shelved {
+// WithImageCopies returns the entry after a CopyShelvedImages. Its generation tells a takeover which label is the
+// newest.
+func (s *Shelved) WithImageCopies(op *Operation, copies []DiskImage) *Shelved {
 	next := *s
 	next.Instance.Generation++
 	next.Replica = nil
@@ -50,7 +51,7 @@ func (s *Shelved) Replicated(op *Operation, copies []DiskImage) *Shelved {
 	return &next
 }
 
-func (t *transition) checkReplication(op *Operation) *Refusal {
+func (t *transition) checkImageCopy(op *Operation) *Refusal {
 	s, ok := t.Shelved.Get(string(op.Instance))
 	switch _, returning := t.Instances.Get(string(op.Instance)); {
 	case !ok || returning || !s.IsLocal() || !s.IsOn(op.From):
@@ -63,7 +64,7 @@ func (t *transition) checkReplication(op *Operation) *Refusal {
 	return nil
 }
 
-// chooseImages promotes the replica if the operation that starts is to read it.
+// chooseImages promotes the second set if the operation that starts is to read it.
 func (t *transition) chooseImages(op *Operation) {
 	s, ok := t.Shelved.Get(string(op.Instance))
 	if ok && s.Replica != nil && (op.FromReplica || op.From == s.Replica.Host) {
@@ -79,15 +80,15 @@ func (t *transition) demoteImages(op *Operation) {
 	}
 }
 
-func (t *transition) recordReplica(op *Operation, copies []DiskImage) {
+func (t *transition) recordImageCopies(op *Operation, copies []DiskImage) {
 	if s, ok := t.Shelved.Get(string(op.Instance)); ok {
-		t.trashReplica(op.ID, s, nil)
-		t.setShelved(s.Replicated(op, copies))
+		t.trashSecondSet(op.ID, s, nil)
+		t.setShelved(s.WithImageCopies(op, copies))
 	}
 }
 
-// trashReplica moves the files of a replica to the trash, unless they have become the instance's disks.
-func (t *transition) trashReplica(op string, s *Shelved, inUse []Disk) {
+// trashSecondSet moves the files of the second set to the trash, unless they have become the instance's disks.
+func (t *transition) trashSecondSet(op string, s *Shelved, inUse []Disk) {
 	if s.Replica == nil {
 		return
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Replicate plans a second set of the images that shelved instances have in local pools, so that they outlive a host.
-// It runs once guests and volumes have their room.
-func (u *Updater) Replicate(holds input.Holds) {
+// CopyShelvedImages plans a second set of the images that shelved instances have in local pools, so that they
+// outlive a host. It runs once guests and volumes have their room.
+func (u *Updater) CopyShelvedImages(holds input.Holds) {
 	if len(u.given.Options.Asks) > 0 {
 		return
 	}
@@ -24,7 +24,7 @@ func (u *Updater) Replicate(holds input.Holds) {
 		}
 		if in, _ := u.given.State.Instances.Get(string(j.Op.Instance)); in.Size.TotalDiskMiB() > 0 {
 			s := in.Shelving(j.Op.Pool, nil, u.given.Now)
-			if !u.planReplica(holds, s, u.estimateImagesMiB(in), j.Op.Reason) {
+			if !u.planSecondSet(holds, s, u.estimateImagesMiB(in), j.Op.Reason) {
 				u.warnSoleCopy(s, "no other host can take a copy")
 			}
 		}
@@ -33,14 +33,14 @@ func (u *Updater) Replicate(holds input.Holds) {
 		a := s.Instance.Address
 		if want := u.given.Index.Instances[a]; s.IsLocal() && want != nil && want.State == spec.Shelved &&
 			!holds.Has(a) && len(u.draft.JobsOf(a)) == 0 {
-			u.restoreReplica(holds, s)
+			u.restoreSecondSet(holds, s)
 		}
 	}
 }
 
-// restoreReplica makes up for a set of images that is missing, or whose host is going.
-func (u *Updater) restoreReplica(holds input.Holds, recorded *state.Shelved) {
-	reason := u.replicaReason(recorded)
+// restoreSecondSet makes up for a set of images that is missing, or whose host is going.
+func (u *Updater) restoreSecondSet(holds input.Holds, recorded *state.Shelved) {
+	reason := u.secondSetReason(recorded)
 	if reason.Code == "" {
 		return
 	}
@@ -54,20 +54,20 @@ func (u *Updater) restoreReplica(holds input.Holds, recorded *state.Shelved) {
 		bytes += cmp.Or(image.FileBytes, image.Disk.Bytes)
 	}
 	switch {
-	case holds.Has(s.Host), u.planReplica(holds, s, bytes>>20+1, reason):
+	case holds.Has(s.Host), u.planSecondSet(holds, s, bytes>>20+1, reason):
 	case s.Replica != nil && u.given.Index.Hosts[s.Replica.Host] == nil:
-		u.addReplication(s, u.hosts.Get(s.Host), reason, "its images here are verified")
+		u.addImageCopy(s, u.hosts.Get(s.Host), reason, "its images here are verified")
 		u.warnSoleCopy(&state.Shelved{Instance: s.Instance, Host: s.Host}, "no other host can take a copy")
 	case s.Replica != nil && u.hosts.LacksImages(*s.Replica):
-		u.addReplication(s, u.hosts.Get(s.Host), reason, "its images here are verified, and the next plan copies them")
+		u.addImageCopy(s, u.hosts.Get(s.Host), reason, "its images here are verified, and the next plan copies them")
 	case reason.Code != draft.StateReason(spec.Shelved).Code: // That much was said when it was shelved.
 		u.warnSoleCopy(s, reason.Message+", and no other host can take a copy")
 	}
 }
 
-// replicaReason returns why the images need a new replica, or the zero Reason. A host that is only drained keeps its
-// set while another that stays has one too.
-func (u *Updater) replicaReason(s *state.Shelved) state.Reason {
+// secondSetReason returns why the images need a new second set, or the zero Reason. A host that is only drained keeps
+// its set while another that stays has one too.
+func (u *Updater) secondSetReason(s *state.Shelved) state.Reason {
 	stays := false
 	for _, set := range s.Sets() {
 		switch name := "host " + u.given.HostName(set.Host); u.given.State.HostMode(set.Host) {
@@ -91,9 +91,9 @@ func (u *Updater) replicaReason(s *state.Shelved) state.Reason {
 	return state.Reason{}
 }
 
-// planReplica plans to copy images to the host with the most space among those that the instance could run on, were it
-// not pinned. It reports whether there is one.
-func (u *Updater) planReplica(holds input.Holds, s *state.Shelved, dataMiB int64, reason state.Reason) bool {
+// planSecondSet plans to copy images to the host with the most space among those that the instance could run on, were
+// it not pinned. It reports whether there is one.
+func (u *Updater) planSecondSet(holds input.Holds, s *state.Shelved, dataMiB int64, reason state.Reason) bool {
 	q := u.picker.Request(u.given.Index.Instances[s.Instance.Address])
 	q.Host, q.Pool = "", s.Pool
 	size := state.Size{DiskMiB: shelfMiB(&fleet.Instance{Have: &s.Instance}, s.Pool, dataMiB)}
@@ -110,14 +110,14 @@ func (u *Updater) planReplica(holds input.Holds, s *state.Shelved, dataMiB int64
 	if best < 0 || !u.given.HasLevel(state.LevelTeams) {
 		return false
 	}
-	j := u.addReplication(s, u.hosts.All[best], reason, "its images are copied, so that they outlive either host")
+	j := u.addImageCopy(s, u.hosts.All[best], reason, "its images are copied, so that they outlive either host")
 	j.Change.To = j.Op.To
 	u.future.Discard(best, s.Pool, size.DiskMiB)
 	return true
 }
 
-func (u *Updater) addReplication(s *state.Shelved, to *fleet.Host, reason state.Reason, detail string) *draft.Job {
-	j := u.draft.Act(&fleet.Instance{Have: &s.Instance}, state.Replicate, plan.ActReplicate, reason)
+func (u *Updater) addImageCopy(s *state.Shelved, to *fleet.Host, reason state.Reason, detail string) *draft.Job {
+	j := u.draft.Act(&fleet.Instance{Have: &s.Instance}, state.CopyShelvedImages, plan.ActCopyShelvedImages, reason)
 	j.Op.From, j.Op.To, j.Change.From, j.Change.Details = s.Host, to.Address(), s.Host, []string{detail}
 	if s.Replica != nil {
 		j.Change.Details = append(j.Change.Details, "those on "+u.given.HostName(s.Replica.Host)+" go to the trash")
