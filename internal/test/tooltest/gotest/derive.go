@@ -16,7 +16,8 @@ const mainJob = "e2e TestQuickstart"
 // to run, and make test reaches their code through the scripts, the main job and the packages above them.
 var leftToCI = []string{
 	"cmd/novaplan/internal", "internal/server", "internal/test/labtest", "packaging", "planner/internal",
-	"reconcile/doctor", "reconcile/driftcontrol", "reconcile/housekeeping", "reconcile/hypervisor", "reconcile/observe",
+	"reconcile/doctor", "reconcile/driftcontrol", "reconcile/housekeeping", "reconcile/hypervisor",
+	"reconcile/internal/chore", "reconcile/internal/connections", "reconcile/internal/progress", "reconcile/observe",
 	"reconcile/operation", "reconcile/remedy", "spec/lang/gitsource", "spec/watch",
 }
 
