@@ -35,5 +35,21 @@
 //	disk          volumes, images and config drives, and the one gate that deletes
 //	hypervisor    the drivers
 //
+// The parts that only the controller and those folders use are below internal:
+//
+//	chore        keeps labels, Ceph logins, firmware copies and PCI addresses up to date
+//	queue        decides which operation gets a worker next
+//	progress     passes the reports of operations on to followers
+//	connections  keeps the connections to hosts
+//	reach        finds a host through which to work on a file
+//	commit       proposes commands to the record
+//
+// The other families of files stay in this package. Those of observation, plan, approve, offer, roll and fence, and the
+// rebalance, call one another and share the controller's locks, so a package for one would need most of the controller.
+// The files of run are the loop and its workers, which tell nearly every other part how an operation has ended. The
+// table of chores in housekeeping.go is wiring. The files of guest, download and selfcheck are methods that the server
+// calls, so a package would only add a forwarding method for each. Those of images are short helpers of plans and
+// offers, and share little with each other.
+//
 // DESIGN.md explains epochs and the accounting of disk space.
 package reconcile
