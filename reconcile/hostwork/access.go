@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
@@ -27,8 +26,8 @@ type Access struct {
 
 	// The rest may be nil.
 
-	Aborted  <-chan struct{}        // closed to end every Wait
-	Progress func(planner.Progress) // must not block
+	Aborted <-chan struct{} // closed to end every Wait
+	Reporter
 	// Refuse returns an error for a host that the work has given up, and must not call any more.
 	Refuse func(spec.Address) error
 	// CheckWanted fails if the record no longer wants the work. It is asked before a claim counts.

@@ -49,7 +49,7 @@ type Env struct {
 	routes routeCache
 }
 
-// Begin returns the access of a new piece of work in an epoch. It reports no progress until Progress is set.
+// Begin returns the access of a new piece of work in an epoch. It reports no progress until its Reporter is set.
 func (e *Env) Begin(st state.State, epoch uint64) Access {
 	return Access{
 		Env: e, Log: e.Log, Epoch: epoch, Desired: st.Desired, Cluster: st.ClusterID, Fleet: st.Fleet,

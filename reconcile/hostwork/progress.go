@@ -29,10 +29,14 @@ func (a *Access) WaitFor(ctx context.Context, hints <-chan struct{}, d time.Dura
 	}
 }
 
+// Reporter receives the progress of work. It must not block, and may be nil. Its methods may be called from any
+// goroutine, also after the work has ended.
+type Reporter func(planner.Progress)
+
 // Report publishes the progress of the work.
-func (a *Access) Report(p planner.Progress) {
-	if a.Progress != nil {
-		a.Progress(p)
+func (r Reporter) Report(p planner.Progress) {
+	if r != nil {
+		r(p)
 	}
 }
 
@@ -43,8 +47,8 @@ func (a *Access) Warn(message string, attrs ...any) {
 }
 
 // ReportBytes publishes the progress of a hypervisor's copy or migration.
-func (a *Access) ReportBytes(activity string, job hypervisor.JobProgress) {
-	a.Report(planner.Progress{
+func (r Reporter) ReportBytes(activity string, job hypervisor.JobProgress) {
+	r.Report(planner.Progress{
 		Step: activity, Done: job.BytesDone, Total: job.BytesTotal, Remaining: job.BytesRemaining,
 		Rate:      job.BytesPerSecond,
 		DirtyRate: job.DirtyRate,
@@ -52,8 +56,8 @@ func (a *Access) ReportBytes(activity string, job hypervisor.JobProgress) {
 }
 
 // TransferProgress returns a callback that publishes the progress of a transfer.
-func (a *Access) TransferProgress(activity string) disk.Progress {
+func (r Reporter) TransferProgress(activity string) disk.Progress {
 	return func(done, total int64) {
-		a.Report(planner.Progress{Step: activity, Done: done, Total: total, Remaining: max(0, total-done)})
+		r.Report(planner.Progress{Step: activity, Done: done, Total: total, Remaining: max(0, total-done)})
 	}
 }

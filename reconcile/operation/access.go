@@ -17,7 +17,7 @@ import (
 // access returns the run's way to the hosts. It is built for each use, because steps work on changed copies of a Runner.
 func (r *Runner) access() *hostwork.Access {
 	a := r.base
-	a.Aborted, a.Progress = r.aborted, r.report
+	a.Aborted, a.Reporter = r.aborted, r.report
 	a.Refuse = func(host spec.Address) error {
 		if r.isGivenUp(host) {
 			return r.oldSideErr
@@ -59,6 +59,8 @@ func (r *Runner) report(p planner.Progress) {
 		r.env.Report(p)
 	}
 }
+
+func (r *Runner) reporter() hostwork.Reporter { return r.report }
 
 // These are short for what most steps ask of their access.
 

@@ -65,7 +65,7 @@ func (r *Runner) findSameImage(ctx context.Context, dest hypervisor.Host, base h
 	}
 	if image := r.wantedImage(r.inst.Image); image != nil && r.mayMatchImage(image) {
 		got, err := r.env.Images.EnsureImage(withoutDownloads(ctx), dest, r.pool(), *image,
-			r.access().TransferProgress("image "+image.Name))
+			r.reporter().TransferProgress("image "+image.Name))
 		if err == nil && got.Digest == r.inst.ImageDigest && got.Format == base.Format {
 			return got, nil
 		}
@@ -94,7 +94,7 @@ func (r *Runner) copyBase(
 		return Image{}, err
 	}
 	file, err := transfer.ReadAsImage(ctx, source, transfer.File{At: from, Volume: base},
-		r.access().TransferProgress("reading "+from.Name))
+		r.reporter().TransferProgress("reading "+from.Name))
 	if err != nil {
 		return Image{}, err
 	}
@@ -106,5 +106,5 @@ func (r *Runner) cacheFile(
 	ctx context.Context, dest hypervisor.Host, file disk.File, name string, of spec.Address,
 ) (Image, error) {
 	file.Of = of
-	return r.env.Images.EnsureFile(ctx, dest, r.cachePool(), file, r.access().TransferProgress("copying "+name))
+	return r.env.Images.EnsureFile(ctx, dest, r.cachePool(), file, r.reporter().TransferProgress("copying "+name))
 }

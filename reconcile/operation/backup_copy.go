@@ -77,7 +77,7 @@ func (r *Runner) copyToScratch(
 			copies[n].BytesPerSecond = 0
 		}
 	}
-	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disks", now) }
+	progress := func(now hypervisor.JobProgress) { r.reporter().ReportBytes("copying its disks", now) }
 	return r.whileRoomLasts(ctx, h, rooms, route == routeBeside && b.Running, func(ctx context.Context) error {
 		b.At = time.Now().UTC()
 		done, err := h.BackUpDisks(ctx, r.diskOwner(), copies, hypervisor.MarkPrefix+b.ID, progress)
@@ -101,7 +101,7 @@ func (r *Runner) saveScratch(ctx context.Context, store backup.Store, b *state.B
 	}
 	store = r.tender().Verifying(store, b)
 	for n := range b.Disks {
-		d, progress := &b.Disks[n], r.access().TransferProgress("compressing "+b.Disks[n].Name)
+		d, progress := &b.Disks[n], r.reporter().TransferProgress("compressing "+b.Disks[n].Name)
 		err := backup.SaveDisk(ctx, store, backup.DiskFile(b.ID, n), d, func(w io.Writer) error {
 			_, err := transfer.Download(ctx, h, r.journal().ScratchRef(token, n), w, progress)
 			return err

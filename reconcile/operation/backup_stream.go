@@ -24,7 +24,7 @@ func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent
 		checks := make([]backup.ReadBack, len(b.Disks))
 		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
 			d := &b.Disks[n]
-			progress := &progressWriter{total: length, progress: r.access().TransferProgress("compressing " + d.Name)}
+			progress := &progressWriter{total: length, progress: r.reporter().TransferProgress("compressing " + d.Name)}
 			checks[n], err = backup.PutDisk(ctx, r.tender().Verifying(store, b), backup.DiskFile(b.ID, n), d,
 				func(w io.Writer) error {
 					return write(io.MultiWriter(backup.Pace(ctx, w, r.backupBandwidth), progress))
@@ -95,7 +95,7 @@ func (r *Runner) streamDisks(
 		}
 		rooms[scratch.Pool] = room
 		s := hypervisor.DiskStream{DiskCopy: r.diskCopy(b, parent, n), Bytes: d.Bytes}
-		s.Scanned = func(offset int64) { r.access().TransferProgress("scanning "+d.Name)(offset, d.Bytes) }
+		s.Scanned = func(offset int64) { r.reporter().TransferProgress("scanning "+d.Name)(offset, d.Bytes) }
 		// Half of the room is shared by size, and half evenly.
 		s.To, s.Room = scratch.Path(), room.Share((float64(d.Bytes)/total+1/float64(len(b.Disks)))/2)
 		streams[n] = s

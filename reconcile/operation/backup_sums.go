@@ -55,7 +55,7 @@ func (s *backupSums) compare(ctx context.Context, n int, length int64) *hypervis
 		return nil
 	}
 	d.Compared = true
-	progress := &progressWriter{total: length, progress: s.r.access().TransferProgress("comparing " + d.Name)}
+	progress := &progressWriter{total: length, progress: s.r.reporter().TransferProgress("comparing " + d.Name)}
 	paced := backup.Pace(ctx, progress, s.r.backupBandwidth)
 	return &hypervisor.Comparison{Sums: s.earlier, Read: paced}
 }

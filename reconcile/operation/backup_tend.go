@@ -177,7 +177,7 @@ func (t tending) Announce(activity string) error {
 }
 
 func (t tending) Meter(activity string, total int64) io.Writer {
-	return &progressWriter{total: total, progress: t.r.access().TransferProgress(activity)}
+	return &progressWriter{total: total, progress: t.r.reporter().TransferProgress(activity)}
 }
 
 func (tending) IsInterruption(err error) bool {

@@ -26,7 +26,7 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, pool, r.pinDigest(*image), r.access().TransferProgress("image "+image.Name))
+	got, err := r.env.Images.EnsureImage(ctx, h, pool, r.pinDigest(*image), r.reporter().TransferProgress("image "+image.Name))
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func usesContent(in *state.Instance, digest string) bool {
 
 // bringImage makes an image available in the instance's pool on dest. It prefers a nearby copy to a download.
 func (r *Runner) bringImage(ctx context.Context, dest hypervisor.Host, image spec.Image) (Image, error) {
-	progress := r.access().TransferProgress("image " + image.Name)
+	progress := r.reporter().TransferProgress("image " + image.Name)
 	if near := r.findNearby(ctx, image); near != nil {
 		got, err := r.env.Images.EnsureImage(withoutDownloads(ctx), dest, r.cachePool(), image, progress)
 		if !errors.Is(err, ErrImage) {
@@ -85,7 +85,7 @@ func (r *Runner) copyNearby(
 	ctx context.Context, dest hypervisor.Host, near *nearbyImage, image spec.Image,
 ) (Image, error) {
 	from := transfer.File{At: near.at, Volume: hypervisor.Volume{Format: near.Format, Bytes: near.Bytes}}
-	file, err := transfer.ReadAsImage(ctx, near.host, from, r.access().TransferProgress("reading "+near.at.Name))
+	file, err := transfer.ReadAsImage(ctx, near.host, from, r.reporter().TransferProgress("reading "+near.at.Name))
 	if err != nil {
 		return Image{}, err
 	}

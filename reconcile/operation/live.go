@@ -260,7 +260,7 @@ func (r *Runner) noteMigration(s *stallDetector, job hypervisor.JobProgress) {
 		job.BytesTotal += r.inst.Size.MemoryMiB * mib
 		job.BytesRemaining += r.inst.Size.MemoryMiB * mib
 	}
-	r.access().ReportBytes("migrating", job)
+	r.reporter().ReportBytes("migrating", job)
 }
 
 // slowsWritesAfter reports whether a migration that has failed in this way is repeated with synchronous writes. They

@@ -167,7 +167,7 @@ func (r *Runner) mirror(ctx context.Context, i int, c journal.PoolCopy, like hyp
 		return err
 	}
 	return h.MirrorDisk(ctx, r.inst.UUID, r.mirrorOf(i, c), func(now hypervisor.JobProgress) {
-		r.access().ReportBytes("copying "+like.Name, now)
+		r.reporter().ReportBytes("copying "+like.Name, now)
 	})
 }
 

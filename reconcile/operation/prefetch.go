@@ -92,7 +92,7 @@ func (r *Runner) Prefetch(ctx context.Context, from Prefetcher, address spec.Add
 	case r.op.Action == state.CreateVolume && r.imageToClone() == nil:
 		_, err = r.fetchVolumeContent(ctx)
 	default:
-		report, last := r.access().TransferProgress("image "+image.Name), int64(-1)
+		report, last := r.reporter().TransferProgress("image "+image.Name), int64(-1)
 		_, err = from.Prepare(ctx, r.pinDigest(*image), func(done, total int64) {
 			if step := done / (4 * mib); step != last { // Thousands of operations may wait for one download.
 				last = step

@@ -115,7 +115,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disk", now) }
+	progress := func(now hypervisor.JobProgress) { r.reporter().ReportBytes("copying its disk", now) }
 	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, image.Path, r.backupBandwidth(), progress)
 	if err != nil {
 		return err

@@ -136,7 +136,7 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 		return err
 	}
 	var quiesced bool
-	progress := func(now hypervisor.JobProgress) { r.access().ReportBytes("copying its disks", now) }
+	progress := func(now hypervisor.JobProgress) { r.reporter().ReportBytes("copying its disks", now) }
 	if len(parts) == 1 && instant == 0 && !disk.AreFiles(parts[0].To.Pool) {
 		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, 0, progress)
 	} else {

@@ -78,7 +78,7 @@ func (r *Runner) fillOnce(ctx context.Context, h hypervisor.Host, at disk.Ref, w
 		_, err := at.Get(ctx, h)
 		return err
 	}
-	want.Progress = r.access().TransferProgress("filling " + at.Name)
+	want.Progress = r.reporter().TransferProgress("filling " + at.Name)
 	if _, err := disk.EnsureVolume(ctx, h, at.Pool, want); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func fillVolume(ctx context.Context, r *Runner) error {
 	if file == nil {
 		made, err = disk.EnsureVolume(ctx, h, pool, disk.Volume{Name: name, Format: v.Format, Bytes: v.Bytes})
 	} else {
-		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.access().TransferProgress("filling "+v.Address.Short()))
+		made, err = file.Fill(ctx, h, pool, name, v.Bytes, r.reporter().TransferProgress("filling "+v.Address.Short()))
 	}
 	if r.warnIfExposed(made); err == nil && file != nil {
 		file.Discard()
@@ -75,7 +75,7 @@ func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
 	if err != nil {
 		return err
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.access().TransferProgress("image "+image.Name))
+	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.reporter().TransferProgress("image "+image.Name))
 	if r.noteUpload(at.Host, v.Pool, image.Address, got); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (r *Runner) fetchVolumeContent(ctx context.Context) (*disk.File, error) {
 	default:
 		return nil, fmt.Errorf("%w: the image or source of %s is not in the spec any more", ErrInvalid, v.Address)
 	}
-	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.access().TransferProgress(disk.Title(image)))
+	file, err := r.env.Images.FetchDisk(ctx, image, want.Disk, r.reporter().TransferProgress(disk.Title(image)))
 	switch {
 	case errors.Is(err, disk.ErrBlank):
 		return nil, nil

@@ -342,7 +342,7 @@ func (s *scheduler) runRound(ctx context.Context, st state.State, in *state.Inst
 	if rd.replica == nil || rd.replica.Host != st.ReplicaOf(in).Host {
 		return errRoundGivesWay
 	}
-	rd.scheduler, rd.Progress = s, rd.noteProgress
+	rd.scheduler, rd.Reporter = s, rd.noteProgress
 	if partner == "" {
 		return rd.cleanUp(ctx)
 	}
