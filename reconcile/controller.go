@@ -117,9 +117,9 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 			Record: rec, Hosts: c.hosts, Endpoint: opts.Endpoint, Log: opts.Log, Limits: times.CallLimits(),
 			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor,
 		},
-		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times, Backups: opts.Backups,
+		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
-		Unseal: c.unseal,
+		Backups: opts.Backups, Unseal: c.unseal,
 	}
 	c.env.Rounds = replica.New(&c.env.Env, times.Stall)
 	c.env.Firmware = &firmware.Keeper{

@@ -28,6 +28,8 @@
 //	extscheduler  asks an external scheduler
 //	observe       reads hosts, and judges whether a guest can move
 //	operation     the steps of each action
+//	replica       keeps the replicas of local disks up to date
+//	hostwork      the checks that all work on hosts needs
 //	transfer      copies disks that nothing writes to
 //	firmware      keeps UEFI variables and TPM state
 //	backup        the files of backups, and their tending

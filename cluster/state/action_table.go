@@ -140,6 +140,7 @@ var actionTable = []actionRow{
 		{plain, "readiness check", LevelRealSize, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 		{kind(Lenient), "readiness check", LevelRealSize, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 	}},
+	// levelOfFeatures raises the level of every operation that has a Backup.
 	{TendBackups, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{kind(VerifyBackups), "verify", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(DiscardBackups), "discard", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

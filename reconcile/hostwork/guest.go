@@ -61,9 +61,12 @@ func (g *Guest) CheckStamp(d hypervisor.Domain, maxGeneration uint64, address sp
 	return nil
 }
 
+// PauseStartingUp is the reason for which libvirt shows a domain as paused while it starts.
+const PauseStartingUp = "starting_up"
+
 // IsInTransition reports whether libvirt is starting the domain or saving its memory. It shows as paused meanwhile.
 func IsInTransition(d *hypervisor.Domain) bool {
-	return d != nil && d.Power == hypervisor.PowerPaused && (d.PauseReason == "starting_up" || d.PauseReason == "save")
+	return d != nil && d.Power == hypervisor.PowerPaused && (d.PauseReason == PauseStartingUp || d.PauseReason == "save")
 }
 
 // CheckDisksInUse fails if a domain on the instance's recorded host has other disks than the record and this work

@@ -104,7 +104,8 @@ func (r *Runner) streamDisks(
 		}
 	}
 	if _, known := rooms[r.journal().ScratchPool()]; b.Store.InPool() && !known {
-		rooms[r.journal().ScratchPool()], err = r.base.MeasureRoom(ctx, h, r.inst.Host, disk.HostPool(b.Store.Subpool()), hostwork.ForBackup)
+		store := disk.HostPool(b.Store.Subpool())
+		rooms[r.journal().ScratchPool()], err = r.base.MeasureRoom(ctx, h, r.inst.Host, store, hostwork.ForBackup)
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,8 @@ func cacheImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, pool, r.pinDigest(*image), r.reporter().TransferProgress("image "+image.Name))
+	progress := r.reporter().TransferProgress("image " + image.Name)
+	got, err := r.env.Images.EnsureImage(ctx, h, pool, r.pinDigest(*image), progress)
 	if err != nil {
 		return err
 	}

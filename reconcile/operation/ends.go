@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -53,9 +54,8 @@ func describeHeldLock(domain, host string) string {
 // These are the drivers' pause reasons for a migration. After a failed post-copy neither end has all of the memory, so
 // the guest is never resumed.
 const (
-	pauseMigration  = "migration"
-	pauseStartingUp = "starting_up"
-	pausePostcopy   = "postcopy" // also the prefix of related reasons
+	pauseMigration = "migration"
+	pausePostcopy  = "postcopy" // also the prefix of related reasons
 
 	pausePostcopyFailed = "postcopy_failed"
 )
@@ -72,7 +72,7 @@ func endStateOf(d hypervisor.Domain) EndState {
 		return Leaving
 	case d.Power == hypervisor.PowerPaused && strings.HasPrefix(d.PauseReason, pausePostcopy):
 		return Strange
-	case d.Power == hypervisor.PowerPaused && (d.PauseReason == pauseMigration || d.PauseReason == pauseStartingUp):
+	case d.Power == hypervisor.PowerPaused && (d.PauseReason == pauseMigration || d.PauseReason == hostwork.PauseStartingUp):
 		return Halted
 	case d.Power.Active():
 		return On

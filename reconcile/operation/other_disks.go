@@ -53,7 +53,8 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		return nil
 	}
 	if layers := in.LayersOn(in.Disks); len(layers) > 0 && !r.op.Kind.FromDead() {
-		return fmt.Errorf("%w: %s is not merged into %s yet; plan again", hostwork.ErrOtherDisks, layers[0].Top, layers[0].Base)
+		return fmt.Errorf("%w: %s is not merged into %s yet; plan again",
+			hostwork.ErrOtherDisks, layers[0].Top, layers[0].Base)
 	}
 	d, err := r.findDomain(ctx, in.Host, max(in.Generation, inst.Generation))
 	switch {

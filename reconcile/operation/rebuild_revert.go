@@ -72,7 +72,7 @@ func hasOldDisks(ctx context.Context, r *Runner) (bool, error) {
 	return true, nil
 }
 
-// readOldDisk is describeDisk, and also looks for a backing file in the same pool.
+// readOldDisk is DescribeDisk, and also looks for a backing file in the same pool.
 func (r *Runner) readOldDisk(ctx context.Context, at disk.Ref, d state.Disk) (hypervisor.Volume, error) {
 	v, err := r.access().DescribeDisk(ctx, at, d)
 	if err == nil && v.BackingPath != "" && at.Backing(v).Pool == at.Pool {

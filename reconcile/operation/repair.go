@@ -181,7 +181,8 @@ func (x Repair) DeleteConfigDrive(ctx context.Context, f state.HostedDisk) error
 func (x Repair) NameCopy(i int) state.Disk {
 	d := x.r.inst.Disks[i]
 	d.Format = x.r.inst.PoolOf(d).Traits().Format
-	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(disk.WithFormat(x.r.journal().NewName(i, hostwork.NewToken()), d.Format)).Path()
+	name := disk.WithFormat(x.r.journal().NewName(i, hostwork.NewToken()), d.Format)
+	d.Path = x.r.refOf(x.r.inst.Host, d).Sibling(name).Path()
 	return d
 }
 

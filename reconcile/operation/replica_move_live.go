@@ -85,7 +85,8 @@ func undoLayers(ctx context.Context, r *Runner, cause error) error {
 		r.log.Warn("the replica may need a full copy", "error", err)
 	}
 	err := r.guest().MergeLayers(ctx)
-	if errors.Is(err, hostwork.ErrMergedFileStays) { // Nothing can give the guest that layer again, so a late deletion is harmless.
+	// Nothing can give the guest a merged layer again, so a late deletion is harmless.
+	if errors.Is(err, hostwork.ErrMergedFileStays) {
 		err = asDefinite(err)
 	}
 	return r.leaveIfUnmergeable(ctx, err)

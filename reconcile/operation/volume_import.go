@@ -75,7 +75,8 @@ func (r *Runner) cloneVolume(ctx context.Context, image *spec.Image) error {
 	if err != nil {
 		return err
 	}
-	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), r.reporter().TransferProgress("image "+image.Name))
+	progress := r.reporter().TransferProgress("image " + image.Name)
+	got, err := r.env.Images.EnsureImage(ctx, h, at.Pool, r.pinDigest(*image), progress)
 	if r.noteUpload(at.Host, v.Pool, image.Address, got); err != nil {
 		return err
 	}

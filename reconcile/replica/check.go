@@ -29,8 +29,8 @@ func (e brokenReplicaError) Unwrap() []error {
 	return []error{errReplicaBroken, hostwork.ErrInvalid, hypervisor.ErrNotFound}
 }
 
-// isWrittenSince reports whether the present fingerprint of a disk's top file shows a write. After checkBasesLater the
-// record has several fingerprints, of which only one can match, because each covers a path.
+// isWrittenSince reports whether the present fingerprint of a disk's top file shows a write. After an undone failover
+// the record has several fingerprints, of which only one can match, because each covers a path.
 func isWrittenSince(d state.ReplicaDisk, now string) bool {
 	return d.Fingerprint != "" && !slices.Contains(strings.Fields(d.Fingerprint), now)
 }
@@ -137,7 +137,8 @@ func (rd *round) checkBacking(ctx context.Context, h hypervisor.Host, base disk.
 	case err != nil, image.Name == "" && present != "":
 		return "", err
 	case image.Name != "" && n >= 0:
-		if err := rd.PutImageBack(ctx, rd.Instance, rd.Instance.Disks[n], image); !errors.Is(err, hostwork.ErrInvalid) || rd.use.IsFailover {
+		err := rd.PutImageBack(ctx, rd.Instance, rd.Instance.Disks[n], image)
+		if !errors.Is(err, hostwork.ErrInvalid) || rd.use.IsFailover {
 			return "", err
 		}
 	case rd.use.IsFailover:

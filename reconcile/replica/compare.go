@@ -152,7 +152,8 @@ func (rd *round) copyRange(ctx context.Context, h hypervisor.Host) error {
 	_, err := rd.create(ctx, to, d.Bytes)
 	if err == nil {
 		err = h.CopyRange(ctx, rd.Instance.UUID, hypervisor.RangeCopy{Path: d.from.Path(), To: to.Path(), Range: c.Range},
-			next.Mark()+"-range", func(now hypervisor.JobProgress) { rd.ReportBytes("reading "+d.Name+" to compare it", now) })
+			next.Mark()+"-range",
+			func(now hypervisor.JobProgress) { rd.ReportBytes("reading "+d.Name+" to compare it", now) })
 	}
 	if err == nil {
 		return nil

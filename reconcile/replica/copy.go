@@ -95,7 +95,8 @@ func (rd *round) layerRef(token string, n int) disk.Ref {
 func (rd *round) targetRef(token string, n int) disk.Ref {
 	at := rd.layerRef(token, n)
 	if rd.disks[n].isFull {
-		return at.Sibling(journal.Journal{Instance: rd.Instance}.RestoredName(rd.disks[n].NamedDisk, token, disk.CopyFormat))
+		names := journal.Journal{Instance: rd.Instance}
+		return at.Sibling(names.RestoredName(rd.disks[n].NamedDisk, token, disk.CopyFormat))
 	}
 	return at
 }
@@ -203,8 +204,8 @@ func (rd *round) rules() *spec.Replica {
 // replica during an interrupted move, which is why each generation of the guest is searched once.
 func (rd *round) dropSpentMarks(ctx context.Context, h hypervisor.Host) error {
 	marks := rd.replica.SpentMarks
-	searches := rd.tops == nil &&
-		(rd.slot.swept != rd.Instance.Generation || slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull }))
+	needsFullCopy := slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return d.isFull })
+	searches := rd.tops == nil && (rd.slot.swept != rd.Instance.Generation || needsFullCopy)
 	if searches {
 		found, err := h.ListMarks(ctx, hypervisor.OfDomain(rd.Instance.UUID))
 		if err != nil {
@@ -257,7 +258,8 @@ func (rd *round) copyAndSend(ctx context.Context, partner hypervisor.Host, rooms
 	var done hypervisor.Copied
 	empty, err := rd.read(ctx, rooms,
 		func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) (err error) {
-			done, err = h.BackUpDisks(ctx, hypervisor.OfDomain(rd.Instance.UUID), copies, mark, func(now hypervisor.JobProgress) {
+			guest := hypervisor.OfDomain(rd.Instance.UUID)
+			done, err = h.BackUpDisks(ctx, guest, copies, mark, func(now hypervisor.JobProgress) {
 				rd.ReportBytes("reading its disks", now)
 			})
 			return err
@@ -347,7 +349,7 @@ func (rd *round) deleteScratch(ctx context.Context) {
 }
 
 // roundTransfers returns what makes the round's copies. They commit no steps: the replica names their files, and their
-// copiers always have the same UUID.
+// copiers always have the same UUID. They need no temporary files, because their sources have no backing files.
 func (rd *round) roundTransfers(ctx context.Context) *transfer.Env {
 	e := rd.Transfers()
 	e.Create = func(_ context.Context, at disk.Ref, _ hypervisor.Volume) error {

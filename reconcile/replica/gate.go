@@ -43,9 +43,9 @@ type Rounds struct {
 // New returns the rounds of a controller. stall is how long a migration may go without progress.
 func New(env *hostwork.Env, stall time.Duration) *Rounds { return &Rounds{env: env, stall: stall} }
 
-// roundSlot is the part of the Rounds for one replica.
+// roundSlot is what Rounds knows of one replica.
 type roundSlot struct {
-	// The table's mutex guards these.
+	// Rounds.mu guards these.
 	status       planner.RoundStatus
 	job, reading *roundWork      // the background round, and the part of it that holds the guest
 	guest        *state.Instance // as it was when job began
@@ -127,7 +127,8 @@ func (t *Rounds) TakeGuest(ctx context.Context, g hostwork.Guest, op *state.Oper
 	reading.end()
 	// An operation with steps has come by here before, and the guest's block jobs are its own.
 	// The record names no round for the copier that measures the changes of a stopped guest.
-	if reading == nil && replica.Next == nil && !rd.Instance.Stopped || journal.StepsOf(*op).HasSteps() || op.Kind.FromDead() {
+	if reading == nil && replica.Next == nil && !rd.Instance.Stopped ||
+		journal.StepsOf(*op).HasSteps() || op.Kind.FromDead() {
 		return
 	}
 	if err := rd.endAbandonedReading(ctx); err != nil { // The steps know better how to treat a silent host.

@@ -34,7 +34,8 @@ func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) erro
 			return errRoundGivesWay
 		}
 		n := state.ReplicaNote{
-			UUID: old.UUID, Version: old.Version, Operation: rd.use.Operation, Next: old.Next, Spent: rd.undeleted(old.Spent),
+			UUID: old.UUID, Version: old.Version, Operation: rd.use.Operation, Next: old.Next,
+			Spent: rd.undeleted(old.Spent),
 			SpentMarks: slices.DeleteFunc(slices.Clone(old.SpentMarks), func(mark string) bool {
 				return slices.Contains(rd.droppedMarks, mark)
 			}),

@@ -29,7 +29,7 @@ type round struct {
 	slot      *roundSlot
 	replica   *state.Replica    // as the round has last read or noted it
 	tops      map[string]string // see Work.CatchUp
-	stall     *time.Timer       // see inTurn; the table's mutex guards it
+	stall     *time.Timer       // see inTurn; Rounds.mu guards it
 
 	at           time.Time // no later than the instant of the disks
 	disks        []roundDisk

@@ -274,8 +274,8 @@ func (s *scheduler) whyUnusable(st state.State, host spec.Address) string {
 	return string(host) + " doesn't answer"
 }
 
-// start begins a round towards a partner. Without one, it only cleans up after an abandoned round. The caller holds the
-// table's mutex.
+// start begins a round towards a partner. Without one, it only cleans up after an abandoned round. The caller holds
+// Rounds.mu.
 func (s *scheduler) start(
 	ctx context.Context, st state.State, in *state.Instance, slot *roundSlot, partner spec.Address,
 ) {
@@ -291,7 +291,8 @@ func (s *scheduler) start(
 			table.running--
 			slot.ended = time.Now()
 			was := slot.status
-			slot.job, slot.status = nil, planner.RoundStatus{Error: was.Error, Failures: was.Failures, CompareError: was.CompareError}
+			slot.job = nil
+			slot.status = planner.RoundStatus{Error: was.Error, Failures: was.Failures, CompareError: was.CompareError}
 			switch {
 			case hostwork.IsAnyOf(err, errRoundGivesWay, context.Canceled) || err == nil && partner == "":
 				slot.status.Waits = s.whyInterrupted(in)
@@ -300,7 +301,8 @@ func (s *scheduler) start(
 				slot.status.Error, slot.status.Failures = err.Error(), slot.status.Failures+1
 				slot.notBefore = slot.ended.Add(pauseAfter(slot.status.Failures, slot.ended.Sub(slot.workingSince)))
 			default:
-				slot.status, slot.notBefore = planner.RoundStatus{CompareError: was.CompareError}, slot.ended.Add(time.Second)
+				slot.status = planner.RoundStatus{CompareError: was.CompareError}
+				slot.notBefore = slot.ended.Add(time.Second)
 			}
 		})
 		close(job.ended)

@@ -44,7 +44,8 @@ func inSite(t *testing.T, test func(*site)) {
 		h, pool := s.world.OpenDirect("a"), hypervisor.Pool{Path: "/pool"}
 		_, err := h.EnsurePool(t.Context(), pool)
 		s.must(err)
-		_, err = h.CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{Name: "root.qcow2", Format: "qcow2", Bytes: 1 << 20})
+		_, err = h.CreateVolume(t.Context(), pool,
+			hypervisor.VolumeSpec{Name: "root.qcow2", Format: "qcow2", Bytes: 1 << 20})
 		s.must(err)
 		s.must(h.DefineDomain(t.Context(), hypervisor.Definition{
 			UUID: guestUUID, Name: "db", VirtType: "kvm", Arch: "x86_64", VCPUs: 1, MemoryMiB: 128,
@@ -61,7 +62,8 @@ func inSite(t *testing.T, test func(*site)) {
 			Pool:  state.Pool{Path: "/pool"},
 			Disks: []state.Disk{{Role: "root", Path: guestDisk, Format: "qcow2", Bytes: 1 << 20}},
 		})
-		s.st.Replicas = s.st.Replicas.With(guestUUID, &state.Replica{UUID: guestUUID, Instance: "instance.db", Host: "host.b"})
+		s.st.Replicas = s.st.Replicas.With(guestUUID,
+			&state.Replica{UUID: guestUUID, Instance: "instance.db", Host: "host.b"})
 		s.rounds = New(&hostwork.Env{
 			Record: s, Hosts: s, Log: slog.New(slog.DiscardHandler),
 			Limits: timed.Limits{Call: timed.DefaultCall, Slow: timed.DefaultSlow},

@@ -69,5 +69,7 @@ func (rd *round) inTurn(ctx context.Context, key turnKey, work func(context.Cont
 
 // readGuest is holdGuest in a turn of the guest's host.
 func (rd *round) readGuest(ctx context.Context, work func(context.Context) error) error {
-	return rd.inTurn(ctx, turnKey{from: rd.Instance.Host}, func(ctx context.Context) error { return rd.holdGuest(ctx, work) })
+	return rd.inTurn(ctx, turnKey{from: rd.Instance.Host}, func(ctx context.Context) error {
+		return rd.holdGuest(ctx, work)
+	})
 }

@@ -62,7 +62,7 @@ func (m *Message) IsAboutCluster(id string) bool {
 	return id != "" && (m.Cluster == id || m.Cluster == "" && strings.Contains(m.Summary, "cluster "+id))
 }
 
-// WasCancelledByHand reports whether a user has cancelled the operation, and it has ended without being done. An older
+// WasCancelledByHand reports whether the operation was cancelled on purpose, and has ended without being done. An older
 // server says so only in the error.
 func (o *Operation) WasCancelledByHand() bool {
 	return o.ByHand || o.Phase == "cancelled" && strings.HasPrefix(o.Error, "cancelled") ||

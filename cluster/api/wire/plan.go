@@ -185,7 +185,7 @@ type Operation struct {
 	Error    string   `json:"error,omitempty"`
 	Forced   bool     `json:"forced,omitempty"` // a guest's power was cut, because it didn't shut down in time
 
-	ByHand bool `json:"by_hand,omitempty" doc:"a user has cancelled it, and it has ended without being done"`
+	ByHand bool `json:"by_hand,omitempty" doc:"it was cancelled on purpose, so nothing retries it"`
 }
 
 // PlanHost is a host that was considered for the plan. Hosts are listed in spec order.

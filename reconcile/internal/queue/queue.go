@@ -16,7 +16,7 @@ type Queue struct {
 	evacuating int                              // those of running in laneEvacuations
 	checking   int                              // those of running in laneChecks
 	backingUp  map[*Item]bool                   // those of running that have a turn in laneBackups or laneStreams
-	atStage    [stages]int                      // those of running that are backups and have let their guests go, by their stage
+	atStage    [stages]int                      // the running backups that have let their guests go
 	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
 	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int

@@ -35,7 +35,7 @@ export const runningOn = (address) => runningByInstance(recentOperations()).get(
 export const subjectOf = (o) => o.instance ?? o.volume ?? o.image ?? o.to ?? o.from;
 
 /** Returns the name of an operation as the command line has it. @param {wire.Operation} operation */
-export function verbOf({ action, name = action }) {
+export function verbOf({ action, kind, name = action === 'backups' && kind ? kind : action }) {
   return action === 'backups' ? `${name} backups` : name.replace('-', ' '); // Work on backups has no other subject.
 }
 
