@@ -78,7 +78,7 @@ const steps = {
   async 'the command of a backup restores it, and that of the trash undoes that'() {
     await server.run('backup', 'team-wiki-db', '-auto-approve');
     await ann.visit('#/operations');
-    await ann.sees(/^Back up/);
+    await ann.sees(/^Backup team-wiki-db/);
     await ann.visit('#/backups');
     await ann.sees('team-wiki-db');
     await ann.audit('backups');
