@@ -143,8 +143,33 @@ func (j *Judge) judgeFileChange(next File) {
 	}
 }
 
-// isMerge reports whether a change only gives a file later writes to the same disk.
+// isMerge reports whether a change is a part of giving a file later writes to the same disk. A host that forbids commits
+// does that in two steps: it pulls the whole file into its layer, and then copies the layer over the emptied file.
 func (j *Judge) isMerge(was, now File) bool {
+	for _, guest := range j.domains {
+		for _, d := range guest.Disks {
+			layer := j.findFile(d.Place)
+			if guest.executes() && layer != nil && layer.Place != was.Place && isPartOf(now, layer.File) &&
+				j.isLater(was, layer.File) {
+				return true
+			}
+		}
+	}
+	return j.isLater(was, now)
+}
+
+// isPartOf reports whether each block that a file has is that of another.
+func isPartOf(part, whole File) bool {
+	for i, block := range part.Blocks {
+		if block != 0 && block != whole.Blocks[i] {
+			return false
+		}
+	}
+	return !part.IsGone
+}
+
+// isLater reports whether now has each block of was, or a later write of the same disk to it.
+func (j *Judge) isLater(was, now File) bool {
 	for i := range was.Blocks {
 		if now.IsGone || now.Blocks[i] < was.Blocks[i] {
 			return false

@@ -356,10 +356,14 @@ func TestTrueCopies(t *testing.T) {
 // TestFalseAlarms has the core of each history that the judge has once rejected wrongly.
 func TestFalseAlarms(t *testing.T) {
 	replica := Copy{Name: "replica", Disks: []Disk{{Place: Place{"kvm2", "x"}}}}
+	clone := Domain{UUID: "clone", Power: Off, Disks: []Disk{{ID: "clone/root", Place: Place{Path: "c"}}}}
 	layer := Holding{Name: "g", Disks: append(disks("a"), Disk{ID: root, Place: Place{Path: "top"}, IsSpare: true})}
 	verdicts{
 		"a merged layer is deleted before the record drops it": {newStory().cover("a", "top").hold(layer).delete("top"), ""},
-		"a destroyed file has a namesake on a share":           {newStory().shareFolder("kvm2").delete("x"), ""},
+		"a layer is merged by a copy over the emptied file, on which a clone stands": {
+			newStory().cover("a", "c").other(clone).copy("a", "top").start("top").write().copy("", "a"), "",
+		},
+		"a destroyed file has a namesake on a share": {newStory().shareFolder("kvm2").delete("x"), ""},
 		"a destroyed replica has a namesake on a share": {
 			newStory().shareFolder("kvm3").add(Event{Cause: Cause{IsDisaster: true}, Copies: []Copy{replica}}).
 				hold(Holding{Name: "trash", Disks: replica.Disks, Expires: Never}).wait(time.Second).delete("x"), "",
