@@ -234,7 +234,7 @@ func (b *backupCommand) backUp(args []string) error {
 }
 
 func (b *backupCommand) list(names []string) error {
-	wide, err := wideFlag(b.cmd)
+	layout, err := layoutOf(b.c, b.cmd)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (b *backupCommand) list(names []string) error {
 	case b.flags.JSON:
 		return render.WriteJSON(b.c.Out, append([]wire.Backup{}, all...))
 	}
-	err = listBackups(b.c.Out, b.c.Err, all, wide)
+	err = listBackups(b.c.Out, b.c.Err, all, layout)
 	fmt.Fprint(b.c.Err, render.NextBackups(b.next)) // Scripts read the table's last line.
 	return err
 }

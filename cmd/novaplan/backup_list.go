@@ -73,15 +73,14 @@ func backupAddress(b wire.Backup) spec.Address {
 }
 
 // listBackups writes backups as a table. It names the columns that it leaves out in notes.
-func listBackups(w, notes io.Writer, all []wire.Backup, wide bool) error {
+func listBackups(w, notes io.Writer, all []wire.Backup, o render.Options) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(w, "There are no backups in pools or folders of their own.")
 		return err
 	}
 	const minute = "2006-01-02 15:04"
-	t := render.Table{
-		Wide: wide, Spare: []string{"MADE", "STORED", "IN", "DISKS", "GUEST", "CHECKED", "HOW", "WHY FULL"},
-	}
+	t := o.Table()
+	t.Spare = []string{"MADE", "STORED", "IN", "DISKS", "GUEST", "CHECKED", "HOW", "WHY FULL"}
 	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW", "GUEST", "WHY FULL")
 	guest := render.GuestColumn(all, func(b *wire.Backup) (string, string) { return b.Instance, b.Guest.Name })
 	for _, b := range all {

@@ -44,7 +44,7 @@ wouldn't. It uses the spec that was applied last, and changes nothing.`,
 				return render.WriteJSON(c.Out, capacity)
 			}
 			if host != "" {
-				return render.HostFailover(c.Out, capacity)
+				return render.HostFailover(c.Out, capacity, c.Layout())
 			}
 			return render.Capacity(c.Out, capacity, c.Layout())
 		},

@@ -60,7 +60,8 @@ what it would choose now.` + nameHelp,
 				return render.WriteJSON(c.Out, e)
 			}
 			return render.Explain(c.Out, render.Local(c.Tenant, e),
-				render.Options{Palette: c.Palette(c.Out), Wide: format == "wide", Confined: c.Confined})
+				render.Options{Palette: c.Palette(c.Out), Terminal: c.Layout().Terminal, Wide: format == "wide",
+					Confined: c.Confined})
 		},
 	}
 	addSourceFlags(cmd, &flags)

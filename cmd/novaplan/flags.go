@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 )
 
@@ -83,17 +84,18 @@ func addOutputFlags(cmd *cobra.Command, f *planning.Options) {
 
 // addWideFlag adds -o to a command whose table has spare columns.
 func addWideFlag(cmd *cobra.Command) {
-	cmd.Flags().StringP("output", "o", "table", "print in this `FORMAT`: table, or wide for all columns on one line")
+	cmd.Flags().StringP("output", "o", "table", "print in this `FORMAT`: table, or wide for all columns on a terminal too")
 }
 
-// wideFlag reports whether -o asks for all columns. The older spellings of lists have the -o of a plan,
-// and ignore its other values.
-func wideFlag(cmd *cobra.Command) (bool, error) {
-	f := cmd.Flags().Lookup("output")
+// layoutOf returns the layout that -o asks for. The older spellings of lists have the -o of a plan, and ignore its
+// other values.
+func layoutOf(c *cli.Context, cmd *cobra.Command) (render.Options, error) {
+	f, o := cmd.Flags().Lookup("output"), c.Layout()
 	if format := f.Value.String(); format != "wide" && format != f.DefValue && cmd.Name() == "list" {
-		return false, cli.UsageError(cmd, fmt.Sprintf("-o %s: want %s or wide; -json prints JSON", format, f.DefValue))
+		return o, cli.UsageError(cmd, fmt.Sprintf("-o %s: want %s or wide; -json prints JSON", format, f.DefValue))
 	}
-	return f.Value.String() == "wide", nil
+	o.Wide = f.Value.String() == "wide"
+	return o, nil
 }
 
 // checkPlanFlags validates the flags and normalizes their addresses, before anything is loaded.

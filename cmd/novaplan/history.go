@@ -121,7 +121,7 @@ func fetchEvents(
 func showRevisions(c *cli.Context, s *connect.Session, revs *wire.Revisions) error {
 	several := s.Stack == "" && s.Peer.HostStack != ""
 	t := c.Layout().ProseTable()
-	t.Row("REVISION", "STACK", "WHEN", "BY", "COMMIT", "AUTHOR", "MESSAGE")
+	t.Row("REVISION", "STACK", "WHEN", "BY", "COMMIT", "AUTHOR", "SUBJECT", "MESSAGE")
 	for _, r := range revs.Revisions {
 		number := fmt.Sprint(r.Number)
 		if r.InForce {
@@ -132,10 +132,12 @@ func showRevisions(c *cli.Context, s *connect.Session, revs *wire.Revisions) err
 		}
 		from := r.Provenance.OrNone()
 		author, _, _ := strings.Cut(from.Author, " <")
-		message := slices.DeleteFunc([]string{clip(from.Subject, 72), render.Printable(describeRevision(r))},
-			func(text string) bool { return text == "" })
+		subject, message := clip(from.Subject, 72), render.Printable(describeRevision(r))
+		if t.Narrow && subject != "" { // Only the last column can be broken to fit.
+			subject, message = "", strings.TrimSuffix(subject+"; "+message, "; ")
+		}
 		t.Row(number, r.Stack, r.At.Local().Format(render.TimeFormat), render.Printable(r.By),
-			render.Printable(specdir.ShortCommit(r.Commit)), clip(author, 24), strings.Join(message, "; "))
+			render.Printable(specdir.ShortCommit(r.Commit)), clip(author, 24), subject, message)
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	for _, r := range revs.Revisions {
@@ -176,10 +178,18 @@ func clip(text string, most int) string {
 
 func showEvents(c *cli.Context, h *wire.History) error {
 	t := c.Layout().ProseTable()
-	t.Row("EVENT", "WHEN", "KIND", "WHAT")
+	headings := []string{"EVENT", "WHEN", "KIND", "WHAT", "BY", "FROM"}
+	if t.Narrow { // Only the last column can be broken to fit.
+		headings = headings[:4]
+	}
+	t.Row(headings...)
 	for _, e := range h.Events {
-		t.Row(fmt.Sprint(e.Seq), e.At.Local().Format(render.TimeFormat), render.Printable(e.Kind),
-			eventText(&e)+originText(&e))
+		what := []string{eventText(&e), render.Printable(e.By), render.Printable(e.From)}
+		if t.Narrow {
+			what = []string{eventText(&e) + originText(&e)}
+		}
+		t.Row(append([]string{fmt.Sprint(e.Seq), e.At.Local().Format(render.TimeFormat), render.Printable(e.Kind)},
+			what...)...)
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	if h.Omitted > 0 {

@@ -53,7 +53,7 @@ func newLoginList(c *cli.Context) *cobra.Command {
 				c.Notef("No login is saved.")
 				return nil
 			}
-			_, err = fmt.Fprint(c.Out, formatLogins(list))
+			_, err = fmt.Fprint(c.Out, formatLogins(list, c.Layout()))
 			return err
 		},
 	}
@@ -61,8 +61,8 @@ func newLoginList(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-func formatLogins(list []listedLogin) string {
-	var table render.Table
+func formatLogins(list []listedLogin, o render.Options) string {
+	table := o.Table()
 	table.Row("NAME", "FLEET", "USER", "ROLE", "EXPIRES", "SERVERS")
 	for _, l := range list {
 		name, expires := l.Name, "never"

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 func newKeyShow(c *cli.Context) *cobra.Command {
@@ -30,7 +29,7 @@ two servers have the same file.`,
 
 // showKeys lists the keys and their uses.
 func showKeys(c *cli.Context, k *seal.Key) error {
-	var t render.Table
+	t := c.Layout().Table()
 	t.Row("KEY", "USE")
 	for _, info := range k.Keys() {
 		t.Row(info.ID, string(info.Use))

@@ -84,7 +84,7 @@ func newJoinTokenList(c *cli.Context) *cobra.Command {
 				if asJSON {
 					return render.WriteJSON(c.Out, list)
 				}
-				var table render.Table
+				table := c.Layout().Table()
 				table.Row("ID", "FOR", "STATE", "EXPIRES", "MADE BY")
 				for _, t := range list.Tokens {
 					purpose := "server"

@@ -111,7 +111,7 @@ has a block in the spec, remove the block and apply instead.`,
 }
 
 func listSnapshots(c *cli.Context, cmd *cobra.Command, asJSON bool) error {
-	wide, err := wideFlag(cmd)
+	layout, err := layoutOf(c, cmd)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func listSnapshots(c *cli.Context, cmd *cobra.Command, asJSON bool) error {
 	if asJSON {
 		return render.WriteJSON(c.Out, append([]wire.DiskSnapshot{}, s.Snapshots...))
 	}
-	return render.Snapshots(c.Out, c.Err, s, wide)
+	return render.Snapshots(c.Out, c.Err, s, layout)
 }
 
 func deleteSnapshots(c *cli.Context, cmd *cobra.Command, flags *apply.Options, names []string) error {

@@ -47,7 +47,7 @@ token or certificate that belongs to a stack, you see only that stack.`,
 					c.Notef("Nothing was applied to this fleet yet.")
 					return nil
 				}
-				return render.Stacks(c.Out, all)
+				return render.Stacks(c.Out, all, c.Layout())
 			})
 		},
 	}

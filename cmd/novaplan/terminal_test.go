@@ -7,15 +7,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 // window is a pseudo-terminal with novaplan running in it.
@@ -288,5 +291,21 @@ func TestEvalPrompt(t *testing.T) {
 	}
 	if x.types("\x04"); x.exits() != 0 {
 		t.Error("Ctrl-D is a failure")
+	}
+}
+
+func TestTablesOfLongNamesFitATerminal(t *testing.T) {
+	dir := applyLongNames(t)
+	for line, whole := range wideTables {
+		args := append([]string{"-c", `novaplan "$@"; echo THE END`, "sh"}, strings.Fields(line)...)
+		x := inWindow(t, dir, exec.Command("sh", args...))
+		x.wait("THE END")
+		x.mu.Lock()
+		out := strings.ReplaceAll(x.text.String(), "\r", "")
+		x.mu.Unlock()
+		isTooWide := func(row string) bool { return utf8.RuneCountInString(row) > render.MaxWidth }
+		if !strings.Contains(out, whole) || slices.ContainsFunc(rowsOfTables(out), isTooWide) {
+			t.Errorf("%s doesn't show %s, or has a row that is too wide:\n%s", line, whole, out)
+		}
 	}
 }

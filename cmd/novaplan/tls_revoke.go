@@ -103,7 +103,7 @@ func newCertRevoked(c *cli.Context) *cobra.Command {
 				if asJSON {
 					return render.WriteJSON(c.Out, list)
 				}
-				var table render.Table
+				table := c.Layout().Table()
 				table.Row("SERIAL", "NAME", "ROLE", "REVOKED", "BY", "UNTIL")
 				for _, r := range list.Certificates {
 					until := "not known"

@@ -98,7 +98,7 @@ func newAccessKeyList(c *cli.Context) *cobra.Command {
 					c.Notef("There are no access keys. `novaplan token ec2 create` makes one.")
 					return nil
 				}
-				var table render.Table
+				table := c.Layout().Table()
 				table.Row("KEY", "TOKEN", "NAME", "ROLE", "STACK", "CREATED", "EXPIRES")
 				for _, k := range list.Keys {
 					table.Row(k.ID, k.Token, render.Printable(k.Name), k.Role, k.Stack,

@@ -50,7 +50,7 @@ expire, and those that nobody has used for 30 days.`,
 					c.Notef("%s", none)
 					return nil
 				}
-				_, err = fmt.Fprint(c.Out, tokenTable(list.Tokens, cmp.Or(unused, tokenuse.LongUnused)))
+				_, err = fmt.Fprint(c.Out, tokenTable(list.Tokens, cmp.Or(unused, tokenuse.LongUnused), c.Layout()))
 				return err
 			})
 		},
@@ -61,8 +61,8 @@ expire, and those that nobody has used for 30 days.`,
 	return cmd
 }
 
-func tokenTable(tokens []wire.Token, long time.Duration) string {
-	table := render.Table{Prose: true}
+func tokenTable(tokens []wire.Token, long time.Duration, o render.Options) string {
+	table := o.ProseTable()
 	table.Row("ID", "NAME", "ROLE", "STACK", "CREATED", "EXPIRES", "STATE", "LAST USED", "NOTE")
 	for _, t := range tokens {
 		var notes []string

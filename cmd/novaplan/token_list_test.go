@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/tokenuse"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 func TestTokenListPointsOut(t *testing.T) {
@@ -21,7 +22,7 @@ func TestTokenListPointsOut(t *testing.T) {
 		`revoked +never`:                              {Revoked: now, Created: old, IdleSince: old},
 	} {
 		if got := tokenTable([]wire.Token{token},
-			tokenuse.LongUnused); !regexp.MustCompile(want + `\s*$`).MatchString(got) {
+			tokenuse.LongUnused, render.Options{}); !regexp.MustCompile(want + `\s*$`).MatchString(got) {
 			t.Errorf("want %s:\n%s", want, got)
 		}
 	}

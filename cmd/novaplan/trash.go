@@ -71,7 +71,7 @@ command that brings it back.`,
 			if asJSON {
 				return render.WriteJSON(c.Out, all)
 			}
-			return render.Trash(c.Out, render.Local(c.Tenant, all))
+			return render.Trash(c.Out, render.Local(c.Tenant, all), c.Layout())
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -231,7 +231,7 @@ func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSe
 		}
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries})); err != nil {
+	if err := render.Trash(c.Out, render.Local(c.Tenant, &wire.Wastes{Trash: entries}), c.Layout()); err != nil {
 		return err
 	}
 	warning := phrase.Count(len(entries), "thing is", "things are") + " deleted now. Nothing brings that back."

@@ -87,7 +87,7 @@ role admin.`,
 					c.Notef("There are no sessions and no unused links.")
 					return nil
 				}
-				_, err = fmt.Fprint(c.Out, formatSessions(list.Sessions))
+				_, err = fmt.Fprint(c.Out, formatSessions(list.Sessions, c.Layout()))
 				return err
 			})
 		},
@@ -96,8 +96,8 @@ role admin.`,
 	return cmd
 }
 
-func formatSessions(sessions []wire.ListedSession) string {
-	var table render.Table
+func formatSessions(sessions []wire.ListedSession, o render.Options) string {
+	table := o.Table()
 	table.Row("ID", "KIND", "ACCESS", "MADE BY", "EXPIRES")
 	for _, s := range sessions {
 		kind, access := "session", s.Role

@@ -2,11 +2,9 @@ package main
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
-
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 )
 
 const longNamedFleet = `
@@ -68,9 +66,26 @@ instance "postgres" {
 }
 `
 
-func TestTablesOfLongNamesFit(t *testing.T) {
-	t.Chdir(t.TempDir())
-	t.Setenv("HOME", t.TempDir())
+const longNamedGuest = `module.checkout["production"].instance.postgres["primary"]`
+
+// wideTables has commands, each with a long cell that it must not cut.
+var wideTables = map[string]string{
+	"status":                    "2001:db8:1234:5678:9abc:def0:1234:",
+	"status -usage":             `module.checkout["production"].volume.database["replica"]`,
+	"backup list":               longNamedGuest,
+	"snapshot list":             "snapshot.before_the_upgrade",
+	"trash list":                "`novaplan revert '" + longNamedGuest + "'`",
+	"history":                   "REVISION",
+	"history -all":              "EVENT",
+	"capacity":                  "medium",
+	"explain " + longNamedGuest: "fra1-rack14-node01.example.org",
+}
+
+// applyLongNames makes a fleet with a row in each table. It returns the folder, which is also the home.
+func applyLongNames(t *testing.T) string {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("HOME", dir)
 	if err := os.Mkdir("service", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -79,34 +94,45 @@ func TestTablesOfLongNamesFit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const guest = `module.checkout["production"].instance.postgres["primary"]`
 	for _, line := range []string{
-		"apply -auto-approve", "backup " + guest, "backup " + guest,
-		"snapshot -all-disks -name before_the_upgrade " + guest, "rebuild -auto-approve " + guest,
+		"apply -auto-approve", "backup", "backup", "snapshot -all-disks -name before_the_upgrade", "rebuild -auto-approve",
 	} {
-		printed(t, strings.Fields(line)...)
-	}
-	for line, whole := range map[string]string{
-		"status":           "2001:db8:1234:5678:9abc:def0:1234:",
-		"status -usage":    `module.checkout["production"].volume.database["replica"]`,
-		"backup list":      guest,
-		"snapshot list":    "snapshot.before_the_upgrade",
-		"trash list":       "`novaplan revert '" + guest + "'`",
-		"history":          "REVISION",
-		"capacity":         "medium",
-		"explain " + guest: "fra1-rack14-node01.example.org",
-	} {
-		out := printed(t, strings.Fields(line)...)
-		if t.Logf("%s:\n%s", line, out); !strings.Contains(out, whole) {
-			t.Errorf("%s doesn't show %s", line, whole)
+		args := strings.Fields(line)
+		if args[0] != "apply" {
+			args = append(args, longNamedGuest)
 		}
-		for paragraph := range strings.SplitSeq(out, "\n\n") {
-			heading, _, _ := strings.Cut(paragraph, "  ")
-			for row := range strings.SplitSeq(paragraph, "\n") {
-				if heading == strings.ToUpper(heading) && utf8.RuneCountInString(row) > render.MaxWidth {
-					t.Errorf("%s has a row of %d columns: %s", line, utf8.RuneCountInString(row), row)
-				}
-			}
+		printed(t, args...)
+	}
+	return dir
+}
+
+// rowsOfTables returns the lines of the paragraphs that begin with headings.
+func rowsOfTables(out string) (rows []string) {
+	for paragraph := range strings.SplitSeq(out, "\n\n") {
+		if heading, _, _ := strings.Cut(paragraph, "  "); heading == strings.ToUpper(heading) {
+			rows = append(rows, strings.Split(paragraph, "\n")...)
+		}
+	}
+	return rows
+}
+
+func TestAPipeGetsOneLineForEachRowWithAllColumns(t *testing.T) {
+	applyLongNames(t)
+	for line, whole := range wideTables {
+		out := printed(t, strings.Fields(line)...)
+		isContinued := func(row string) bool { return strings.HasPrefix(row, " ") }
+		if !strings.Contains(out, whole) || slices.ContainsFunc(rowsOfTables(out), isContinued) {
+			t.Errorf("%s doesn't show %s, or folds a row:\n%s", line, whole, out)
+		}
+	}
+	for line, headings := range map[string]string{
+		"backup list":    "BACKUP OF MADE KIND STORED DISKS IN",
+		"snapshot list":  "SNAPSHOT OF MADE DISK HOST KEPT",
+		"history -all":   "EVENT WHEN KIND WHAT BY",
+		"status -o wide": "ADDRESS FLAVOR SIZE MAC UUID DOMAIN",
+	} {
+		if out := printed(t, strings.Fields(line)...); !strings.Contains(strings.Join(strings.Fields(out), " "), headings) {
+			t.Errorf("%s lacks the columns %s:\n%s", line, headings, out)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	}
 	if shown := changedInstances(a.p.Plan, status.Instances); len(shown) > 0 && !a.opts.Concise {
 		fmt.Fprintln(a.c.Out)
-		if err := render.Addresses(a.c.Out, *render.Local(a.c.Tenant, &shown)); err != nil {
+		if err := render.Addresses(a.c.Out, *render.Local(a.c.Tenant, &shown), a.c.Layout()); err != nil {
 			return err
 		}
 	}

@@ -41,7 +41,7 @@ func newConfigList(c *cli.Context) *cobra.Command {
 					c.Notef("No repository, notify, oidc or archive block is in force.")
 					return nil
 				}
-				var t render.Table
+				t := c.Layout().Table()
 				t.Row("BLOCK", "FROM", "SINCE", "SUMMARY")
 				for _, b := range found.Blocks {
 					t.Row(b.Name, b.Member, b.Since.Local().Format(render.TimeFormat), b.Summary)

@@ -43,7 +43,7 @@ func newSnapshotDrill(c *cli.Context) *cobra.Command {
 			if asJSON {
 				err = render.WriteJSON(c.Out, report)
 			} else {
-				err = report.write(c.Out)
+				err = report.write(c.Out, c.Layout())
 			}
 			if err == nil && !report.Passed {
 				return cli.ExitCode(cli.ExitFailure)
@@ -63,9 +63,9 @@ func newSnapshotDrill(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-func (r *drillReport) write(out io.Writer) error {
+func (r *drillReport) write(out io.Writer, o render.Options) error {
 	const mostDetails = 10
-	table := render.Table{Prose: true}
+	table := o.ProseTable()
 	for _, check := range r.Checks {
 		table.Row(check.Name, check.Result, render.Printable(check.Summary))
 		for i, line := range check.Detail {

@@ -47,7 +47,7 @@ func newSettingsGet(c *cli.Context) *cobra.Command {
 				if asJSON {
 					return render.WriteJSON(c.Out, now)
 				}
-				_, err = fmt.Fprint(c.Out, settingsTable(now))
+				_, err = fmt.Fprint(c.Out, settingsTable(now, c.Layout()))
 				return err
 			})
 		},
@@ -57,12 +57,12 @@ func newSettingsGet(c *cli.Context) *cobra.Command {
 }
 
 // settingsTable lists all settings, including those at their defaults.
-func settingsTable(now *wire.Settings) string {
+func settingsTable(now *wire.Settings, o render.Options) string {
 	policies := state.Settings{Drift: map[string]state.DriftPolicy{}}
 	for kind, policy := range now.Drift {
 		policies.Drift[kind] = state.DriftPolicy(policy)
 	}
-	var t render.Table
+	t := o.Table()
 	t.Row("SETTING", "VALUE")
 	t.Row("auto-apply", now.AutoApply)
 	t.Row("max-changes", fmt.Sprint(now.CapCount))

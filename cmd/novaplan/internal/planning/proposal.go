@@ -224,7 +224,7 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 		return json.NewEncoder(c.Out).Encode(p.Shown())
 	}
 	text := render.Options{
-		Palette: c.Palette(c.Out), Wide: opts.Format == "wide", Concise: opts.Concise,
+		Palette: c.Palette(c.Out), Terminal: c.Layout().Terminal, Wide: opts.Format == "wide", Concise: opts.Concise,
 		Parallel: p.ParallelMigrations(),
 		Chosen:   len(opts.Target)+len(opts.Exclude) > 0,
 		Asked:    len(opts.Asks) > 0 || opts.Roll != nil,

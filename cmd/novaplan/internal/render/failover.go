@@ -91,7 +91,7 @@ func (t *planText) writeFirmwareCopies(all []wire.Failover) {
 }
 
 // HostFailover writes what would become of each guest of one host.
-func HostFailover(w io.Writer, c *wire.Capacity) error {
+func HostFailover(w io.Writer, c *wire.Capacity, o Options) error {
 	if len(c.Failover) != 1 {
 		return errors.New("the server is too old for -host")
 	}
@@ -105,7 +105,7 @@ func HostFailover(w io.Writer, c *wire.Capacity) error {
 		text += "Nobody could fence it until a majority of the servers is back.\n"
 	}
 	text += fmt.Sprintf("Once it is fenced, %d of %s would come back.\n", f.Back, Count(f.Total, "guest"))
-	table := Table{Prose: true}
+	table := o.ProseTable()
 	table.Row("GUEST", "PRIORITY", "OUTCOME", "TO", "DETAIL")
 	for _, g := range f.Guests {
 		table.Row(g.Address, fmt.Sprint(g.Priority), g.Outcome, cmp.Or(g.To, "-"), g.Detail)

@@ -21,7 +21,7 @@ func TestNoOperatorCanFenceWithoutAMajority(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Failover = c.Failover[:1]
-	if err := HostFailover(&out, c); err != nil {
+	if err := HostFailover(&out, c, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{

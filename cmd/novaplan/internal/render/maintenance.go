@@ -103,7 +103,7 @@ func Capacity(w io.Writer, c *wire.Capacity, o Options) error {
 	c = inOneLine(c)
 	t := &planText{p: &wire.Plan{Warnings: c.Warnings}, o: o, fleet: newHostIndex(nil)}
 	t.writeWarnings()
-	var table Table
+	table := o.Table()
 	table.Row("FLAVOR", "ZONE", "NOW", "ONE HOST LOST", "WORST LOSS")
 	for _, f := range c.Flavors {
 		table.Row(f.Flavor, cmp.Or(f.Zone, "(all)"), fmt.Sprint(f.Now), fmt.Sprint(f.OneHostLost),
@@ -117,9 +117,9 @@ func Capacity(w io.Writer, c *wire.Capacity, o Options) error {
 }
 
 // Roll writes the progress of a roll.
-func Roll(w io.Writer, r *wire.Roll) error {
+func Roll(w io.Writer, r *wire.Roll, o Options) error {
 	r = inOneLine(r)
-	var table Table
+	table := o.Table()
 	table.Row("WAVE", "HOST", "STAGE")
 	for _, h := range r.Hosts {
 		table.Row(fmt.Sprint(h.Wave), h.Name, h.Stage)

@@ -15,7 +15,7 @@ import (
 // Options shape the text of a plan.
 type Options struct {
 	Palette  Palette
-	Terminal bool   // a person reads the text as it is printed, so sentences in tables are wrapped
+	Terminal bool   // a person reads the text as it is printed, so tables are made to fit
 	Wide     bool   // one row for each change, with all its details
 	Concise  bool   // no details and reasons
 	Chosen   bool   // -target or -exclude limited the plan

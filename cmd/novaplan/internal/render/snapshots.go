@@ -9,12 +9,13 @@ import (
 )
 
 // Snapshots lists the snapshots of instances and volumes. It names the columns that it leaves out in notes.
-func Snapshots(w, notes io.Writer, s *wire.Status, wide bool) error {
+func Snapshots(w, notes io.Writer, s *wire.Status, o Options) error {
 	if len(s.Snapshots) == 0 {
 		_, err := fmt.Fprintln(w, "There are no snapshots.")
 		return err
 	}
-	t := Table{Wide: wide, Spare: []string{"MADE", "GUEST", "HOST", "DISK", "HOW"}}
+	t := o.Table()
+	t.Spare = []string{"MADE", "GUEST", "HOST", "DISK", "HOW"}
 	t.Row("SNAPSHOT", "OF", "MADE", "DISK", "HOST", "KEPT", "HOW", "GUEST")
 	guest := GuestColumn(s.Snapshots, func(one *wire.DiskSnapshot) (string, string) {
 		return one.Instance, cmp.Or(one.Contents, &wire.SnapshotContents{}).Guest.Name
@@ -23,7 +24,7 @@ func Snapshots(w, notes io.Writer, s *wire.Status, wide bool) error {
 		one := &s.Snapshots[i]
 		of := cmp.Or(one.Instance, one.Volume)
 		if one.AllDisks {
-			of += " (" + cmp.Or(textIf(wide, one.Disks), "all disks") + ")"
+			of += " (" + cmp.Or(textIf(!t.Narrow, one.Disks), "all disks") + ")"
 		}
 		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
 			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How, guest(one))

@@ -11,8 +11,8 @@ import (
 )
 
 // Stacks writes a table of stacks with their usage and quotas. There must be at least one.
-func Stacks(w io.Writer, all *wire.Stacks) error {
-	t := Table{Prose: true}
+func Stacks(w io.Writer, all *wire.Stacks, o Options) error {
+	t := o.ProseTable()
 	heading := []string{"STACK", "REVISION"}
 	for _, use := range all.Stacks[0].Usage {
 		heading = append(heading, strings.ToUpper(use.Resource))

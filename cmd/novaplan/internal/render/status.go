@@ -1,12 +1,11 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-
-	"cmp"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -276,28 +275,33 @@ func (p Palette) health(good bool) func(string) string {
 	return p.Warn
 }
 
+// instanceTable lists the guests. On a terminal, the identifiers of a wide table stand in a second one.
 func instanceTable(s *wire.Status, o Options) string {
+	isJoined, isSplit := o.Wide && !o.Terminal, o.Wide && o.Terminal
 	t := o.ProseTable()
 	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", textIf(o.Wide, "FLAVOR"), textIf(o.Wide, "SIZE"),
-		"NAME", "NOTE")
+		textIf(isJoined, "MAC"), textIf(isJoined, "UUID"), textIf(isJoined, "DOMAIN"), "NAME", "NOTE")
 	identities := o.Table()
 	identities.Row("INSTANCE", "MAC", "UUID", "DOMAIN")
 	name := nameColumn(s.Instances)
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		size := fmt.Sprintf("%d vcpu, %s, %s", in.VCPUs, MiB(in.MemoryMiB), MiB(in.DiskMiB))
+		hasFlavor := isJoined || isSplit && !spec.Address(in.Flavor).IsDerived()
 		t.Cells(
 			Cell{Text: in.Address}, Cell{Text: cmp.Or(in.HostName, "-")},
 			Cell{in.State + textIf(in.Locked != "", ", locked"), o.Palette.health(isAsWanted(in))},
 			Cell{Text: addressesText(in)},
-			Cell{Text: textIf(o.Wide && !spec.Address(in.Flavor).IsDerived(), in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
+			Cell{Text: textIf(hasFlavor, in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
+			Cell{Text: textIf(isJoined, macs(in))}, Cell{Text: textIf(isJoined, in.UUID)},
+			Cell{Text: textIf(isJoined, in.Domain)},
 			Cell{Text: name(in)}, Cell{Text: instanceNote(in)},
 		)
-		if o.Wide && in.UUID != "" {
+		if in.UUID != "" {
 			identities.Row(in.Address, macs(in), in.UUID, in.Domain)
 		}
 	}
-	if o.Wide && slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" }) {
+	if isSplit && slices.ContainsFunc(s.Instances, func(in wire.Instance) bool { return in.UUID != "" }) {
 		return t.String() + "\n" + identities.String()
 	}
 	return t.String()
@@ -446,8 +450,8 @@ func trashOwners(s *wire.Status) string {
 }
 
 // Addresses lists instances with their hosts and IP addresses, for the end of an apply.
-func Addresses(w io.Writer, instances []wire.Instance) error {
-	var t Table
+func Addresses(w io.Writer, instances []wire.Instance, o Options) error {
+	t := o.Table()
 	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", "NAME")
 	name := nameColumn(instances)
 	for i := range instances {

@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	// MaxWidth is the width that tables fit, unless they are wide.
+	// MaxWidth is the width that tables fit on a terminal.
 	MaxWidth = 120
 	// proseWidth is the room that the other columns leave to a column of sentences.
 	proseWidth = 24
 	gap        = "  "
 )
 
-// Table is rows of cells in aligned columns, below a row of headings. It cuts no cell. The columns get room from left
-// to right, and those that find none within MaxWidth continue below each row. Spare columns share what is left.
+// Table is rows of cells in aligned columns, below a row of headings. It cuts no cell. Each row is one line with all
+// its cells, for grep and awk, unless the table is narrow. Then the columns get room from left to right, and those that
+// find none within MaxWidth continue below each row. Spare columns share what is left.
 type Table struct {
-	Wide  bool     // each row is one line with all its cells, however long
-	Spare []string // headings of the columns that may be left out, the most useful first
-	Prose bool     // the last column has sentences, which stay on the line of their row so that grep finds both
-	Wrap  bool     // those sentences are broken to fit, for a terminal
-	rows  [][]Cell
+	Narrow bool
+	Spare  []string // headings of the columns that a narrow table may leave out, the most useful first
+	Prose  bool     // the last column has sentences, which a narrow table breaks to fit
+	rows   [][]Cell
 }
 
 // Table returns an empty table for these options.
-func (o Options) Table() Table { return Table{Wide: o.Wide} }
+func (o Options) Table() Table { return Table{Narrow: o.Terminal && !o.Wide} }
 
 // ProseTable is Table for one whose last column has sentences.
-func (o Options) ProseTable() Table { return Table{Wide: o.Wide, Prose: true, Wrap: o.Terminal} }
+func (o Options) ProseTable() Table { return Table{Narrow: o.Table().Narrow, Prose: true} }
 
 // Cell is one cell and how it is decorated.
 type Cell struct {
@@ -90,7 +90,7 @@ type layout struct {
 
 func (t *Table) layOut() layout {
 	l := layout{widths: t.widths(), prose: -1}
-	if t.Wide || len(t.rows) == 0 {
+	if !t.Narrow || len(t.rows) == 0 {
 		return l
 	}
 	room := MaxWidth + len(gap)
@@ -129,7 +129,7 @@ func (t *Table) line(row []Cell, l layout) string {
 		if l.widths[i] == 0 {
 			continue
 		}
-		if i == l.prose && t.Wrap {
+		if i == l.prose {
 			lines := Fill(advise.Fields(cell.Text), " ", MaxWidth-start)
 			cell.Text = strings.Join(lines, "\n"+strings.Repeat(" ", start))
 		}

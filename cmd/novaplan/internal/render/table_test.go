@@ -13,13 +13,13 @@ func TestTableFits(t *testing.T) {
 		last       string
 		want, note string
 	}{
-		"short": {Table{Spare: []string{"C"}}, "c", pad("A") + "B  C\n" + long + "  b  c\n", ""},
-		"wide":  {Table{Wide: true}, long, pad("A") + "B  C\n" + long + "  b  " + long + "\n", ""},
-		"below": {Table{}, long, pad("A") + "B\n" + long + "  b\n    C: " + long + "\n", ""},
-		"spare": {Table{Spare: []string{"B", "C"}}, long, pad("A") + "B\n" + long + "  b\n",
+		"short": {Table{Narrow: true, Spare: []string{"C"}}, "c", pad("A") + "B  C\n" + long + "  b  c\n", ""},
+		"pipe":  {Table{Spare: []string{"C"}}, long, pad("A") + "B  C\n" + long + "  b  " + long + "\n", ""},
+		"below": {Table{Narrow: true}, long, pad("A") + "B\n" + long + "  b\n    C: " + long + "\n", ""},
+		"spare": {Table{Narrow: true, Spare: []string{"B", "C"}}, long, pad("A") + "B\n" + long + "  b\n",
 			"\n-o wide also shows C.\n"},
 		"sentence in a pipe": {Table{Prose: true}, sentence, pad("A") + "B  C\n" + long + "  b  " + sentence + "\n", ""},
-		"sentence on a terminal": {Table{Prose: true, Wrap: true}, sentence,
+		"sentence on a terminal": {Table{Narrow: true, Prose: true}, sentence,
 			pad("A") + "B  C\n" + long + "  b  " + sentence[:54] + "\n" + pad("") + "   word word word\n", ""},
 	} {
 		c.table.Row("A", "B", "C")

@@ -10,12 +10,12 @@ import (
 )
 
 // Trash lists the entries of the trash, with the command that restores each.
-func Trash(w io.Writer, all *wire.Wastes) error {
+func Trash(w io.Writer, all *wire.Wastes, o Options) error {
 	if len(all.Trash) == 0 {
 		_, err := fmt.Fprintln(w, "The trash is empty.")
 		return err
 	}
-	var t Table
+	t := o.Table()
 	var sum int64
 	t.Row("OF", "NAME", "WHAT IT IS", "TAKES", "HOST", "KEPT UNTIL", "GUEST", "TO BRING IT BACK")
 	guest := GuestColumn(all.Trash, func(t *wire.TrashItem) (string, string) { return t.Address, t.Guest })

@@ -153,7 +153,7 @@ func (d *driver) takeOver(ctx context.Context) error {
 	if d.opts.JSON {
 		return render.WriteJSON(d.c.Out, d.roll)
 	}
-	if err := render.Roll(d.c.Out, d.roll); err != nil || d.opts.DryRun {
+	if err := render.Roll(d.c.Out, d.roll, d.c.Layout()); err != nil || d.opts.DryRun {
 		return err
 	}
 	if d.opts.Abort {
