@@ -19,7 +19,8 @@ import (
 )
 
 // An archive is a tar file with three entries: info.json (ArchiveInfo), state.bin (state.Snapshot) and SHA256SUMS, in
-// the format of sha256sum. It holds the whole record, including the cluster id and epochs.
+// the format of sha256sum. Older clients verify an archive by these three, so a later format may change only what is
+// inside them. It holds the whole record, including the cluster id and epochs.
 const (
 	archiveInfo  = "info.json"
 	archiveState = "state.bin"
@@ -146,8 +147,18 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// InspectArchive reads and verifies a whole archive and returns its description. Errors: state.ErrCorrupt,
-// state.ErrNewer.
+// VerifyArchive is InspectArchive for whoever only stores an archive. It accepts a record of a newer release by its
+// checksums. Errors: state.ErrCorrupt.
+func VerifyArchive(r io.Reader) (ArchiveInfo, error) {
+	info, err := InspectArchive(r)
+	if errors.Is(err, state.ErrNewer) {
+		return info, nil
+	}
+	return info, err
+}
+
+// InspectArchive reads and verifies a whole archive and returns its description. Errors: state.ErrCorrupt, and
+// state.ErrNewer, which comes with the description and only if the checksums match.
 func InspectArchive(r io.Reader) (ArchiveInfo, error) {
 	info, _, err := readArchive(r, io.Discard)
 	return info, err
@@ -162,6 +173,7 @@ func readArchive(r io.Reader, w io.Writer) (info ArchiveInfo, st state.State, er
 	archive := tar.NewReader(r)
 	sums := map[string]string{}
 	var head, listed []byte
+	var errNewer error
 	for range 3 {
 		h, err := archive.Next()
 		if err != nil {
@@ -172,7 +184,9 @@ func readArchive(r io.Reader, w io.Writer) (info ArchiveInfo, st state.State, er
 		case archiveInfo:
 			head, err = io.ReadAll(io.TeeReader(io.LimitReader(archive, maxInfo), sum))
 		case archiveState:
-			st, err = readState(archive, io.MultiWriter(w, sum))
+			if st, err = readState(archive, io.MultiWriter(w, sum)); errors.Is(err, state.ErrNewer) {
+				errNewer, err = fmt.Errorf("archive: %s: %w", h.Name, err), nil // Damage may look like that too.
+			}
 		case archiveSums:
 			listed, err = io.ReadAll(io.LimitReader(archive, maxInfo))
 		default:
@@ -196,16 +210,15 @@ func readArchive(r io.Reader, w io.Writer) (info ArchiveInfo, st state.State, er
 	if info.Format > archiveFormat {
 		return info, st, fmt.Errorf("archive format %d: %w", info.Format, state.ErrNewer)
 	}
-	return info, st, nil
+	return info, st, errNewer
 }
 
 // readState decodes state.bin and copies all of it to w, even if the decoder stops early.
 func readState(r io.Reader, w io.Writer) (state.State, error) {
 	tee := io.TeeReader(r, w)
 	st, err := state.Restored(bufio.NewReader(tee))
-	if err != nil {
-		return state.State{}, err
+	if _, cut := io.Copy(io.Discard, tee); cut != nil {
+		return state.State{}, cut
 	}
-	_, err = io.Copy(io.Discard, tee)
 	return st, err
 }

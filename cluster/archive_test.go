@@ -92,6 +92,35 @@ func TestDamagedArchiveIsRefused(t *testing.T) {
 	})
 }
 
+func TestArchiveOfANewerReleaseIsVerifiedByItsChecksums(t *testing.T) {
+	n := open(t, newDir(t), Options{Mode: state.Sim})
+	propose(t, n, inventory(1))
+	st := n.State()
+	st.Level = state.Level + 1
+	var b bytes.Buffer
+	saved, err := writeArchive(t.Context(), st, ArchiveInfo{}, t.TempDir(), &b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data := b.Bytes()
+	if info, err := VerifyArchive(bytes.NewReader(data)); err != nil || !cmp.Equal(info, saved) {
+		t.Errorf("got %+v and %v, want %+v", info, err, saved)
+	}
+	if _, _, err := ReadArchive(bytes.NewReader(data)); !errors.Is(err, state.ErrNewer) {
+		t.Errorf("reading its record: %v", err)
+	}
+	for at := range len(data) - 1024 {
+		bad := bytes.Clone(data)
+		bad[at] ^= 0x40
+		if _, err := VerifyArchive(bytes.NewReader(bad)); err == nil && !padding(data, at) {
+			t.Errorf("byte %d of %d can be changed", at, len(data))
+		}
+		if _, err := VerifyArchive(bytes.NewReader(data[:at])); err == nil && !padding(data, at) {
+			t.Errorf("it can be cut off at byte %d of %d", at, len(data))
+		}
+	}
+}
+
 // padding reports whether a byte of a tar file is outside all headers and contents.
 func padding(data []byte, at int) bool {
 	block := data[at/512*512 : at/512*512+512]

@@ -43,7 +43,7 @@ func (f *File) Commit() (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	f.Info, err = cluster.InspectArchive(f)
+	f.Info, err = cluster.VerifyArchive(f)
 	if err != nil {
 		return fmt.Errorf("the downloaded archive is incomplete: %w", err)
 	}
