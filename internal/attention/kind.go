@@ -144,6 +144,31 @@ func Kinds() []Kind {
 	return all
 }
 
+// included has the kinds that a release has split off an earlier one, or has added beside it. A receiver that names
+// the earlier kind gets them too, so that its block needs no edit at an upgrade. Add each new kind here.
+var included = map[Kind][]Kind{
+	Site:            {Restored},
+	Stalled:         {RollInterrupted},
+	BackupFailing:   {BackupDamaged, BackupUnreadable, BackupUncopied},
+	Failover:        {CannotStart, ReplicaBehind},
+	MemberUnhealthy: {MemberUnfit, TooFewServers, TaskFailing, ServerDisk, Clock, MemberOutdated, Setting},
+	Certificate:     {Credential},
+	Drift:           {Unreached, StopBroken, Unplugged},
+}
+
+// WithIncluded returns the kinds that a receiver gets if it names some.
+func WithIncluded(named []Kind) []Kind {
+	all := slices.Clone(named)
+	for _, k := range named {
+		for _, more := range included[k] {
+			if !slices.Contains(all, more) {
+				all = append(all, more)
+			}
+		}
+	}
+	return all
+}
+
 // Severities returns all severities, the gravest first.
 func Severities() []string { return []string{critical, warning, info} }
 

@@ -59,7 +59,8 @@ func (r *reader) readNotify(block *hcl.Block) {
 				"These kinds would never be sent: %s. Take them out of kinds, or remove severity.", phrase.List(mild, len(mild)))
 		}
 	}
-	n.Kinds = slices.DeleteFunc(n.Kinds, func(k notify.Kind) bool { return slices.Contains(n.Except, k) })
+	isDeclined := func(k notify.Kind) bool { return slices.Contains(n.Except, k) }
+	n.Kinds = slices.DeleteFunc(attention.WithIncluded(slices.DeleteFunc(n.Kinds, isDeclined)), isDeclined)
 	if len(n.Kinds) == 0 && n.Heartbeat == 0 {
 		r.errorf(block.DefRange, "No kind is left", "Nothing would be sent. Leave out kinds and except to get all.")
 	}

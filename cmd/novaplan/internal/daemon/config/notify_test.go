@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
+	"github.com/novaplan/novaplan/internal/attention"
 )
 
 func TestNotifyMistakes(t *testing.T) {
@@ -92,5 +93,30 @@ func TestNotifyAsInTheManual(t *testing.T) {
 		c.Notify[2].Heartbeat != 5*time.Minute || len(c.Notify[2].Kinds) > 0 || c.Notify[3].Severity != "critical" ||
 		!slices.Equal(c.Notify[0].Kinds, notify.Kinds()) {
 		t.Errorf("%+v, %+v", c.Notify, m)
+	}
+}
+
+// TestKindsOfAnEarlierReleaseCoverTheLaterOnes names every kind of release 8f62e9a8.
+func TestKindsOfAnEarlierReleaseCoverTheLaterOnes(t *testing.T) {
+	const released = `no_leader site fencing host_silent evacuation cut_off pool_full storage_missing disk_lost guest_down
+		frozen not_ready rollout_halted stalled fence_device pool_filling copy_held backup_failing backup_overdue failover
+		n_plus_one member_unhealthy certificate repository overridden spec_refused drift plan_waiting`
+	file := filepath.Join(t.TempDir(), "server.hcl")
+	text := `notify "old" {
+		kinds  = ["` + strings.Join(strings.Fields(released), `", "`) + `"]
+		except = ["clock"]
+		webhook { url = "https://chat.example.org/hooks/1" }
+	}`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, _, diags := Read(file)
+	if len(diags) > 0 {
+		t.Fatal(diags)
+	}
+	missed := slices.DeleteFunc(attention.Kinds(), func(k notify.Kind) bool { return slices.Contains(c.Notify[0].Kinds, k) })
+	// Receivers hear of one that fails whatever their kinds, unless another one does.
+	if want := []notify.Kind{attention.ReceiverFailing, attention.Clock}; !slices.Equal(missed, want) {
+		t.Errorf("the receiver misses %v, want %v", missed, want)
 	}
 }
