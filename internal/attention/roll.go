@@ -47,8 +47,12 @@ func (f *finder) addRoll() {
 	f.add(key, problem, "`novaplan roll` continues it, with the same -run as before; `novaplan roll -abort` ends it")
 }
 
-// rollSilence is how long the command of a roll may be silent before it counts as ended.
-const rollSilence = time.Minute
+// How long the command of a roll may be silent before it counts as ended.
+const (
+	rollSilence = time.Minute
+	// The clients of c779dc75 and earlier speak only at each step, and the servicing of a host lies between two.
+	stepSilence = time.Hour
+)
 
 // RollWatch follows the signs of life of the command that drives the roll. It is safe for concurrent use.
 type RollWatch struct {
@@ -56,13 +60,22 @@ type RollWatch struct {
 	term    uint64
 	at      time.Time // of the last sign, or of the first question in this term
 	command RollCommand
+	// reported is the time of the last call of Note. A command that makes none shows only by its steps.
+	reported time.Time
 }
 
 // Note takes the word of a command.
 func (w *RollWatch) Note(st state.State, c RollCommand) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.term, w.at, w.command = st.Term, time.Now(), c
+	w.term, w.at, w.command, w.reported = st.Term, time.Now(), c, time.Now()
+}
+
+// NoteStep takes a step of the roll as a sign of life.
+func (w *RollWatch) NoteStep(st state.State) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.term, w.at, w.command = st.Term, time.Now(), CommandRuns
 }
 
 // Get returns the state of the command. Only a leader may ask.
@@ -72,7 +85,11 @@ func (w *RollWatch) Get(st state.State) RollCommand {
 	if w.term != st.Term || w.at.IsZero() { // It may have spoken to another leader.
 		w.term, w.at, w.command = st.Term, time.Now(), CommandUnknown
 	}
-	if time.Since(w.at) >= rollSilence {
+	silence := rollSilence
+	if w.command == CommandRuns && w.at.Sub(w.reported) > rollSilence {
+		silence = stepSilence
+	}
+	if time.Since(w.at) >= silence {
 		return CommandEnded
 	}
 	return w.command

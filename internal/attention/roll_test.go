@@ -19,7 +19,12 @@ func TestASilentCommandOfARollCountsAsEnded(t *testing.T) {
 				t.Errorf("got %d, want %d", watch.Get(st), want)
 			}
 		}
+		watch.NoteStep(st) // of a client that makes no reports
+		expect(59*time.Minute, attention.CommandRuns)
+		expect(time.Minute, attention.CommandEnded)
 		watch.Note(st, attention.CommandRuns)
+		time.Sleep(time.Second)
+		watch.NoteStep(st)
 		expect(50*time.Second, attention.CommandRuns)
 		expect(10*time.Second, attention.CommandEnded)
 		watch.Note(st, attention.CommandRuns)

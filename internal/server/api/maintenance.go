@@ -117,7 +117,7 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 			Code: CodeInvalid, Message: "begin needs the options and the digest of a plan with waves",
 		}
 	}
-	h.rollWatch.Note(h.Planner.State(), attention.CommandRuns)
+	h.rollWatch.NoteStep(h.Planner.State())
 	result, err := roller.AdvanceRoll(ctx, step)
 	if err != nil {
 		return nil, err

@@ -97,7 +97,7 @@ func (d *driver) showPresence(ctx context.Context) (leave func()) {
 	ctx, stop := context.WithCancel(ctx)
 	var reporting sync.WaitGroup
 	reporting.Go(func() {
-		for loop.Sleep(ctx, presenceInterval) == nil {
+		for report(ctx, "runs"); loop.Sleep(ctx, presenceInterval) == nil; {
 			report(ctx, "runs")
 		}
 	})
