@@ -64,5 +64,8 @@ func TestArchiveHasTheManual(t *testing.T) {
 	}
 	run(t, ".", "./build-release", "v1.2.3", out, platform)
 	run(t, tree, "tar", "-xf", filepath.Join(out, "novaplan_1.2.3_linux_amd64.tar.gz"))
-	checkManual(t, tree, tree)
+	checkManual(t, tree, filepath.Join(tree, "novaplan-manual"))
+	if got := strings.Fields(run(t, tree, "env", "LC_ALL=C", "ls")); strings.Join(got, " ") != "LICENSE NOTICE novaplan novaplan-manual" {
+		t.Errorf("the archive has %v at its top", got)
+	}
 }

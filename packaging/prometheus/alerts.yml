@@ -80,6 +80,10 @@ groups:
           max by (job, host) (novaplan_host_reachable) == 0
           unless on (job, host) novaplan_host_info{mode="fenced"}
           unless on (job, host) novaplan_host_may_be_off == 1
+          unless on (job, host) ( # A leader of release c779dc75 or earlier lacks the metric above.
+            novaplan_host_info{mode="drain"} and on (job, host) novaplan_host_used{resource="instances"} == 0
+            unless on (job, host) novaplan_host_may_be_off
+          )
           unless on (job) novaplan_cut_off == 1
         for: 5m
         labels: {severity: critical}

@@ -170,6 +170,12 @@ tests:
         values: 0x40
       - series: novaplan_host_may_be_off{job="novaplan",host="empty"}
         values: 1x40
+      - series: novaplan_host_reachable{job="novaplan-old",host="empty"}
+        values: 0x40
+      - series: novaplan_host_info{job="novaplan-old",host="empty",mode="drain"}
+        values: 1x40
+      - series: novaplan_host_used{job="novaplan-old",host="empty",resource="instances"}
+        values: 0x40
       - series: novaplan_cut_off{job="novaplan"}
         values: 0x19 1x20
     alert_rule_test:
