@@ -40,6 +40,9 @@ func newAdopt(c *cli.Context) *cobra.Command {
 			"  novaplan adopt erp.ova -network \"VM Network=lan\"\n  novaplan adopt -to-projects shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !onboard.IsAppliance(arg) })
+			if len(o.Networks) == 0 && !slices.ContainsFunc(files, onboard.IsFileOrURL) {
+				files = nil // A domain may be named after the file from which it was imported.
+			}
 			switch {
 			case len(files) == 0 && len(o.Networks) > 0:
 				return cli.UsageError(cmd, "-network goes with the file of a machine or a disk")

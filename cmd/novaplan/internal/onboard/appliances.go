@@ -29,6 +29,13 @@ func IsAppliance(name string) bool {
 		disk.IsDiskFile(name) && (err == nil || !slices.Contains([]string{"", "raw", "qcow2"}, format))
 }
 
+// IsFileOrURL reports whether an argument can't be meant as a domain, or as HOST/DOMAIN.
+func IsFileOrURL(name string) bool {
+	_, err := os.Lstat(name)
+	_, errFolder := os.Lstat(filepath.Dir(name))
+	return err == nil || strings.Contains(name, "://") || filepath.Base(name) != name && errFolder == nil
+}
+
 // HintAtMachines adds to an error the exported machines in the folders that the arguments name. A host or a domain may
 // be called like such a folder, so that is no mistake in itself.
 func HintAtMachines(err error, args []string) error {
@@ -36,7 +43,7 @@ func HintAtMachines(err error, args []string) error {
 		return nil
 	}
 	for _, dir := range args {
-		if disk.IsDiskFile(dir) {
+		if disk.IsDiskFile(dir) || disk.IsMachineFile(dir) {
 			err = fmt.Errorf("%w\n  there is no file %s either", err, render.Printable(spec.WithoutLogins(dir)))
 		}
 		entries, _ := os.ReadDir(dir) // Most arguments are no folders.
