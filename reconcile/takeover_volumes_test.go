@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -149,5 +150,42 @@ func (l *lab) applyEach(edits ...func(*lab)) {
 	for _, edit := range edits {
 		edit(l)
 		l.apply()
+	}
+}
+
+// The archive has the volume attached to a guest that has been terminated since, and names a file that is in the trash.
+func TestArchiveOlderThanTheEndOfAVolumesGuest(t *testing.T) {
+	for name, replaceFile := range map[string]func(*lab){
+		"failover": func(l *lab) {
+			l.killHost(1)
+			l.apply()
+			l.reviveFirst()
+		},
+		"move": func(l *lab) {
+			l.spec.Pools = append(l.spec.Pools,
+				spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
+			l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, spec.LossWait
+			l.spec.Volumes[0].Pool = "pool.other"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
+				old := l.rec.State()
+				replaceFile(l)
+				l.apply()
+				l.must(l.c.Housekeeping(l.t.Context()))
+				l.wantInstances(0)
+				l.apply()
+				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				l.kill()
+				l.restore(old)
+				l.takeover()
+				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				guest, _ := l.rec.State().Instances.Get("instance.vm[0]")
+				if has.Host != want.Host || has.Path != want.Path || len(guest.AttachedVolumes()) > 0 {
+					l.t.Errorf("the record has\n%+v, want\n%+v", has, want)
+				}
+			})
+		})
 	}
 }

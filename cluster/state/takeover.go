@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -146,9 +147,10 @@ func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
 	return nil
 }
 
-// givesWay reports whether a found volume replaces a recorded one, as its later file or its later incarnation.
+// givesWay reports whether a found volume replaces a recorded one, as its later file or its later incarnation. A
+// takeover finds one that the record has as attached only if its guest is on no host.
 func (t *transition) givesWay(old, found *Volume) bool {
-	return t.Level >= LevelIdentity && old.Instance == "" && old.Incarnation <= found.Incarnation
+	return t.Level >= LevelIdentity && (old.Instance == "" || t.Level >= LevelFailover) && old.Incarnation <= found.Incarnation
 }
 
 // checkRestoredShelved checks that the record has no newer version of a shelved instance that a takeover found.
@@ -196,8 +198,12 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 	}
 	for i := range c.Volumes {
 		v := c.Volumes[i]
-		if old, ok := t.Volumes.Get(string(v.Address)); ok && !t.givesWay(old, &v) {
+		old, ok := t.Volumes.Get(string(v.Address))
+		isFoundAttached := ok && slices.ContainsFunc(c.Instances, func(in Instance) bool { return in.Address == old.Instance })
+		if ok && (!t.givesWay(old, &v) || isFoundAttached) {
 			continue // already recorded, for example through its instance
+		} else if ok {
+			t.detachVolume(old, old.Instance)
 		}
 		v.Instance, v.CreatedAt = "", t.Time
 		t.setVolume(&v)

@@ -217,11 +217,15 @@ func (t *transition) recordVolumeChange(op *Operation) {
 			t.editDisks(op.Instance, func(disks []Disk) []Disk { return in.WithVolume(disks, op.AttachedDisk(v, disks)) })
 		}
 	case Detach:
-		t.editVolume(address, func(v *Volume) { v.Instance = "" })
-		t.editDisks(op.Instance, func(disks []Disk) []Disk {
-			return slices.DeleteFunc(disks, func(d Disk) bool { return d.Volume.UUID == v.UUID })
-		})
+		t.detachVolume(v, op.Instance)
 	}
+}
+
+func (t *transition) detachVolume(v *Volume, from spec.Address) {
+	t.editVolume(v.Address, func(v *Volume) { v.Instance = "" })
+	t.editDisks(from, func(disks []Disk) []Disk {
+		return slices.DeleteFunc(disks, func(d Disk) bool { return d.Volume.UUID == v.UUID })
+	})
 }
 
 func (t *transition) editDisks(instance spec.Address, edit func([]Disk) []Disk) {

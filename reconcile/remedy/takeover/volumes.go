@@ -64,10 +64,13 @@ func (t *takeover) firstTaken(indexed []*foundInstance) *foundInstance {
 func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 	v := l.Volume
 	if has, ok := t.st.Volumes.Get(string(v.Address)); ok && !t.replacesRecorded(l, has) {
-		if has.UUID == v.UUID {
-			return true, ""
+		switch {
+		case has.UUID != v.UUID:
+			return false, "the record has another volume of that name"
+		case path.Base(has.Path) != path.Base(v.Path) && t.isDetached(has):
+			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer"
 		}
-		return false, "the record has another volume of that name"
+		return true, ""
 	}
 	if t.firstTaken(t.volumes.byUUID[v.UUID]) != nil {
 		return true, ""
@@ -97,9 +100,15 @@ func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
 // isDetached reports whether neither an instance nor an operation has a recorded volume once the takeover has ended.
 func (t *takeover) isDetached(v *state.Volume) bool {
 	x := &t.volumes
-	_, attached := t.st.Instances.Get(string(v.Instance))
+	owner, attached := t.st.Instances.Get(string(v.Instance))
+	isReleased := !attached || t.firstTaken(x.instances[v.Instance]) != nil || t.isOnNoHost(owner)
 	return !x.busy[v.UUID] && t.firstTaken(x.byUUID[v.UUID]) == nil && t.firstTaken(x.byAddress[v.Address]) == nil &&
-		(!attached || t.firstTaken(x.instances[v.Instance]) != nil) && t.fileUsers[v.Path] == ""
+		isReleased && t.fileUsers[v.Path] == ""
+}
+
+// isOnNoHost reports whether a recorded instance has no domain, as after a termination that the record has missed.
+func (t *takeover) isOnNoHost(in *state.Instance) bool {
+	return t.st.Level >= state.LevelFailover && t.domains[in.UUID] == nil && t.isFree(in.Address)
 }
 
 // noteLostVolumes adds a note for each recorded volume that has no file, and no successor among those found.
@@ -110,7 +119,9 @@ func (t *takeover) noteLostVolumes(found state.RecordFound) {
 	}
 	for _, v := range t.st.Volumes.All() {
 		pool := t.pools[state.PoolKey(v.Host, v.Pool)]
-		if pool == nil || v.Making || !t.isDetached(v) || succeeded[v.Address] {
+		owner, isAttached := t.st.Instances.Get(string(v.Instance))
+		isLostWithOwner := isAttached && t.isOnNoHost(owner) // Plans name the missing disks of that guest.
+		if pool == nil || v.Making || !t.isDetached(v) || isLostWithOwner || succeeded[v.Address] {
 			continue
 		}
 		if _, exists := pool.files[path.Base(v.Path)]; !exists {
