@@ -114,7 +114,7 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	if c.isRelayed {
 		t.relayed += float64(c.bytes()) / t.link
 	}
-	seconds, begins := fixedSeconds(op.Action)+copying+float64(c.holes)/holesPerSecond, 0.0
+	seconds, begins := fixedSeconds(op.Variant())+copying+float64(c.holes)/holesPerSecond, 0.0
 	seconds += (c.comparing + c.rewriting).Seconds()
 	for _, id := range op.After {
 		begins = max(begins, t.ends[id])
@@ -138,16 +138,15 @@ func (t *timetable) seconds() float64 {
 }
 
 // fixedSeconds estimates an operation without its copies.
-func fixedSeconds(action state.Action) float64 {
-	switch action {
-	case state.Create:
+func fixedSeconds(v state.Variant) float64 {
+	switch {
+	case v.Action == state.Create:
 		return secondsPerCreate
-	case state.CheckReady:
+	case v.Lane == state.LaneCheck:
 		return 0
-	case state.Migrate, state.MoveDisks, state.CopyShelvedImages:
+	case v.Action == state.Migrate, v.Action == state.MoveDisks, v.Action == state.CopyShelvedImages:
 		return secondsPerMove
-	case state.Stop, state.Terminate, state.Reboot, state.Resize, state.Rebuild, state.Rescue, state.Unrescue,
-		state.Revert, state.Shelve:
+	case v.Guest.ShutsDown(), v.Guest == state.GuestEnded:
 		return secondsPerStop
 	}
 	return secondsPerOther

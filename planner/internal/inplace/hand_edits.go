@@ -207,7 +207,7 @@ func drops(st state.State, j *draft.Job, e observed.HandEdit) bool {
 	switch op := &j.Op; {
 	case op.Action == state.Migrate && op.Kind == state.Live:
 		return isReplacedAtDestination(st, op, e)
-	case op.Action == state.Terminate, op.Action == state.Pause, op.Action == state.Suspend:
+	case op.Action == state.Terminate, op.Action == state.Suspend, op.Variant().Guest == state.GuestPaused:
 		return false
 	case e.Live:
 		return j.Change.Interrupts || op.Action == state.Shelve || isResetLive(st, op, e)

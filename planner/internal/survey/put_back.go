@@ -123,7 +123,7 @@ func (m mender) shouldPutBack() bool {
 
 // endsGuest reports whether a job ends the guest's process, which alone keeps a deleted file alive.
 func endsGuest(j *draft.Job) bool {
-	return j.Change != nil && j.Change.Interrupts && j.Op.Action != state.Pause
+	return j.Change != nil && j.Change.Interrupts && j.Op.Variant().Guest != state.GuestPaused
 }
 
 // reportUnlinked reports a running guest whose data is in a deleted file.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // activitySection describes the other command that is running, if any.
@@ -25,8 +26,9 @@ func activitySection(s *wire.Status) string {
 		article, a.Command, a.PID, a.Since.Local().Format("15:04:05"), flight)
 }
 
-// transientStates lists the states that an instance leaves by itself.
-var transientStates = []string{
-	"building", "creating", "terminating", "migrating", "starting", "stopping", "pausing", "resuming",
-	"suspending", "restoring",
+// isTransient reports whether an instance leaves a state by itself.
+func isTransient(name string) bool {
+	return name == "building" || slices.ContainsFunc(state.Actions(), func(a state.Action) bool {
+		return name != "" && a.Activity() == name
+	})
 }

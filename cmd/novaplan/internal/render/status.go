@@ -372,7 +372,7 @@ func mismatchText(in *wire.Instance) string {
 		return in.Note
 	case in.Wanted == "absent":
 		return "not in the spec any more"
-	case !isAsWanted(in) && in.State != "absent" && !slices.Contains(transientStates, in.State):
+	case !isAsWanted(in) && in.State != "absent" && !isTransient(in.State):
 		return "wanted " + in.Wanted
 	}
 	return ""
