@@ -72,7 +72,7 @@ func serveWithTimeouts(f *fleet, timeouts string) *trio {
 	f.must(os.Mkdir(certs+"/backups", 0o700))
 	var addresses []string
 	for i, name := range []string{"alpha", "beta", "gamma"} {
-		m := &member{name: name, machine: f.lab.Machine(name, 201+i)}
+		m := &member{name: name, machine: f.lab.Machine(name, 201+i), program: f.program}
 		f.run("tls", "cert", "create", "-server", name, "-ip", m.machine.Address, "-dir", certs).ok()
 		c.members = append(c.members, m)
 		addresses = append(addresses, m.machine.Address+":"+apiPort)
@@ -165,6 +165,17 @@ func (c *trio) start(m *member) {
 	if err := start(m.process); err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+// restart stops a member as systemd does, and waits until it is healthy again.
+func (c *trio) restart(m *member, meanwhile func()) {
+	c.t.Helper()
+	c.signal(m, syscall.SIGTERM)
+	c.must(m.process.Wait())
+	m.process = nil
+	meanwhile()
+	c.start(m)
+	c.healthy()
 }
 
 // kill kills a member's process with SIGKILL.

@@ -12,7 +12,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
@@ -56,7 +55,7 @@ instance "shelved" {
 func TestCopiesOfReleasesComeBack(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
-	for release, encrypts := range map[string]bool{"7f1e0aa": false, "8f62e9a8": true} {
+	for release, encrypts := range map[string]bool{"7f1e0aa": false, "8f62e9a8": true, "c779dc75": true} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			program, err := tooltest.Release(release)
@@ -92,7 +91,9 @@ func TestCopiesOfReleasesComeBack(t *testing.T) {
 func TestBackupsOfReleasesArePruned(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
-	for release, encrypts := range map[string]bool{"5b2f2de": false, "7f1e0aa": false, "8f62e9a8": true} {
+	for release, encrypts := range map[string]bool{
+		"5b2f2de": false, "7f1e0aa": false, "8f62e9a8": true, "c779dc75": true,
+	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			program, err := tooltest.Release(release)
@@ -236,10 +237,7 @@ func (f *releasedFleet) writableDisksOf(guest string) map[string]string {
 // backUp backs up all guests, and returns the IDs of the new backups by address.
 func (f *releasedFleet) backUp(incremental bool) map[string]string {
 	f.run(append([]string{"backup", "-auto-approve"}, f.guests...)...).ok()
-	var all []wire.Backup
-	decode(f.t, f.run("backup", "-list", "-json").ok().stdout, &all)
-	slices.SortFunc(all, func(a, b wire.Backup) int { return a.At.Compare(b.At) })
-	ids := map[string]string{}
+	all, ids := f.listBackups(), map[string]string{}
 	for _, b := range all {
 		ids[b.Instance] = b.ID
 		if (b.Parent != "") != incremental {

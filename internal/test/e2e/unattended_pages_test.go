@@ -267,17 +267,6 @@ func (s *site) roll(script string) *process {
 	return f.begin("roll", "-auto-approve", "-run", `lab() { "$LAB" "$1" -name "$NAME" "$HOST"; }; `+script)
 }
 
-// restart stops a server as systemd does, and starts it again after something was done.
-func (s *site) restart(m *member, meanwhile func()) {
-	s.t.Helper()
-	s.signal(m, syscall.SIGTERM)
-	s.must(m.process.Wait())
-	m.process = nil
-	meanwhile()
-	s.start(m)
-	s.healthy()
-}
-
 // onDisk runs a script that has the path of a server's small disk as $0, and its data_dir as $1.
 func (s *site) onDisk(m *member, script string) {
 	s.t.Helper()

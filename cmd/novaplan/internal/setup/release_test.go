@@ -18,52 +18,32 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
-// previousRelease is the commit of the latest release. CONTRIBUTING.md says how a release changes it.
-const previousRelease = "8f62e9a8"
-
 // sinceRelease lists what a request may have that the previous release refuses, with the reason why no user meets that
 // refusal after approving a plan, or in a command that used to work.
 var sinceRelease = map[string]string{
-	"Provenance.variables":                  "it is sent only from level 13 on",
-	"POST /v1/stacks/resume":                "only a new command uses it",
-	"POST /v1/download":                     "only a new command uses it",
-	"DownloadRequest.address":               "only a new command uses it",
-	"DownloadRequest.disk":                  "only a new command uses it",
-	"DownloadRequest.by":                    "only a new command uses it",
-	"GET /v1/whatif/choices":                "only the page sends it",
-	"GET /v1/whatif/choices?address":        "only the page sends it",
-	"WhatIfRequest.size":                    "only the page sends it",
-	"WhatIfRequest.new":                     "only the page sends it",
-	"WhatIfSize.flavor":                     "only the page sends it",
-	"WhatIfSize.vcpus":                      "only the page sends it",
-	"WhatIfSize.memory_mib":                 "only the page sends it",
-	"WhatIfSize.disk_mib":                   "only the page sends it",
-	"WhatIfNew.image":                       "only the page sends it",
-	"WhatIfNew.network":                     "only the page sends it",
-	"WhatIfNew.keypair":                     "only the page sends it",
-	"WhatIfNew.pool":                        "only the page sends it",
-	"GET /v1/tasks":                         "only a new command uses it",
-	"GET /v1/config":                        "only a new command uses it",
-	"DELETE /v1/config/{id}":                "only a new command uses it",
-	"Options.restore_all":                   "it is sent only from level 13 on",
-	"Options.empty_for":                     "it is sent only from level 13 on",
-	"RestoreAll.from":                       "it is sent only from level 13 on",
-	"RestoreAll.host":                       "it is sent only from level 13 on",
-	"RestoreAll.ignore_locked":              "it is sent only from level 13 on",
-	"RestoreAll.of":                         "it is sent only from level 13 on",
-	"RestoreAll.ignore_unread":              "only a new flag sends it",
-	"Options.awaited":                       "it is sent only from level 14 on",
-	"GET /v1/roll?command":                  "its refusal is ignored",
-	"Ask.record":                            "it is sent only from level 13 on",
-	"Options.no_compare":                    "only a new flag sends it",
-	"Ask.despite_lock":                      "only a new flag sends it",
-	"FenceRequest.no_autostart":             "only a new flag sends it",
-	"POST /v1/instance/password":            "only a new command uses it",
-	"Ask.replica":                           "only a new flag sends it",
-	"Ask.reason":                            "it is sent only from level 13 on",
-	"POST /v1/certificates/revoked?derived": "only a new flag sends it",
-	"DELETE /v1/join/tokens/{id}?derived":   "only a new flag sends it",
-	"DELETE /v1/tokens/{id}?derived":        "only a new flag sends it",
+	"POST /v1/download":              "only a new command uses it",
+	"DownloadRequest.address":        "only a new command uses it",
+	"DownloadRequest.disk":           "only a new command uses it",
+	"DownloadRequest.by":             "only a new command uses it",
+	"GET /v1/whatif/choices":         "only the page sends it",
+	"GET /v1/whatif/choices?address": "only the page sends it",
+	"WhatIfRequest.size":             "only the page sends it",
+	"WhatIfRequest.new":              "only the page sends it",
+	"WhatIfSize.flavor":              "only the page sends it",
+	"WhatIfSize.vcpus":               "only the page sends it",
+	"WhatIfSize.memory_mib":          "only the page sends it",
+	"WhatIfSize.disk_mib":            "only the page sends it",
+	"WhatIfNew.image":                "only the page sends it",
+	"WhatIfNew.network":              "only the page sends it",
+	"WhatIfNew.keypair":              "only the page sends it",
+	"WhatIfNew.pool":                 "only the page sends it",
+	"RestoreAll.ignore_unread":       "only a new flag sends it",
+	"Options.awaited":                "it is sent only from level 14 on",
+	"GET /v1/roll?command":           "its refusal is ignored",
+	"Options.no_compare":             "only a new flag sends it",
+	"Ask.despite_lock":               "only a new flag sends it",
+	"FenceRequest.no_autostart":      "only a new flag sends it",
+	"POST /v1/instance/password":     "only a new command uses it",
 }
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")
@@ -93,7 +73,7 @@ func TestRequestsSuitThePreviousRelease(t *testing.T) {
 		if isNew(name) && isReached && sinceRelease[name] == "" {
 			t.Errorf("release %s refuses %s. Send it only to servers of a level that has it, or only if the user "+
 				"asks for something new, and then before the plan is approved. Say which in sinceRelease.",
-				previousRelease, name)
+				tooltest.PreviousRelease, name)
 		}
 	}
 	for name := range sinceRelease {
@@ -163,7 +143,7 @@ func listRequests(t *testing.T, document []byte) map[string][]string {
 func newSiteOfTwoReleases(t *testing.T) (s *site, previous, present string) {
 	s = newSite(t)
 	present = s.binary
-	previous, err := tooltest.Release(previousRelease)
+	previous, err := tooltest.Release(tooltest.PreviousRelease)
 	s.check(err)
 	s.binary = previous
 	return s, previous, present
@@ -239,9 +219,9 @@ func TestClientWorksWithThePreviousServer(t *testing.T) {
 	s.run("login " + founded.LoginToken)
 	s.writeCheckout()
 	s.useDailyCommands()
-	s.run("operator snapshot save fleet.snapshot") // A client checks the archive, so it must know the level.
-	if sinceRelease["POST /v1/stacks/resume"] != "" {
-		s.refuses("stacks resume -all", "Upgrade alpha (novaplan ")
+	s.run("operator snapshot save fleet.snapshot")
+	if sinceRelease["POST /v1/download"] != "" {
+		s.refuses("download db db.qcow2", "Upgrade alpha (novaplan ")
 	}
 }
 

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+)
+
+// correctedScripts has the scripts of the previous release that relied on a result which was wrong, with that result.
+var correctedScripts = map[string]string{
+	"pools":              "a second pool was refused while some block named none",
+	"restore_all_places": "restore -all exited with 0, although a pool that might have newer backups was empty or unmounted",
+}
+
+// TestScriptsOfThePreviousRelease stands in for the programs that people have written against that release. Exit codes,
+// files and JSON must be as they were, and prose may change. Scripts in real time are left out, because they wait for
+// prose.
+func TestScriptsOfThePreviousRelease(t *testing.T) {
+	tier.Of(t, tier.All)
+	tree := t.TempDir()
+	unpack := exec.Command("sh", "-ec", `git -C ../.. archive -o "$0/tar" "$1" cmd/novaplan/testdata examples
+		tar -xf "$0/tar" -C "$0"`, tree, tooltest.PreviousRelease)
+	if out, err := unpack.CombinedOutput(); err != nil {
+		t.Fatalf("unpack the release, which needs the whole git history: %v\n%s", err, out)
+	}
+	t.Chdir(filepath.Join(tree, "cmd", "novaplan"))
+	var files []string
+	for _, file := range scripts(t) {
+		if takesRealTime(t, file) || correctedScripts[strings.TrimSuffix(filepath.Base(file), ".txtar")] != "" {
+			continue
+		}
+		script, err := txtar.ParseFile(file)
+		if err == nil {
+			script.Comment = dropChecksOfProse(script.Comment)
+			err = os.WriteFile(file, txtar.Format(script), 0o644)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	testscript.Run(t, scriptParams(files...))
+}
+
+var (
+	conditions   = regexp.MustCompile(`^(\[\S+\] |! )*`)
+	printsData   = regexp.MustCompile(` -(json|o json|raw)\b`)
+	checksOutput = regexp.MustCompile(`^(?:cmp(?:env)? .*\b)?(stdout|stderr|told)\b`)
+)
+
+// dropChecksOfProse blanks the lines that check what a command has printed for people.
+func dropChecksOfProse(script []byte) []byte {
+	lines, isData := strings.Split(string(script), "\n"), false
+	for i, line := range lines {
+		command := conditions.ReplaceAllString(line, "")
+		if strings.HasPrefix(command, "exec ") {
+			isData = printsData.MatchString(command)
+		} else if check := checksOutput.FindStringSubmatch(command); check != nil && (!isData || check[1] == "stderr") {
+			lines[i] = ""
+		}
+	}
+	return []byte(strings.Join(lines, "\n"))
+}
