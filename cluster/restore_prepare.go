@@ -79,7 +79,7 @@ func applyOffline(st state.State, level uint32, term uint64, commands []state.Co
 	return st, nil
 }
 
-// desiredHosts returns the hosts of the spec in force.
+// desiredHosts returns the hosts of the applied spec.
 func desiredHosts(st state.State) []spec.Address {
 	if st.Desired == nil {
 		return nil

@@ -100,14 +100,14 @@ func Judge(p *Plan, policy Policy) Verdict {
 	}
 	of := p.Summary.Existing
 	if limit, n := policy.Cap.Of(of), countCapped(p); n > limit && !policy.Cap.Off {
-		reasons = append(reasons, fmt.Sprintf("%d of %d instances would change, and the cap is %d", n, of, limit))
+		reasons = append(reasons, fmt.Sprintf("%d of %d instances would change, and the limit is %d", n, of, limit))
 	}
 	switch limit, n, changed := policy.Cap.Of(of), countActions(p, ActDeleteVolume), countCapped(p); {
 	case policy.Cap.Off:
 	case n > limit:
-		reasons = append(reasons, fmt.Sprintf("%d volumes would be deleted, and the cap is %d", n, limit))
+		reasons = append(reasons, fmt.Sprintf("%d volumes would be deleted, and the limit is %d", n, limit))
 	case n > 0 && changed <= limit && n+changed > limit:
-		reasons = append(reasons, fmt.Sprintf("%s would change and %s be deleted, and the cap is %d",
+		reasons = append(reasons, fmt.Sprintf("%s would change and %s be deleted, and the limit is %d",
 			phrase.Count(changed, "instance", "instances"), phrase.Count(n, "volume", "volumes"), limit))
 	}
 	if n := countEnded(p); len(reasons) == 0 && n > 0 && n >= of {

@@ -48,21 +48,21 @@ func TestJudge(t *testing.T) {
 			[]string{"1 instance would be interrupted"}},
 		"moves by a zone": {planWith(40, 3, Change{Action: ActMigrateLive, Reason: reasonWith(ReasonZoneChanged)}),
 			Policy{},
-			[]string{"3 of 40 instances would change, and the cap is 2"}},
+			[]string{"3 of 40 instances would change, and the limit is 2"}},
 		"settings within the cap": {planWith(40, 2, settings), Policy{}, nil},
 		"settings above it": {planWith(40, 3, settings), Policy{},
-			[]string{"3 of 40 instances would change, and the cap is 2"}},
+			[]string{"3 of 40 instances would change, and the limit is 2"}},
 		"a wider cap":    {planWith(40, 8, settings), Policy{Cap: Cap{Share: 0.2}}, nil},
 		"a cap by count": {planWith(40, 9, settings), Policy{Cap: Cap{Count: 9}}, nil},
 		"a count, and no share": {planWith(40, 2, settings), Policy{Cap: Cap{Count: 1}},
-			[]string{"2 of 40 instances would change, and the cap is 1"}},
+			[]string{"2 of 40 instances would change, and the limit is 1"}},
 		"a share, and no count": {planWith(10, 1, settings), Policy{Cap: Cap{Share: 0.05}},
-			[]string{"1 of 10 instances would change, and the cap is 0"}},
+			[]string{"1 of 10 instances would change, and the limit is 0"}},
 		"a share that isn't even": {planWith(100, 29, settings), Policy{Cap: Cap{Share: 0.29}}, nil},
 		"no cap":                  {planWith(40, 40, settings), Policy{Cap: Cap{Off: true}}, nil},
 		"one of a small fleet":    {planWith(3, 1, settings), Policy{}, nil},
 		"two of a small fleet": {planWith(3, 2, settings), Policy{},
-			[]string{"2 of 3 instances would change, and the cap is 1"}},
+			[]string{"2 of 3 instances would change, and the limit is 1"}},
 		"mending": {planWith(40, 20, Change{Action: ActUpdate, Reason: reasonWith(ReasonFoundChanged)}),
 			Policy{}, nil},
 		"mending by starting": {planWith(40, 20, Change{Action: ActStart, Reason: reasonWith(ReasonFoundStopped)}),
@@ -72,9 +72,9 @@ func TestJudge(t *testing.T) {
 		"one termination": {planWith(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{},
 			[]string{"1 instance would be terminated"}},
 		"an empty fleet": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{},
-			[]string{"40 instances would be terminated", "40 of 40 instances would change, and the cap is 2"}},
+			[]string{"40 instances would be terminated", "40 of 40 instances would change, and the limit is 2"}},
 		"an empty fleet, all": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
-			[]string{"40 of 40 instances would change, and the cap is 2"}},
+			[]string{"40 of 40 instances would change, and the limit is 2"}},
 		"the only instance, all": {planWith(1, 1, Change{Action: ActTerminate, Interrupts: true}),
 			Policy{Auto: AutoAll},
 			[]string{"no existing instance would be left"}},
@@ -165,7 +165,7 @@ func TestTheCapIsOfWhatExists(t *testing.T) {
 			s.Instances[i].Metadata = map[string]string{"role": "web"}
 		}
 	}), Options{})
-	want := "4 of 4 instances would change, and the cap is 1"
+	want := "4 of 4 instances would change, and the limit is 1"
 	if v := Judge(p, Policy{}); p.Summary.Existing != 4 || !slices.Contains(v.Why, want) {
 		t.Errorf("%+v: %q, want %q", p.Summary, v.Why, want)
 	}

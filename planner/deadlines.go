@@ -27,7 +27,7 @@ func BackupDueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
 // BackupTurn says when something with a backup block is backed up.
 type BackupTurn = snapshot.Turn
 
-// BackupTurns yields the turn of everything that exists and has a backup block in the spec in force.
+// BackupTurns yields the turn of everything that exists and has a backup block in the applied spec.
 func BackupTurns(st state.State) iter.Seq[BackupTurn] { return snapshot.Turns(st) }
 
 // EndOfWindow returns how and when an unconfirmed resize ends by itself. end is "" if the instance has none.

@@ -23,7 +23,7 @@ type (
 )
 
 // FailoverOf says for each host which guests would come back by themselves if it alone died now, and why the others
-// would not. It goes by the spec in force. An external scheduler isn't asked, and no guest is inspected.
+// would not. It goes by the applied spec. An external scheduler isn't asked, and no guest is inspected.
 func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions) []Failover {
 	all := rehearseLosses(st, obs, now, o)
 	markWork(st, all)
@@ -91,7 +91,7 @@ func findFenceObstacles(st state.State, h *fleet.Host, o FailoverOptions) (all [
 		all = append(all, "it has not been read since the record was restored")
 	}
 	if !st.Whole().Fencing.Enabled {
-		all = append(all, "the spec in force doesn't enable fencing")
+		all = append(all, "the applied spec doesn't enable fencing")
 	}
 	if !o.Served {
 		all = append(all, "no server watches the hosts")

@@ -31,7 +31,7 @@ func withIgnoredChanges(st state.State, proposed *spec.Spec) *spec.Spec {
 	return &with
 }
 
-// appliedBlock returns the block of an existing instance in the spec in force, following moves backwards. It returns
+// appliedBlock returns the block of an existing instance in the applied spec, following moves backwards. It returns
 // nil for a new instance.
 func appliedBlock(st state.State, a spec.Address, moved []spec.Moved) *spec.Instance {
 	if i := slices.IndexFunc(moved, func(m spec.Moved) bool { return m.Shift == spec.ShiftNow && m.To == a }); i >= 0 {

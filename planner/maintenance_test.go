@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// maintain approves a plan for the spec in force.
+// maintain approves a plan for the applied spec.
 func (w *testFleet) maintain(o Options) *Plan {
 	w.t.Helper()
 	p := Compute(w.st, w.obs, w.now(), o)

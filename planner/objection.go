@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 )
 
-// Objection returns why a one-off command should not be advised for a guest under the spec in force, and what to do
+// Objection returns why a one-off command should not be advised for a guest under the applied spec, and what to do
 // about it, as a clause. It returns "" if neither the guest nor its block stands in the way. It knows start, reboot,
 // rebuild, restore, revert, migrate and snapshot.
 func Objection(st state.State, in *state.Instance, action AskAction) string {

@@ -33,7 +33,7 @@ func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, [
 	return withSpec(st, &s, st.Roll), &seen, append(mistakes, more...)
 }
 
-// withSpec returns the record as it would be with another spec in force, and another roll.
+// withSpec returns the record as it would be with another applied spec, and another roll.
 func withSpec(st state.State, s *spec.Spec, roll *state.Roll) state.State {
 	was := st.Desired
 	st.Desired, st.Roll = state.NewDesired(s), roll

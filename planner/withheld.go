@@ -12,7 +12,7 @@ import (
 
 // Withheld returns the blocks that need manual approval, so that the rest of a plan can go ahead with them in
 // Options.Exclude. These are the blocks that lose, interrupt or weaken something, and those tied to them. base is the
-// spec in force, and proposed is the one that p was computed for.
+// applied spec, and proposed is the one that p was computed for.
 //
 // It returns nil if the whole plan must wait: it exceeds the cap, the policy approves nothing automatically, or an
 // error blocks it.

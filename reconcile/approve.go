@@ -47,7 +47,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 		}
 	}
 	if a.Options.RecordsStops() && (a.Spec != nil || a.Options.Destroy) { // The plan wouldn't show what else changes.
-		return planner.Approved{}, blockedError{planner.Message{Summary: "a recorded stop is for the spec in force"}}
+		return planner.Approved{}, blockedError{planner.Message{Summary: "a recorded stop is for the applied spec"}}
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
@@ -349,7 +349,7 @@ func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 }
 
 // withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
-// pools of the spec in force, and the record would lose them just when they are needed. Timestamps can't detect this:
+// pools of the applied spec, and the record would lose them just when they are needed. Timestamps can't detect this:
 // an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
 func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
 	since := *seen

@@ -45,7 +45,7 @@ func isPartial(o planner.Options) bool {
 // maxVariablesText limits the variables of a provenance, in bytes.
 const maxVariablesText = 16 << 10
 
-// variablesOf returns the variables that the spec in force rests on after an approval. A partial one adds to those of
+// variablesOf returns the variables that the applied spec rests on after an approval. A partial one adds to those of
 // the revision before, most of which stays in force.
 func variablesOf(st state.State, a planner.Approval) string {
 	if st.Level < state.LevelDrift {
@@ -74,7 +74,7 @@ func tipOf(p *state.Provenance) *state.Tip {
 	return &state.Tip{Source: p.Source, Commit: p.Commit}
 }
 
-// noteOfSameSpec returns the note for files that have the spec in force, or nil if they tell nothing new.
+// noteOfSameSpec returns the note for files that have the applied spec, or nil if they tell nothing new.
 func noteOfSameSpec(st state.State, a planner.Approval) *state.NoteCommit {
 	note, variables := noteOfCommit(st, a), variablesOf(st, a)
 	head, ok := st.RevisionByNumber(st.Head(a.Tenant()))

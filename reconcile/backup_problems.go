@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// BackupProblems returns why backups of the spec in force would fail. It looks at the folders, and relies on the last
+// BackupProblems returns why backups of the applied spec would fail. It looks at the folders, and relies on the last
 // observation for the hosts, which it updates with the folders.
 func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem {
 	st, seen := c.rec.State(), planner.Observed{}
@@ -31,7 +31,7 @@ func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem
 	return planner.BackupProblems(st, st.Desired.Spec, &seen)
 }
 
-// checkBackupFolders returns observed.Fleet.BackupFolders for the spec in force and desired, which may be nil. A mount
+// checkBackupFolders returns observed.Fleet.BackupFolders for the applied spec and desired, which may be nil. A mount
 // that hangs holds it up only once and briefly, and keeps one thread for each folder.
 func (c *Controller) checkBackupFolders(
 	ctx context.Context, st state.State, desired *spec.Spec,

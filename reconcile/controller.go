@@ -167,7 +167,7 @@ func (c *Controller) Follow(ctx context.Context) <-chan planner.Progress { retur
 // Transfer returns the latest report of the copy that an operation is making, or nil.
 func (c *Controller) Transfer(id string) *planner.Progress { return c.feed.Transfer(id) }
 
-// specOrCurrent returns given if it is not nil, or else the spec in force, or else an empty spec.
+// specOrCurrent returns given if it is not nil, or else the applied spec, or else an empty spec.
 func (c *Controller) specOrCurrent(given *spec.Spec) *spec.Spec {
 	if given != nil {
 		return given

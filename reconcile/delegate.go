@@ -22,7 +22,7 @@ import (
 // The methods in this file delegate to the packages doctor, takeover, driftcontrol and owned. The adapters in
 // adapters.go give those packages their view of the controller.
 
-// Doctor checks the hosts of desired, or of the spec in force if desired is nil. It changes nothing. See [doctor.Run].
+// Doctor checks the hosts of desired, or of the applied spec if desired is nil. It changes nothing. See [doctor.Run].
 func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
 	defer c.hosts.Hold()()
 	s := c.wholeWith(desired)
@@ -79,7 +79,7 @@ func (c *Controller) AnswerMember(ctx context.Context, question []byte) []byte {
 	return doctor.Answer(ctx, hostsAdapter{c}, c.newDoctorRequest(), question)
 }
 
-// Takeover claims the hosts of desired, or of the spec in force if desired is nil, and rebuilds the record from them.
+// Takeover claims the hosts of desired, or of the applied spec if desired is nil, and rebuilds the record from them.
 // See [takeover.Request] for the other parameters.
 func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
 	if err := c.checkLeader(); err != nil {

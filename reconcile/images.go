@@ -25,7 +25,7 @@ type Images struct {
 var _ operation.Images = Images{}
 
 // ConfigDrive returns the content of the instance's config drive: its identity, addresses, keys and
-// user data, as the spec in force has them.
+// user data, as the applied spec has them.
 func (i Images) ConfigDrive(
 	desired *state.Desired, inst *state.Instance, kind spec.ConfigDrive, server disk.Server,
 ) (*io.SectionReader, error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Observe reads the hosts of the spec in force and of desired, which may be nil. It changes nothing on them, and fails
+// Observe reads the hosts of the applied spec and of desired, which may be nil. It changes nothing on them, and fails
 // only if ctx ends. A tenant's spec adds no hosts or pools, whatever it claims to have.
 func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
 	return c.observeFor(ctx, forPlan, desired)
@@ -150,7 +150,7 @@ func (c *Controller) mergeObserved(parts ...observe.Partial) {
 	c.seen = observe.Merge(c.seen, parts...)
 }
 
-// hostsToObserve returns the hosts of desired, those of the spec in force, and recorded hosts that left the spec,
+// hostsToObserve returns the hosts of desired, those of the applied spec, and recorded hosts that left the spec,
 // without duplicates.
 func (c *Controller) hostsToObserve(st state.State, desired *spec.Spec) []*spec.Host {
 	var all []*spec.Host

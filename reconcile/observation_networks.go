@@ -14,7 +14,7 @@ type networkSimulator interface {
 	AddNetworks(of any, networks func() []hypervisor.Network)
 }
 
-// simulateNetworks gives simulated hosts the networks of the spec in force and of desired.
+// simulateNetworks gives simulated hosts the networks of the applied spec and of desired.
 func (c *Controller) simulateNetworks(desired *spec.Spec) {
 	w, ok := c.driver.(networkSimulator)
 	if !ok {

@@ -220,7 +220,7 @@ func (d offerDecider) reasonsToHoldAll(p *plannedOffer) (reasons []string) {
 	return reasons
 }
 
-// isInForce reports whether s equals the spec in force.
+// isInForce reports whether s equals the applied spec.
 func isInForce(st state.State, s *spec.Spec) (bool, error) {
 	manifest, _, err := state.EncodeSpec(compatibleSpec(st, s))
 	if err != nil {
@@ -242,7 +242,7 @@ func encodeAlike(a, b *spec.Spec) bool {
 	return err == nil && otherErr == nil && one.Digest == other.Digest
 }
 
-// isOnlyResealed reports whether s is the spec in force, sealed under another key. Such a spec reverts nothing, however
+// isOnlyResealed reports whether s is the applied spec, sealed under another key. Such a spec reverts nothing, however
 // old its folder is.
 func isOnlyResealed(st state.State, s *spec.Spec) bool {
 	if st.Desired == nil || st.Desired.Spec == nil {
@@ -275,7 +275,7 @@ func withoutCiphertext(s *spec.Spec) *spec.Spec {
 }
 
 // describeOutdated returns an explanation if another spec was applied after the offer's folder was saved, and ""
-// otherwise. A member whose copy of the folder lags behind must not revert the spec in force.
+// otherwise. A member whose copy of the folder lags behind must not revert the applied spec.
 func describeOutdated(st state.State, o driftcontrol.Offer) string {
 	current, ok := st.RevisionByNumber(st.Head(o.Spec.TenantName()))
 	if !ok || o.Saved.IsZero() || !o.Saved.Before(current.At) {
@@ -288,9 +288,9 @@ func describeOutdated(st state.State, o driftcontrol.Offer) string {
 		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
-const matchesAgain = "the folder matches the spec in force again"
+const matchesAgain = "the folder matches the applied spec again"
 
-// dropSuperseded drops the pending plan of a folder that matches the spec in force again.
+// dropSuperseded drops the pending plan of a folder that matches the applied spec again.
 func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) error {
 	st := c.rec.State()
 	for id, p := range st.Plans.All() {

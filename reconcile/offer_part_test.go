@@ -56,7 +56,7 @@ func TestModesGoAheadOfWhatWaits(t *testing.T) {
 			if on := l.runningByHost(); l.runningTotal() != 4 || mode == spec.ModeDrain && on["kvm1"] > 0 {
 				t.Fatalf("mode %s: guests on %v", mode, on)
 			}
-			l.expectAttention("2 of 4 instances would change, and the cap is 1")
+			l.expectAttention("2 of 4 instances would change, and the limit is 1")
 		}
 		l.approvePending()
 		time.Sleep(10 * time.Minute)

@@ -36,7 +36,7 @@ func (d offerDecider) submitRest(ctx context.Context, p *plannedOffer) (id strin
 	return id, reasons, err
 }
 
-// reasonsToHoldRest returns why the drift controller won't do what is left of the spec in force.
+// reasonsToHoldRest returns why the drift controller won't do what is left of the applied spec.
 func (d offerDecider) reasonsToHoldRest(p *plannedOffer) []string {
 	policy := drift.PolicyOf(p.before.Settings, drift.Unfinished)
 	rest := slices.DeleteFunc(slices.Clone(p.plan.Changes), func(ch planner.Change) bool { return !drift.IsUndone(&ch) })

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Plan observes the hosts and computes the plan for desired, or for the spec in force if desired is nil. It writes
+// Plan observes the hosts and computes the plan for desired, or for the applied spec if desired is nil. It writes
 // nothing.
 func (c *Controller) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
@@ -180,7 +180,7 @@ func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
 	return opts
 }
 
-// Explain explains one instance of desired, or of the spec in force if desired is nil. It returns nil if neither the
+// Explain explains one instance of desired, or of the applied spec if desired is nil. It returns nil if neither the
 // spec nor the record has the address.
 func (c *Controller) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,

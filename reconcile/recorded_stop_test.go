@@ -248,7 +248,7 @@ func TestRunningOperationLeavesAStoppedGuestOff(t *testing.T) {
 	}
 }
 
-// The plan of a recorded stop shows nothing else, so it must put no spec in force.
+// The plan of a recorded stop shows nothing else, so it must put no applied spec.
 func TestRecordedStopTakesNoSpec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

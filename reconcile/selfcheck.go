@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The methods in this file tell a member what it would lack as the leader, under the spec in force. They change
+// The methods in this file tell a member what it would lack as the leader, under the applied spec. They change
 // nothing, and work on a follower. Each line that they return has its remedy after a line break.
 
 // CheckOwnFolders returns a line for each folder in which this machine can't make or read backups.

@@ -79,7 +79,7 @@ func (st State) WhyBackupWaits(op *Operation) string {
 		}
 	}
 	if op.SharesFleetsTurns() {
-		return fmt.Sprintf("it is in line for one of the fleet's %d turns",
+		return fmt.Sprintf("the fleet makes at most %d at once",
 			st.Whole().Backup.WithDefaults().ParallelTotal)
 	}
 	return ""

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// CheckConsent compares a folder's spec with its quota and the spec in force; see stack.CheckConsent.
+// CheckConsent compares a folder's spec with its quota and the applied spec; see stack.CheckConsent.
 func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
 	q := st.QuotaOf(part.TenantName())
 	if q == nil || st.Level < LevelTeams {

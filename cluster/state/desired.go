@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// Desired is the spec in force, with the indexes that decisions need. It has the blocks of all stacks.
+// Desired is the applied spec, with the indexes that decisions need. It has the blocks of all stacks.
 type Desired struct {
 	Spec  *spec.Spec
 	Index *spec.Index
@@ -34,7 +34,7 @@ type Proposal struct {
 	Before    QuotaUsage // without the proposal; nil if there are no quotas
 	// Refused is what the quota doesn't allow, and Tolerated what it doesn't allow but the stack has already.
 	Refused, Tolerated []stack.Conflict
-	// Replaces is the whole spec in force. Unlike Desired.Base, it doesn't follow the proposal's moved blocks.
+	// Replaces is the whole applied spec. Unlike Desired.Base, it doesn't follow the proposal's moved blocks.
 	Replaces *spec.Spec
 	// Transfers are the guests that it gives to other stacks.
 	Transfers []Transfer

@@ -47,7 +47,7 @@ func (st State) FirstBootFrom(d *Desired, a spec.Address) *FirstBoot {
 	return &FirstBoot{UserData: FingerprintOf(want.UserData.HMAC), Key: d.keyFingerprint(want.Keypair)}
 }
 
-// OutdatedFinder compares guests with their blocks in the spec in force. It remembers the results for keys and images,
+// OutdatedFinder compares guests with their blocks in the applied spec. It remembers the results for keys and images,
 // which many guests share, so only one goroutine may use it.
 type OutdatedFinder struct {
 	st     State

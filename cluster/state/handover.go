@@ -123,7 +123,7 @@ func (t *transition) releaseObjects(wanted *spec.Spec) {
 	}
 }
 
-// adoptRenamed puts a spec in force in which every instance and volume may be renamed. It renames those all at once,
+// adoptRenamed puts an applied spec in which every instance and volume may be renamed. It renames those all at once,
 // because each moved block would rewrite the whole record.
 func (t *transition) adoptRenamed(wanted *spec.Spec) {
 	instances, volumes := map[spec.Address]spec.Address{}, map[spec.Address]spec.Address{}
@@ -141,7 +141,7 @@ func (t *transition) adoptRenamed(wanted *spec.Spec) {
 	t.Desired = NewDesired(stack.Replace(t.Whole(), wanted))
 }
 
-// undeclared returns an instance or volume of a tenant that the spec in force lacks, or "".
+// undeclared returns an instance or volume of a tenant that the applied spec lacks, or "".
 func (st State) undeclared(tenant string) spec.Address {
 	for _, in := range st.Instances.Prefix(tenant + "/") {
 		if st.Desired.Index.Instances[in.Address] == nil {

@@ -233,7 +233,7 @@ func (t *transition) preserveImageRename(old, found *Instance) {
 // Contents holds image digests, keyed by checksum or, for images without one, by URL or by path as written.
 type Contents map[string]string
 
-// KnownContents returns the digests of one stack's images, known from the spec in force and from recorded instances.
+// KnownContents returns the digests of one stack's images, known from the applied spec and from recorded instances.
 // Another stack's digest for a URL must not count: that stack could slip in its own image, or learn a private one.
 func (st State) KnownContents(tenant string) Contents {
 	known := Contents{}

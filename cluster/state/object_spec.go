@@ -15,7 +15,7 @@ func (st State) specOfObjects(tenant string) *spec.Spec {
 	return part
 }
 
-// desiredWithObjects returns the spec in force with a stack's blocks taken from its objects.
+// desiredWithObjects returns the applied spec with a stack's blocks taken from its objects.
 func (st State) desiredWithObjects(tenant string) *Desired {
 	whole, _ := st.withObjects(st.Whole(), tenant)
 	return NewDesired(whole)

@@ -86,7 +86,7 @@ func (st State) poolAddress(pool Pool) spec.Address {
 	return ""
 }
 
-// PoolPath returns a pool's path as the spec in force has it, which may have been written with a / at its end.
+// PoolPath returns a pool's path as the applied spec has it, which may have been written with a / at its end.
 func (st State) PoolPath(path string) string {
 	path = spec.CanonicalPath(path)
 	if st.Desired != nil {

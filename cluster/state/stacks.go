@@ -123,7 +123,7 @@ func (st State) conflictsWithOthers(part *spec.Spec) []stack.Conflict {
 	return append(stack.CheckChange(st.Whole(), part, existing), st.vlanConflicts(part)...)
 }
 
-// hasNetworksOfSpec reports whether the spec in force has an instance, on the networks that it is on.
+// hasNetworksOfSpec reports whether the applied spec has an instance, on the networks that it is on.
 func (st State) hasNetworksOfSpec(have *Instance) bool {
 	if st.Desired == nil {
 		return false

@@ -139,7 +139,7 @@ func (t *transition) prepareTransfers(part *spec.Spec, by string) *Refusal {
 	return nil
 }
 
-// applyTransfers makes objects of guests that have left the spec in force. Their blocks come from the previous one.
+// applyTransfers makes objects of guests that have left the applied spec. Their blocks come from the previous one.
 func (t *transition) applyTransfers(transfers []Transfer) {
 	names := map[spec.Address]spec.Address{}
 	for _, tr := range transfers {

@@ -35,7 +35,7 @@ func (st State) VLANs(yield func(int, spec.Address) bool) {
 		note(&s.Instance)
 	}
 	for _, trash := range st.Trash.All() {
-		if trash.Was != nil { // An undelete brings back a NIC's own tag, but takes a network's from the spec in force.
+		if trash.Was != nil { // An undelete brings back a NIC's own tag, but takes a network's from the applied spec.
 			for _, n := range trash.Was.NICs {
 				more = more && (n.VLAN == 0 || yield(n.VLAN, trash.Instance))
 			}

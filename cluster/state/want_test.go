@@ -59,7 +59,7 @@ func (m *machine) isWanted(a spec.Address) (found bool) {
 	return found
 }
 
-// checkRestorable fails unless a member that starts from a snapshot has the same spec in force.
+// checkRestorable fails unless a member that starts from a snapshot has the same applied spec.
 func (m *machine) checkRestorable() {
 	m.t.Helper()
 	var saved bytes.Buffer
@@ -72,7 +72,7 @@ func (m *machine) checkRestorable() {
 	}
 	if diff := cmp.Diff(m.st.Whole(), restored.Whole(), cmpopts.EquateEmpty(),
 		cmpopts.IgnoreUnexported(spec.Secret{})); diff != "" {
-		m.t.Errorf("the spec in force (-live +restored):\n%s", diff)
+		m.t.Errorf("the applied spec (-live +restored):\n%s", diff)
 	}
 }
 

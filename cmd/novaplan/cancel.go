@@ -252,7 +252,7 @@ func describeCancelled(o wire.CancelledOperation) string {
 	return "waits: " + o.Waits
 }
 
-// showStillWanted lists the changes that the spec in force still asks for.
+// showStillWanted lists the changes that the applied spec still asks for.
 func (x *canceller) showStillWanted(ctx context.Context) {
 	var plan *wire.Plan
 	if err := x.call(ctx, func(s *connect.Session) (err error) {

@@ -68,7 +68,7 @@ disks, and switches nothing off. It exits with 1 if a check fails.`,
 	return cmd
 }
 
-// hostNames maps host addresses to names, from the local spec or else from the spec in force.
+// hostNames maps host addresses to names, from the local spec or else from the applied spec.
 func hostNames(ctx context.Context, p *planning.Proposal) (map[string]string, error) {
 	names := map[string]string{}
 	for i := range p.Spec.Hosts {

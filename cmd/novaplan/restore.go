@@ -357,7 +357,7 @@ func (r *restoreCommand) explainFailure(file string, backup wire.Backup) {
 	case file == "":
 		return
 	case err == nil && slices.ContainsFunc(s.Instances, r.isSubject):
-		r.c.Notef("\n%s was not created, but the spec in force has it, so %s stays. To give up, remove that file "+
+		r.c.Notef("\n%s was not created, but the applied spec has it, so %s stays. To give up, remove that file "+
 			"and apply.", r.at.Address, file)
 	default:
 		r.c.Notef("\n%s stays. An apply would make an empty guest of it: to give up, remove it.", file)

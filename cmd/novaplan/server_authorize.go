@@ -15,7 +15,7 @@ import (
 )
 
 const serverAuthorizeLong = `Authorize lets all servers log in to hosts. Run it as an admin on a machine from which you
-reach the hosts over SSH. Name each host as its uri does. Without arguments, it takes the hosts of the spec in force.
+reach the hosts over SSH. Name each host as its uri does. Without arguments, it takes the hosts of the applied spec.
 
 For each host, it logs in with your own ssh and adds the servers' key to that user's authorized_keys. It then has the
 servers trust the keys that the host shows over this connection. If your ssh doesn't know the host yet, it asks you to

@@ -118,7 +118,7 @@ func unhealthyMembers(members []wire.Member) (ids []string) {
 	return ids
 }
 
-// checkDrop refuses to drop a key that the spec in force or a pending plan needs. It also refuses if a healthy member
+// checkDrop refuses to drop a key that the applied spec or a pending plan needs. It also refuses if a healthy member
 // still seals with the key, because the others could not open its secrets.
 func checkDrop(stays *seal.Key, use keyUse) error {
 	left := keyIDs(stays)

@@ -127,7 +127,7 @@ func (x *siteCommand) shutDown(ctx context.Context, at connect.Location, end tim
 	summary := fmt.Sprintf("The site is shut down: %s stopped.", render.Count(site.Guests, "guest"))
 	switch {
 	case has(state.SiteUnreached), has(state.SiteRunning):
-		summary, code = "The site is held, but some guests may still run.", cli.ExitCode(cli.ExitFailure)
+		summary, code = "The site counts as shut down, but some guests may still run.", cli.ExitCode(cli.ExitFailure)
 	case has(state.SiteForced):
 		code = cli.ExitCode(cli.ExitForced)
 	}

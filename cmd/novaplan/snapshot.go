@@ -16,7 +16,7 @@ import (
 )
 
 const snapshotLong = `Snapshot copies the root disk of a guest into an image, while the guest keeps running. If the
-guest runs QEMU's guest agent, its file systems are frozen for a moment. Otherwise the copy is what a
+guest runs QEMU's guest agent, its file systems are quiesced for a moment. Otherwise the copy is what a
 power cut would leave. To boot instances from the copy, add a block snapshot "NAME" to the spec, and
 write image = snapshot.NAME.
 

@@ -162,7 +162,7 @@ func (x *statusCommand) fetch(ctx context.Context, dir string) (*wire.Status, er
 	return s, nil
 }
 
-// showApplied shows the status for the spec in force, after the mistakes in the folder's spec were printed.
+// showApplied shows the status for the applied spec, after the mistakes in the folder's spec were printed.
 func (x *statusCommand) showApplied(ctx context.Context, at connect.Location, refused cli.ExitCode) error {
 	session, err := connect.OpenExisting(ctx, at)
 	if err != nil {

@@ -50,7 +50,7 @@ resize, and rollback for a bad edit of the spec.` + undoHelp + namesHelp,
 				return err
 			}
 			if at.IsOtherStack(cmd.Context()) {
-				flags.Target = nil // That stack's spec in force must have the blocks.
+				flags.Target = nil // That stack's applied spec must have the blocks.
 				return runRecorded(c, cmd, ".", wire.From{}, &flags, "undelete")
 			}
 			return runApply(c, cmd, ".", &flags, "undelete")

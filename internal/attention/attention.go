@@ -25,7 +25,7 @@ type Input struct {
 	IsFresh bool
 	Drift   *drift.Status // nil if no drift controller runs here
 	Folder  *wire.Folder
-	// Gaps are those of a plan for the spec in force. HasPlan is false if there is no such plan yet.
+	// Gaps are those of a plan for the applied spec. HasPlan is false if there is no such plan yet.
 	Gaps    []drift.Gap
 	HasPlan bool
 	// MatchesFolder reports whether the last valid spec of Folder is in force. It is nil if that is unknown.
@@ -110,7 +110,7 @@ type finder struct {
 	tries  func() drift.AllTries
 }
 
-// Find returns what needs attention under the spec in force.
+// Find returns what needs attention under the applied spec.
 func Find(in Input) List {
 	in.Seen = cmp.Or(in.Seen, &planner.Observed{})
 	f := &finder{Input: in, List: List{undecided: map[Key]bool{}}, byKey: map[Key]*Item{}}

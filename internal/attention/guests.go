@@ -17,7 +17,7 @@ import (
 
 const advisePlan = "`novaplan plan` shows how to go on"
 
-// shouldRun reports whether the spec in force wants a guest running, and no recorded stop overrules that.
+// shouldRun reports whether the applied spec wants a guest running, and no recorded stop overrules that.
 func (f *finder) shouldRun(a spec.Address) bool {
 	in, _ := f.State.Instances.Get(string(a))
 	want := f.State.Desired.Index.Instances[a]

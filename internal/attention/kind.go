@@ -87,7 +87,7 @@ type traits struct {
 // FailsDoctor, and a test holds the alert rules to it.
 var kinds = []traits{
 	{NoLeader, critical, CriticalDelay, "it knows a leader again"},
-	{Site, warning, 0, "the site is no longer held"},
+	{Site, warning, 0, "the site is no longer shut down"},
 	{Restored, warning, shortDelay, "it is no longer held after the restore"},
 	{Fencing, warning, 0, "it is up again"},
 	{HostSilent, critical, shortDelay, "it answers again"},

@@ -159,7 +159,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} parts of the spec in force are neither reached nor under way"
+          summary: "{{ $value }} parts of the applied spec are neither reached nor under way"
           description: A host that is meant to be drained may still have guests. novaplan status -all gives the reasons.
       - alert: NovaplanGuestsUnprotected
         expr: |

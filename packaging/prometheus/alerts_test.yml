@@ -468,7 +468,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: novaplan, severity: warning}
             exp_annotations:
-              summary: 2 parts of the spec in force are neither reached nor under way
+              summary: 2 parts of the applied spec are neither reached nor under way
               description: A host that is meant to be drained may still have guests. novaplan status -all gives the reasons.
       - {alertname: NovaplanGuestsUnprotected, eval_time: 24m, exp_alerts: []}
       - alertname: NovaplanGuestsUnprotected

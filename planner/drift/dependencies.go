@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// ShouldBeOn reports whether the spec in force and the record agree that a guest has power.
+// ShouldBeOn reports whether the applied spec and the record agree that a guest has power.
 func ShouldBeOn(st state.State, in *state.Instance) bool {
 	if st.Desired == nil || st.Desired.Index.Instances[in.Address] == nil || in.Stopped {
 		return false

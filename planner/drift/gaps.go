@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Gap is a part of the spec in force that is neither reached nor under way. A Finding compares a host with the record,
+// Gap is a part of the applied spec that is neither reached nor under way. A Finding compares a host with the record,
 // and a Gap compares the record with the spec.
 type Gap struct {
 	Class   GapClass
@@ -76,7 +76,7 @@ func Gaps(st state.State, p *planner.Plan, tries AllTries) (all []Gap) {
 	return all
 }
 
-// IsUndone reports whether a line of a plan for the spec in force is work that the spec still asks for.
+// IsUndone reports whether a line of a plan for the applied spec is work that the spec still asks for.
 func IsUndone(ch *planner.Change) bool {
 	return ch.Action != planner.ActContinue && ch.Action != planner.ActUpload && !ch.IsBlockEdit() &&
 		KindOf(ch.Reason.Code) == Unfinished

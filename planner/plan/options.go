@@ -49,7 +49,7 @@ type Options struct {
 	Decisions bool
 	// Lose and Drain name hosts or zones that are assumed to be dead and fenced, or draining; see IsWhatIf.
 	Lose, Drain []spec.Address
-	// Rebalance and Roll ask for that and nothing else. They are for the host stack's spec in force.
+	// Rebalance and Roll ask for that and nothing else. They are for the host stack's applied spec.
 	Rebalance *spec.Rebalance
 	Roll      *RollOptions
 	// Loads holds the measured load of each domain, by UUID, for a rebalance by load.

@@ -39,7 +39,7 @@ type Planned struct {
 // Env holds the loop's dependencies.
 type Env struct {
 	Record Record
-	// Carry computes a plan for the spec in force, passes it to edit, and approves it unless it is blocked.
+	// Carry computes a plan for the applied spec, passes it to edit, and approves it unless it is blocked.
 	Carry func(ctx context.Context, opts planner.Options, edit func(Planned)) (Planned, error)
 	Log   *slog.Logger
 }

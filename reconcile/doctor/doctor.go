@@ -114,7 +114,7 @@ func (c *checker) isForeign(s *spec.Host) bool {
 	return seen != nil && seen.Inventory.Owner != "" && !seen.Claimed
 }
 
-// isOffForService reports whether a host is silent, and the spec in force allows that. One that was never claimed is
+// isOffForService reports whether a host is silent, and the applied spec allows that. One that was never claimed is
 // being set up, and its silence is what doctor is asked about.
 func (c *checker) isOffForService(s *spec.Host) bool {
 	if c.Observed == nil || c.State.Desired == nil {

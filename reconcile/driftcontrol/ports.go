@@ -38,7 +38,7 @@ type Record interface {
 
 // Hosts lists the fleet's hosts and connects to them.
 type Hosts interface {
-	// List returns the hosts of the spec in force, and the recorded hosts that left it.
+	// List returns the hosts of the applied spec, and the recorded hosts that left it.
 	List(st state.State) []*spec.Host
 	// Target returns the connection parameters of a host block.
 	Target(host *spec.Host) hypervisor.Target

@@ -38,7 +38,7 @@ func (f *Fencer) withList(
 	return do(ctx)
 }
 
-var errNoPool = errors.New("the spec in force has no such pool")
+var errNoPool = errors.New("the applied spec has no such pool")
 
 func (f *Fencer) loginOf(pool string) (hypervisor.CephLogin, error) {
 	if f.env.Blocklist == nil {

@@ -122,7 +122,7 @@ func (f *Fencer) Unfence(ctx context.Context, r planner.FenceRequest) error {
 func (f *Fencer) serve(ctx context.Context, r planner.FenceRequest, do func(*turn) error) error {
 	st := f.state()
 	if st.HostMode(r.Host) == "" {
-		return &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf("the spec in force has no %s", r.Host)}
+		return &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf("the applied spec has no %s", r.Host)}
 	}
 	h := st.Desired.Index.Hosts[r.Host]
 	if !isClaimed(st, h) && st.FencingOf(h).Stage == state.HostUp {

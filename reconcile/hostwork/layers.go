@@ -17,7 +17,7 @@ import (
 // its instance, and only mergeLayer gets rid of one that the guest may need.
 
 // ErrStaysOnLayer means that a layer couldn't be merged, and that the guest's domain is known to have it still.
-var ErrStaysOnLayer = errors.New("the guest stays on that layer")
+var ErrStaysOnLayer = errors.New("the guest stays on that overlay")
 
 // ErrMergedFileStays means that a layer has just been merged, and that only the deletion of its file has failed. The
 // record still names the layer, so the next round or operation removes it.
@@ -178,8 +178,8 @@ func (g *Guest) judgeUnusedLayer(ctx context.Context, top disk.Ref, l state.Laye
 	case !hasDomain:
 		return true, g.mergeWithoutDomain(ctx, h, top.Host, l)
 	case l.Needed:
-		return false, fmt.Errorf("%w: the domain has lost this layer, which may have writes that %s lacks; if the guest "+
-			"hasn't run since, make the layer its disk again with `virsh edit`", ErrFrozen, l.Base)
+		return false, fmt.Errorf("%w: the domain has lost this overlay, which may have writes that %s lacks; if the guest "+
+			"hasn't run since, make the overlay its disk again with `virsh edit`", ErrFrozen, l.Base)
 	}
 	return false, nil
 }
@@ -189,7 +189,7 @@ func (g *Guest) mergeWithoutDomain(ctx context.Context, h hypervisor.Host, host 
 	if isOvertaken, err := g.IsOvertaken(ctx, host, l); err != nil {
 		return err
 	} else if isOvertaken {
-		return fmt.Errorf("%w: the domain is gone, and %s was written after this layer", ErrFrozen, l.Base)
+		return fmt.Errorf("%w: the domain is gone, and %s was written after this overlay", ErrFrozen, l.Base)
 	}
 	return h.MergeLayer(ctx, g.Instance.UUID, HostLayer(l), g.reportMerging)
 }

@@ -15,7 +15,7 @@ import (
 // A host that forbids commits merges a running guest's layer through a second copy of the disk, one disk at a time. A
 // full pool would pause its guests.
 
-const forMerging = "the copy through which a layer is merged under AppArmor: make room there, or stop the guest"
+const forMerging = "the copy through which an overlay is merged under AppArmor: make room there, or stop the guest"
 
 // ForbidsCommits reports whether a host merges layers through a copy.
 func ForbidsCommits(ctx context.Context, h hypervisor.Host) (bool, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
-// NeedsTopology reports whether the spec in force or a proposed one, which may be nil, offers or asks for hardware.
+// NeedsTopology reports whether the applied spec or a proposed one, which may be nil, offers or asks for hardware.
 func NeedsTopology(st state.State, proposed *spec.Spec) bool {
 	return (st.Level == 0 || st.Level >= state.LevelTeams) &&
 		(proposed != nil && usesHardware(proposed) || st.Desired != nil && usesHardware(st.Desired.Spec))

@@ -28,7 +28,7 @@ func backupSteps() []Step {
 			"Read them back and record the copies.", Do: inTurn(needsUpload, copyBackups)},
 		{Name: "prune", Does: "Look at the files of the backups that the rules keep. Delete the others, unless " +
 			"they have to stand in for broken ones.", Do: inTurn(needsNoUpload, pruneBackups)},
-		{Name: "verify", Does: "After a scheduled backup, read the older backups whose turn has come, within the budget.",
+		{Name: "verify", Does: "After a scheduled backup, read the older backups that are due for it, within the budget.",
 			Is: hasNothingToVerify, Do: verifyInTurn},
 	}
 }

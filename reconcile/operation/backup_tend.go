@@ -163,7 +163,7 @@ func (t tending) Open(ctx context.Context, where state.BackupStore, write bool) 
 	return t.r.openStore(ctx, where, write)
 }
 
-// Access uses the spec in force, so that an operation that is resumed has the present credentials.
+// Access uses the applied spec, so that an operation that is resumed has the present credentials.
 func (t tending) Access() backup.Access {
 	return backup.Access{Spec: t.State().Whole(), Unseal: t.r.env.Unseal, Folders: t.r.env.Backups}
 }

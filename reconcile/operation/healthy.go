@@ -94,7 +94,7 @@ func (r *Runner) awaitAfterUndo(ctx context.Context, o Outcome) Outcome {
 	return o
 }
 
-// watch returns what the spec in force asks of the guest. An edit applies to a wait that has begun.
+// watch returns what the applied spec asks of the guest. An edit applies to a wait that has begun.
 func (r *Runner) watch() state.Watch {
 	st := r.env.Record.State()
 	return st.Desired.WatchOf(r.addressIn(st))

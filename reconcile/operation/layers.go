@@ -82,7 +82,7 @@ func (r *Runner) findTopInTrash(ctx context.Context, trash *state.Trash, base di
 	if isOvertaken, err := r.guest().IsOvertaken(ctx, base.Host, l); !isOvertaken {
 		return top, err
 	}
-	return top, fmt.Errorf("%w: %s on %s was written after its layer %s; if that was a merge which broke off, "+
-		"`qemu-img convert` of the layer gives the disk, and otherwise the former is it: copy both, check them, and "+
+	return top, fmt.Errorf("%w: %s on %s was written after its overlay %s; if that was a merge which broke off, "+
+		"`qemu-img convert` of the overlay gives the disk, and otherwise the former is it: copy both, check them, and "+
 		"name the right one in an image block", ErrInvalid, l.Base, r.hostName(base.Host), l.Top)
 }

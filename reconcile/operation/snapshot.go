@@ -49,7 +49,7 @@ func imageSteps() []Step {
 		{Name: "space", Does: "Check that the pool has room for a full copy of the root disk.",
 			Is: withMeasuredDisks(isRootCopied), Do: checkRoomForSnapshot},
 		{Name: "copy",
-			Does: "Take a point-in-time copy of the root disk, with file systems frozen if the guest has an agent.",
+			Does: "Take a point-in-time copy of the root disk, with file systems quiesced if the guest has an agent.",
 			Is:   isRootCopied, Do: copyRoot, Undo: retireFiles},
 		{Name: "verify", Does: "Verify that the copy is complete, standalone and of the right size, and " +
 			"record the checksum of a file.", Do: verifySnapshot},

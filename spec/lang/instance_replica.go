@@ -34,7 +34,7 @@ var replicaTable = newBodyTable("replica block",
 			}
 		}),
 	boolField("quiesce", func(r *spec.Replica) *bool { return &r.Quiesce }).withDefaultDoc("false").
-		withDoc("the guest's agent freezes its file systems for the instant of each round"),
+		withDoc("the guest's agent quiesces its file systems for the instant of each round"),
 )
 
 var replicaBlock = nestBlock(blockInfo{name: "replica", max: 1, doc: "keeps a copy of the local disks on another host"},

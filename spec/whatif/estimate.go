@@ -30,14 +30,14 @@ func estimateState(out *Outcome, c Change) error {
 		return fmt.Errorf("%s %w", c.Address, ErrNotFound)
 	}
 	if c.IsMetBy(out.Spec) {
-		out.Notef("The spec in force says so already.")
+		out.Notef("The applied spec says so already.")
 		return nil
 	}
 	out.Spec.Instances = slices.Clone(out.Spec.Instances)
 	out.Spec.Instances[at].State = c.State
 	if c.Address.Module() != "" {
 		out.Edits = []Edit{editOfStateBlock(c)}
-		out.Notef("This is estimated from the spec in force. The line leaves the module's other guests as they are.")
+		out.Notef("This is estimated from the applied spec. The line leaves the module's other guests as they are.")
 		return nil
 	}
 	name, value := c.Attribute()
@@ -54,7 +54,7 @@ func estimateState(out *Outcome, c Change) error {
 		out.Notef("%s makes several instances. The line keeps the others in the states that they have now.", block)
 	}
 	out.Edits = []Edit{editInBlock(out.Spec.Instances[at].Source, c.Address.Block(), name, value)}
-	out.Notef("This is estimated from the spec in force, which holds values but no expressions. " +
+	out.Notef("This is estimated from the applied spec, which holds values but no expressions. " +
 		"If a state block names the instance, change that instead.")
 	return nil
 }
@@ -78,7 +78,7 @@ func estimateMode(out *Outcome, c Change) error {
 		return fmt.Errorf("%s %w", c.Address, ErrNotFound)
 	}
 	if c.IsMetBy(out.Spec) {
-		out.Notef("The spec in force says so already.")
+		out.Notef("The applied spec says so already.")
 		return nil
 	}
 	out.Spec.Hosts = slices.Clone(out.Spec.Hosts)
@@ -99,7 +99,7 @@ func estimateMode(out *Outcome, c Change) error {
 	default:
 		host.ModeAt = host.Source
 	}
-	out.Notef("This is estimated from the spec in force, which holds values but no expressions. " +
+	out.Notef("This is estimated from the applied spec, which holds values but no expressions. " +
 		"If other blocks refer to this host's mode, `novaplan plan` will show more.")
 	return nil
 }
@@ -148,7 +148,7 @@ func estimateCount(out *Outcome, c Change) error {
 		return fmt.Errorf("%s has for_each, not count: add or remove keys there", c.Address)
 	}
 	if len(elements) == c.Count {
-		out.Notef("The spec in force says so already.")
+		out.Notef("The applied spec says so already.")
 		return nil
 	}
 	name, value := c.Attribute()
@@ -169,7 +169,7 @@ func estimateCount(out *Outcome, c Change) error {
 	inBlock := func(in spec.Instance) bool { return isIn(in.Address, c.Address) }
 	first := slices.IndexFunc(out.Spec.Instances, inBlock)
 	out.Spec.Instances = slices.Insert(slices.DeleteFunc(slices.Clone(out.Spec.Instances), inBlock), first, resized...)
-	out.Notef("This is estimated from the spec in force, which holds values but no expressions. If count comes from " +
+	out.Notef("This is estimated from the applied spec, which holds values but no expressions. If count comes from " +
 		"a variable, the line replaces it here only; changing the variable may change other blocks too.")
 	if c.Count > len(elements) {
 		out.Notef("New instances are taken to be like %s. They may differ if the block uses count.index.",

@@ -66,7 +66,7 @@ func EstimateNew(s, shared *spec.Spec, n NewInstance) (*Outcome, error) {
 	}
 	out.Spec.Instances = append(slices.Clone(s.Instances), in)
 	out.Edits = []Edit{{Instruction: "Add this block to any file of the folder, and apply:", Text: text + "}\n"}}
-	out.Notef("This is estimated from the spec in force. It leaves out what the guest inherits, such as its backups.")
+	out.Notef("This is estimated from the applied spec. It leaves out what the guest inherits, such as its backups.")
 	return out, nil
 }
 
@@ -94,7 +94,7 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 	}
 	out := &Outcome{Certainty: Estimated, Spec: new(*s)}
 	if sizeOf(&s.Instances[at]) == size {
-		out.Notef("The spec in force says so already.")
+		out.Notef("The applied spec says so already.")
 		return out, nil
 	}
 	out.Spec.Instances = slices.Clone(s.Instances)
@@ -117,7 +117,7 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 	out.Edits = []Edit{{File: in.Source.File, Line: in.Source.Line, Text: aligned("", lines), Instruction: fmt.Sprintf(
 		"In %s, in the block %s at line %d, write this in place of %s:",
 		in.Source.File, where, in.Source.Line, replaced)}}
-	out.Notef("This is estimated from the spec in force, which holds values but no expressions.")
+	out.Notef("This is estimated from the applied spec, which holds values but no expressions.")
 	return out, nil
 }
 

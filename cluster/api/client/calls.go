@@ -28,7 +28,7 @@ func (c *Client) Plan(ctx context.Context, req wire.PlanRequest) (*wire.Plan, er
 	return out, c.query(ctx, "/v1/plan", req, out)
 }
 
-// Status returns the status of the fleet. A Stale client ignores req and gets the status for the spec in force, because
+// Status returns the status of the fleet. A Stale client ignores req and gets the status for the applied spec, because
 // only the leader accepts a spec.
 func (c *Client) Status(ctx context.Context, req wire.StatusRequest) (*wire.Status, error) {
 	out := new(wire.Status)

@@ -46,12 +46,12 @@ func (c *Client) ListVolumes(ctx context.Context, q ListQuery) (*wire.Volumes, e
 	return get[wire.Volumes](ctx, c, "/v1/volumes", q.values())
 }
 
-// ListImages returns a page of the images in the spec in force.
+// ListImages returns a page of the images in the applied spec.
 func (c *Client) ListImages(ctx context.Context, q ListQuery) (*wire.Images, error) {
 	return get[wire.Images](ctx, c, "/v1/images", q.values())
 }
 
-// ListNetworks returns a page of the networks in the spec in force.
+// ListNetworks returns a page of the networks in the applied spec.
 func (c *Client) ListNetworks(ctx context.Context, q ListQuery) (*wire.Networks, error) {
 	return get[wire.Networks](ctx, c, "/v1/networks", q.values())
 }
@@ -87,7 +87,7 @@ func (c *Client) Volume(ctx context.Context, address string) (*wire.VolumeDetail
 	return get[wire.VolumeDetail](ctx, c, "/v1/volume", url.Values{"address": {address}})
 }
 
-// Image returns one image of the spec in force.
+// Image returns one image of the applied spec.
 func (c *Client) Image(ctx context.Context, address string) (*wire.Image, error) {
 	return get[wire.Image](ctx, c, "/v1/image", url.Values{"address": {address}})
 }

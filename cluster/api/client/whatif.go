@@ -14,7 +14,7 @@ func (c *Client) WhatIf(ctx context.Context, req wire.WhatIfRequest) (*wire.What
 	return out, c.query(ctx, "/v1/whatif", req, out)
 }
 
-// SpecQuery selects a part of a recorded spec. The zero value selects the first lines of the spec in force.
+// SpecQuery selects a part of a recorded spec. The zero value selects the first lines of the applied spec.
 type SpecQuery struct {
 	From          wire.From
 	Address       string // only this block or element

@@ -59,7 +59,7 @@ type AdminLoginRequest struct {
 // SSHAccess describes how the servers log in to hosts.
 type SSHAccess struct {
 	PublicKey string   `json:"public_key" doc:"the line for authorized_keys"`
-	URIs      []string `json:"uris" doc:"of the hosts of the spec in force that are reached over SSH"`
+	URIs      []string `json:"uris" doc:"of the hosts of the applied spec that are reached over SSH"`
 }
 
 // HostKeys are the public SSH keys of a host.

@@ -1,6 +1,6 @@
 package wire
 
-// Network is a network of the spec in force.
+// Network is a network of the applied spec.
 type Network struct {
 	Address    string `json:"address"`
 	Name       string `json:"name"`

@@ -91,7 +91,7 @@ type InstanceDetail struct {
 
 	BackupsOmitted int `json:"backups_omitted,omitempty" doc:"number of backups that Novaplan-Backups has left out"`
 
-	SecurityGroups []string `json:"security_groups,omitempty" doc:"as in the spec in force"`
+	SecurityGroups []string `json:"security_groups,omitempty" doc:"as in the applied spec"`
 	Closed         bool     `json:"closed,omitempty" doc:"its filter passes only what security_rules allow"`
 	SecurityRules  []string `json:"security_rules,omitempty" doc:"those that were last given to its host"`
 	OpenNICs       []string `json:"open_nics,omitempty" doc:"the names of the NICs to which they don't apply"`

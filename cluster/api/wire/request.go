@@ -31,7 +31,7 @@ type Options struct {
 	// A plan with Lose or Drain can't be applied.
 	Lose  []string `json:"lose,omitempty" doc:"hosts or zones that are assumed to be dead and fenced"`
 	Drain []string `json:"drain,omitempty" doc:"hosts or zones that are assumed to be draining"`
-	// With Rebalance or Roll, nothing else is planned. They are for the spec in force.
+	// With Rebalance or Roll, nothing else is planned. They are for the applied spec.
 	Rebalance *RebalanceOptions `json:"rebalance,omitempty"`
 	Roll      *RollOptions      `json:"roll,omitempty"`
 

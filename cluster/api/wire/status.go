@@ -126,7 +126,7 @@ type Host struct {
 	Roll string `json:"roll,omitempty"`
 	// Fencing is absent while the host's stage is up.
 	Fencing *Fencing `json:"fencing,omitempty"`
-	// FenceDevices are those of the spec in force, in the order in which they are tried.
+	// FenceDevices are those of the applied spec, in the order in which they are tried.
 	FenceDevices []FenceDevice `json:"fence_devices,omitempty"`
 	// Usage is that of all its guests. Only `novaplan status -usage` sets it.
 	Usage *Usage `json:"usage,omitempty"`

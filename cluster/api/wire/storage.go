@@ -15,7 +15,7 @@ type Volumes struct {
 	Next    string         `json:"next,omitempty" doc:"send it as next= to get the following page; absent on the last"`
 }
 
-// Image is an image of the spec in force.
+// Image is an image of the applied spec.
 type Image struct {
 	Address      string            `json:"address"`
 	Name         string            `json:"name"`

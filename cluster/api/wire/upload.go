@@ -25,7 +25,7 @@ type UploadStates struct {
 type UploadState struct {
 	Received int64 `json:"received,omitempty" doc:"the bytes that have arrived; an upload goes on from there"`
 	Stored   bool  `json:"stored,omitempty" doc:"a server has the whole file"`
-	Kept     bool  `json:"kept,omitempty" doc:"a majority has it, or the spec in force names it"`
+	Kept     bool  `json:"kept,omitempty" doc:"a majority has it, or the applied spec names it"`
 	AtPath   bool  `json:"at_path,omitempty" doc:"every server that answers has such a file at the path"`
 
 	FreeBytes int64 `json:"free_bytes,omitempty" doc:"in a lookup, the spare room of the server; at least 1 if known"`

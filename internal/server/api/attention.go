@@ -38,7 +38,7 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 	return in
 }
 
-// GapFinder is an optional interface of a Planner. FindGaps plans the spec in force against an observation.
+// GapFinder is an optional interface of a Planner. FindGaps plans the applied spec against an observation.
 type GapFinder interface {
 	FindGaps(ctx context.Context, st state.State, seen *planner.Observed) ([]drift.Gap, error)
 }

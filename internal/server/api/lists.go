@@ -32,9 +32,9 @@ func (h *Handler) registerListRoutes() {
 		polling(h, h.getInstance))
 	register(h, p, get("volumes", "Volumes, and what they are attached to"), blocking(h, listVolumes))
 	register(h, p, get("volume", "One volume"), blocking(h, getVolume))
-	register(h, p, get("images", "The images of the spec in force"), blocking(h, listImages))
+	register(h, p, get("images", "The images of the applied spec"), blocking(h, listImages))
 	register(h, p, get("image", "One image"), blocking(h, getImage))
-	register(h, p, get("networks", "The networks of the spec in force, and their use"), blocking(h, listNetworks))
+	register(h, p, get("networks", "The networks of the applied spec, and their use"), blocking(h, listNetworks))
 	register(h, p, get("backup-sets", "For each instance or volume, its backups in sum and the next one"),
 		blocking(h, listBackupSets))
 	register(h, p, get("backups", "The backups of one instance or volume, which may be gone"), blocking(h, listBackups))

@@ -61,7 +61,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		})
 		if at < 0 {
 			return nil, &wire.Error{
-				Code: CodeNotFound, Message: fmt.Sprintf("the spec in force has no pool %q", req.Pool),
+				Code: CodeNotFound, Message: fmt.Sprintf("the applied spec has no pool %q", req.Pool),
 			}
 		}
 		pool = pools[at].Address
@@ -73,7 +73,7 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		})
 		if at < 0 {
 			return nil, &wire.Error{
-				Code: CodeNotFound, Message: fmt.Sprintf("the spec in force has no host %q", req.Host),
+				Code: CodeNotFound, Message: fmt.Sprintf("the applied spec has no host %q", req.Host),
 			}
 		}
 		o.Host = hosts[at].Address

@@ -83,7 +83,7 @@ func (h *Handler) resolveSpecOrFolder(ctx context.Context, req *wire.PlanRequest
 	return nil, &wire.Error{Code: CodeNotFound, Message: "this server has read no valid spec from a spec_dir"}
 }
 
-// addPlanText fills in the text of a plan for desired, which is nil for the spec in force.
+// addPlanText fills in the text of a plan for desired, which is nil for the applied spec.
 func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanTextOptions) {
 	if h.PlanText != nil {
 		if desired == nil || desired.Tenant { // The host stack sets the limits of migrations.
@@ -95,7 +95,7 @@ func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanText
 }
 
 // PlanSpec is POST /v1/plan for an in-process caller, without the cost of encoding the spec and the plan. The secrets
-// of desired must be sealed; nil stands for the spec in force.
+// of desired must be sealed; nil stands for the applied spec.
 func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire.Options) (*wire.Plan, error) {
 	st := h.Planner.State()
 	opts, err := parsePlanOptions(options)

@@ -22,7 +22,7 @@ func (h *Handler) registerSettingsRoutes() {
 	}))
 	register(h, admins(), huma.Operation{
 		OperationID: "set-settings", Method: http.MethodPut, Path: "/v1/settings", Tags: []string{"members"},
-		Summary: "Set the settings", Description: "A request that lacks auto_apply or a cap changes only the " +
+		Summary: "Set the settings", Description: "A request that lacks auto_apply or a limit changes only the " +
 			"settings that it names. Any other request replaces all settings.",
 	}, h.setSettings)
 }

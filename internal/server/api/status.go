@@ -49,7 +49,7 @@ func (h *Handler) registerStatusRoutes() {
 	})
 	register(h, viewers().orStale().forStacks(), huma.Operation{
 		OperationID: "get-status", Method: http.MethodGet, Path: "/v1/status", Tags: []string{"look"},
-		Summary: "The fleet's status compared with the spec in force",
+		Summary: "The fleet's status compared with the applied spec",
 	}, h.getStatus)
 }
 
@@ -164,7 +164,7 @@ func (h *Handler) getStatus(ctx context.Context, req *getStatusInput) (*out[*wir
 	return &out[*wire.Status]{Body: s}, err
 }
 
-// observeWithinBudget is observeFleet for the spec in force and without backups, in a request that has reserved no
+// observeWithinBudget is observeFleet for the applied spec and without backups, in a request that has reserved no
 // memory for it yet.
 func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
 	if err := h.reservePlan(ctx, nil); err != nil {

@@ -102,7 +102,7 @@ func (h *Handler) needsTarget(o *whatif.Outcome, change whatif.Change) bool {
 		o.Certainty == whatif.Exact && h.FolderDiffers != nil && h.FolderDiffers(h.Planner.State())
 }
 
-// dropStandingWarnings removes the warnings that the spec in force has too, except those about the subject. If that
+// dropStandingWarnings removes the warnings that the applied spec has too, except those about the subject. If that
 // spec can't be planned, all stay.
 func (h *Handler) dropStandingWarnings(ctx context.Context, plan *wire.Plan, subject spec.Address) {
 	if len(plan.Warnings) == 0 {
@@ -169,7 +169,7 @@ func (h *Handler) tryWithinBudget(ctx context.Context, change whatif.Change) (Fo
 	return trial, c.reserved.Grow(max(0, actual-expected))
 }
 
-// tryChange makes a change in the files of the watched folder if possible, and otherwise in the spec in force.
+// tryChange makes a change in the files of the watched folder if possible, and otherwise in the applied spec.
 func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial FolderTrial, err error) {
 	if h.TryInFolder != nil && !scopeOf(ctx).Confined {
 		if trial, err = h.TryInFolder(ctx, change); err != nil || trial.Outcome != nil {
@@ -190,13 +190,13 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 	return trial, nil
 }
 
-// UnappliedBlocks returns the blocks of the spec in force that applying s would change. Its secrets must be sealed.
+// UnappliedBlocks returns the blocks of the applied spec that applying s would change. Its secrets must be sealed.
 func UnappliedBlocks(st state.State, s *spec.Spec) []wire.BlockDiff {
 	next := planner.Propose(st, s, planner.Options{}).Part(s.TenantName())
 	return convert.Difference(st.Part(s.TenantName()).WithoutReviewData(), next.WithoutReviewData())
 }
 
-// noteOtherChanges warns if the edited folder differs from the spec in force in more than the subject of the change.
+// noteOtherChanges warns if the edited folder differs from the applied spec in more than the subject of the change.
 func noteOtherChanges(o *whatif.Outcome, st state.State, subject spec.Address, planned wire.Options) {
 	others := slices.DeleteFunc(UnappliedBlocks(st, o.Spec), func(d wire.BlockDiff) bool {
 		a := spec.Address(d.Address)

@@ -39,7 +39,7 @@ func TestWhatIfFromTheRecord(t *testing.T) {
 		}
 	}
 	if !h.plan(nil).Empty() || h.rec.State().Revision != 1 {
-		t.Error("the spec in force has changed")
+		t.Error("the applied spec has changed")
 	}
 	h.ports.RequestMemory = 64 << 20
 	h.server = h.serve(h.ports)

@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// lookDeadline is how long the leaders together may be silent about a guest that isn't as the spec in force says.
+// lookDeadline is how long the leaders together may be silent about a guest that isn't as the applied spec says.
 const lookDeadline = 5 * time.Minute
 
 // silence holds for how long they have been silent about each such guest. Only the time between two checks under the
@@ -156,7 +156,7 @@ func sharesLimit(a, b *state.Operation) bool {
 		a.Action == state.Migrate && b.Action == state.Migrate && (a.From == b.From || a.To == b.To)
 }
 
-// findMismatches compares the true state of the hosts with the spec in force, without the planner's help.
+// findMismatches compares the true state of the hosts with the applied spec, without the planner's help.
 func (s *simulation) findMismatches(truth sim.Truth, st state.State) map[spec.Address]string {
 	all := map[spec.Address]string{}
 	if st.Desired == nil {

@@ -88,7 +88,7 @@ func (c *comparison) sortEvacuee(inst *fleet.Instance) {
 	}
 	switch {
 	case inst.Want == nil:
-		c.warnStays(inst, "no spec in force has it")
+		c.warnStays(inst, "no applied spec has it")
 	case inst.EvacuateTo != "" && cmp.Or(inst.Want.Host, inst.EvacuateTo) != inst.EvacuateTo:
 		c.warnStays(inst, "it is pinned to "+c.given.HostName(inst.Want.Host))
 	default:
@@ -143,7 +143,7 @@ func (c *comparison) findRivals() {
 func WouldWait(given *input.Given, hosts *fleet.Hosts, inst *fleet.Instance) state.Reason {
 	switch {
 	case inst.Want == nil:
-		return state.Reason{Code: plan.WaitsUnsettled, Message: "no spec in force has it"}
+		return state.Reason{Code: plan.WaitsUnsettled, Message: "no applied spec has it"}
 	case inst.Have.Phase != state.Active:
 		return state.Reason{Code: plan.WaitsUnsettled, Message: "it is " + string(inst.Have.Phase)}
 	case inst.Want.Host == inst.Have.Host:

@@ -138,7 +138,7 @@ func (r *review) showWholeBlock(b specdiff.Block) {
 	r.added = append(r.added, ch)
 }
 
-// specsToCompare returns the stack's spec in force and its proposed one, or nil if the plan proposes no edits.
+// specsToCompare returns the stack's applied spec and its proposed one, or nil if the plan proposes no edits.
 func specsToCompare(given *input.Given) (was, is *spec.Spec) {
 	proposal, tenant := given.Desired.Proposal, given.Options.Tenant
 	if proposal == nil || proposal.Replaces == nil || given.Options.Destroy {

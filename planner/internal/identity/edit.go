@@ -252,7 +252,7 @@ func recordedAddresses(st state.State) []spec.Address {
 	return all
 }
 
-// proposedEdit matches a proposal, whose moves must be marked, against the spec in force.
+// proposedEdit matches a proposal, whose moves must be marked, against the applied spec.
 func proposedEdit(st state.State, base, proposed *spec.Spec) *edit {
 	now := AddressMapper(proposed)
 	making := map[spec.Address]bool{}

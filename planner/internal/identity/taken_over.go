@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A takeover records what no spec in force declares, under the addresses that stamps and labels have. These may be from
+// A takeover records what no applied spec declares, under the addresses that stamps and labels have. These may be from
 // before a rename. There is no earlier block to compare a new one with, so this file goes by the record.
 
 // strongClues recognize a new block as something that a takeover has found. The first is enough at any later time.
@@ -121,7 +121,7 @@ func (c *checker) newElements() map[string][]element {
 
 func shapeOf(s state.Size) string { return fmt.Sprint(s.VCPUs, " ", s.MemoryMiB) }
 
-// undeclaredElements returns, by kind, what the plan would remove although the spec in force has no block for it.
+// undeclaredElements returns, by kind, what the plan would remove although the applied spec has no block for it.
 func (c *checker) undeclaredElements() map[string][]element {
 	g, all := c.given, map[string][]element{}
 	had, wanted := refs.Declared(g.Desired.Base.Spec), refs.Declared(g.Spec)
@@ -149,7 +149,7 @@ func (c *checker) undeclaredElements() map[string][]element {
 	return all
 }
 
-// refuseUncertainSwaps refuses moved blocks that pass addresses round in a circle, if no spec in force declares those.
+// refuseUncertainSwaps refuses moved blocks that pass addresses round in a circle, if no applied spec declares those.
 // The record looks the same before and after a swap, so only the lost spec could tell whether it was applied.
 func (c *checker) refuseUncertainSwaps() {
 	to := map[spec.Address]spec.Address{}

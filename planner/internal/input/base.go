@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Base returns the spec that the proposal replaces. Without a proposal it returns the spec in force.
+// Base returns the spec that the proposal replaces. Without a proposal it returns the applied spec.
 func (g *Given) Base() *state.Desired {
 	if g.Desired.Base != nil {
 		return g.Desired.Base

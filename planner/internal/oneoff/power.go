@@ -68,7 +68,7 @@ func refuseOtherState(given *input.Given, out *draft.Draft, inst *fleet.Instance
 		advice = fmt.Sprintf("API clients own its stack: %s it with your OpenStack or EC2 client.", ask.Action)
 	}
 	out.Fail(plan.Message{Code: plan.CodeOtherState, Address: inst.Address(), Source: inst.Source(), Blocks: true,
-		Summary: fmt.Sprintf("%s can't %s: the spec in force says state = %q",
+		Summary: fmt.Sprintf("%s can't %s: the applied spec says state = %q",
 			inst.Address(), ask.Action, cmp.Or(inst.Want.State, spec.Running)),
 		Detail: []string{advice}})
 }

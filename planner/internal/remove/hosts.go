@@ -202,7 +202,7 @@ func warnTrash(
 	}
 	if held > 0 {
 		m.Detail = append(m.Detail, fmt.Sprintf("%s may have data that exists nowhere else, and no apply deletes that.",
-			phrase.Count(held, "held entry", "held entries")))
+			phrase.Count(held, "entry without an expiry", "entries without an expiry")))
 	}
 	for _, h := range kept[:min(len(kept), phrase.MaxNames)] {
 		if isSilent(h) {

@@ -101,7 +101,7 @@ func warnBandwidth(given *input.Given, out *draft.Draft) {
 		}
 		format := "the fleet limits the backups of %s to %d MiB/s: write bandwidth = %[2]d"
 		if gets > own {
-			format = "the backups of %s get %d MiB/s, because others wait for their turns: write bandwidth = %[2]d"
+			format = "the backups of %s get %d MiB/s, because other backups wait for them: write bandwidth = %[2]d"
 		}
 		out.Warn(plan.Message{Code: plan.CodeBackingUp, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf(format, in.Address, gets)})

@@ -105,7 +105,7 @@ func (r *restorer) restoreLost() bool {
 func (r *restorer) describeLeaving() string {
 	text := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", r.inst.Host.Name())
 	if r.given.HasLevel(state.LevelFailover) {
-		text += ", and is held there"
+		text += ", and stays there until you decide"
 	} else if r.inst.NewPools == nil {
 		text += " for " + phrase.Duration(r.inst.Have.TrashRetention)
 	}

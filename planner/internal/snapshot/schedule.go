@@ -88,7 +88,7 @@ func (tt *timetable) turns(st state.State, s *spec.Spec) iter.Seq[Turn] {
 	}
 }
 
-// Turns yields the turns under the spec in force.
+// Turns yields the turns under the applied spec.
 func Turns(st state.State) iter.Seq[Turn] { return newTimetable(st).turns(st, st.Whole()) }
 
 // NextBackup returns the earliest time after now at which a backup becomes due or its window opens, or the zero time.

@@ -94,7 +94,7 @@ func checkTrash(given *input.Given, out *draft.Draft) {
 	}
 }
 
-// addsDisks reports whether an operation makes disks beside those that the spec in force asks for.
+// addsDisks reports whether an operation makes disks beside those that the applied spec asks for.
 func addsDisks(given *input.Given, op *state.Operation) bool {
 	switch op.Action {
 	case state.Create, state.CreateVolume:

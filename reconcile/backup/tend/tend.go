@@ -28,7 +28,7 @@ type Record interface {
 type Stores interface {
 	// Open returns a store that encrypts and decrypts if where has a key. With write, it may create a folder.
 	Open(ctx context.Context, where state.BackupStore, write bool) (backup.Store, error)
-	// Access returns the keys of the spec in force.
+	// Access returns the keys of the applied spec.
 	Access() backup.Access
 	// Bandwidth returns the bytes a second that an off-site copy may send, or 0 for no limit.
 	Bandwidth() int64

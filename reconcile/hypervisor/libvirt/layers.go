@@ -46,7 +46,7 @@ func (h *host) readLayered(ctx context.Context, dom golibvirt.Domain) (layeredDo
 // AddLayers implements hypervisor.Layers with an external snapshot of which libvirt keeps no record.
 func (h *host) AddLayers(ctx context.Context, id string, layers []hypervisor.Layer) error {
 	ctx = h.apartIfOnCeph(ctx, id)
-	return h.moveDisks("add layers to the disks", id, func(dom golibvirt.Domain) error {
+	return h.moveDisks("add overlays to the disks", id, func(dom golibvirt.Domain) error {
 		d, err := h.readLayered(ctx, dom)
 		if err != nil {
 			return err
@@ -114,7 +114,7 @@ func (h *host) CommitLayer(
 	ctx context.Context, id string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
 	ctx = h.apartIfOnCeph(ctx, id)
-	return h.moveDisks("commit the layer "+l.Top, id, func(dom golibvirt.Domain) error {
+	return h.moveDisks("commit the overlay "+l.Top, id, func(dom golibvirt.Domain) error {
 		defer h.forgetDomain(dom)
 		d, err := h.readLayered(ctx, dom)
 		switch {
@@ -174,7 +174,7 @@ func (h *host) commitStopped(
 		return err
 	}
 	if saved != 0 {
-		return fmt.Errorf("%w: its managed save names that layer, so it must be started first", hypervisor.ErrState)
+		return fmt.Errorf("%w: its managed save names that overlay, so it must be started first", hypervisor.ErrState)
 	}
 	if err = h.commitInCopier(ctx, id, l, progress); err == nil {
 		err = h.pointAtBase(ctx, id, l)

@@ -73,7 +73,7 @@ func (h *host) thawGuest(ctx context.Context, dom golibvirt.Domain) (int32, erro
 			again = true
 		}
 		if !again || time.Now().After(deadline) || !pause(ctx, time.Second) {
-			return 0, fmt.Errorf("its file systems may still be frozen (`virsh domfsthaw` thaws them): %w", err)
+			return 0, fmt.Errorf("its file systems may still be quiesced (`virsh domfsthaw` thaws them): %w", err)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (h *host) thawIfFrozen(ctx context.Context, dom golibvirt.Domain) error {
 	for range silentAgentTries {
 		_, err := h.sendThaw(ctx, dom)
 		if isThawUnanswered(err) {
-			return fmt.Errorf("%w: its file systems may be frozen: %w", hypervisor.ErrUnknown, err)
+			return fmt.Errorf("%w: its file systems may be quiesced: %w", hypervisor.ErrUnknown, err)
 		}
 		if !isAgentSilent(err) || !h.isAgentConnected(ctx, dom) || !pause(ctx, time.Second) {
 			break

@@ -19,7 +19,7 @@ func (w *addedNetworks) has(nic hypervisor.NIC) bool {
 	return w.present[hypervisor.Network{Kind: nic.Kind, Name: nic.Source, Active: true}]
 }
 
-// maxNetworkKeys is how many keys are remembered, enough for the spec in force and a few proposed ones.
+// maxNetworkKeys is how many keys are remembered, enough for the applied spec and a few proposed ones.
 const maxNetworkKeys = 4
 
 // AddNetworks adds networks and bridges to every host. The key identifies the spec that they come from; networks isn't

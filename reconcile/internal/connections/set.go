@@ -89,7 +89,7 @@ func (h *Set) Hold() (done func()) {
 	}
 }
 
-// closeObsolete closes the connections whose parameters match neither the spec in force nor the block that was used
+// closeObsolete closes the connections whose parameters match neither the applied spec nor the block that was used
 // last, unless an operation is working on the host.
 func (h *Set) closeObsolete() {
 	st := h.rec.State()
@@ -136,7 +136,7 @@ func TargetOf(s *spec.Host) hypervisor.Target {
 	return t
 }
 
-// FindBlock returns a host's block. It tries the spec in force, the host's entry in the record, the block that was used
+// FindBlock returns a host's block. It tries the applied spec, the host's entry in the record, the block that was used
 // last, and finally earlier revisions.
 func (h *Set) FindBlock(address spec.Address) (*spec.Host, error) {
 	st := h.rec.State()

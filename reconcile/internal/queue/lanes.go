@@ -57,7 +57,7 @@ func (q *Queue) CountReady() (n int) {
 const maxChecks = 200
 
 // Next marks the first operation that may start as running and returns it, or nil if there is none. limit applies to
-// evacuations, and again to the main lane. Backups have the limit of wanted, the spec in force.
+// evacuations, and again to the main lane. Backups have the limit of wanted, the applied spec.
 func (q *Queue) Next(limit int, wanted *state.Desired) *Item {
 	for l := range lanes {
 		if q.ready[l].Len() == 0 || !q.hasWorker(l, limit, wanted) {

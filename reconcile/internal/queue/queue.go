@@ -45,7 +45,7 @@ type Item struct {
 	waits     int // number of unfinished prerequisites
 	status    status
 	stage     stage
-	wanted    *state.Desired // the spec in force when it was last tried
+	wanted    *state.Desired // the applied spec when it was last tried
 	fenced    [2]bool        // whether its source and destination were fenced then
 	cancelled bool           // a scan has seen its CancelReason
 	toBucket  bool           // see state.State.StreamsToBucket

@@ -175,7 +175,7 @@ func (s *survey) addOverlays(ctx context.Context) {
 		top, isPulled := s.repair.FindOverlay(ctx, *s.in, d)
 		if isPulled {
 			s.emptied = append(s.emptied, s.in.Hosted(d))
-			c.origin = "with the layers of a move onto its replica, which are out of date if their merge had ended"
+			c.origin = "with the overlays of a move onto its replica, which are out of date if their merge had ended"
 			c.doubted = true
 		}
 		d.Path, d.Format = top, disk.CopyFormat
@@ -357,7 +357,7 @@ func (s *survey) replaceDisk(c *guestCopy, d *domain, i int, file string) {
 	}
 	isTop := disk.IsTopOf(file, c.in, i)
 	if isTop && depth < 0 {
-		c.layers, c.origin = append(c.layers, file), "with the layers of a move onto its replica"
+		c.layers, c.origin = append(c.layers, file), "with the overlays of a move onto its replica"
 		s.emptied = append(s.emptied, c.in.Hosted(own))
 	}
 	// The record follows the definition of an adopted guest, except for its volumes and our own layers.

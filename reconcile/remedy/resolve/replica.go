@@ -15,7 +15,7 @@ import (
 // a disk lacks the last writes, or is half merged. If it was written after its layer, the two may not fit any more.
 func (s *survey) addLayered(ctx context.Context) {
 	for _, bare := range slices.Clone(s.copies) {
-		c := &guestCopy{in: bare.in, finishes: bare.finishes, origin: "with the layers of a move onto its replica"}
+		c := &guestCopy{in: bare.in, finishes: bare.finishes, origin: "with the overlays of a move onto its replica"}
 		for i, d := range bare.in.Disks {
 			for _, l := range s.in.LayersOn([]state.Disk{d}) {
 				base, top := bare.in.Hosted(d), bare.in.LayerFile(l)
@@ -42,7 +42,7 @@ func (s *survey) addLayered(ctx context.Context) {
 			c.origin += ", which are out of date if the guest has run without them"
 		}
 		if bare.doubted {
-			bare.origin += ", but without a layer: it may lack the last writes, or be half merged"
+			bare.origin += ", but without an overlay: it may lack the last writes, or be half merged"
 		}
 		s.add(c)
 	}
@@ -53,7 +53,7 @@ func (s *survey) doubtEmptied() {
 	for _, c := range s.copies {
 		for i, d := range c.in.Disks {
 			if _, isMerged := c.merges[i]; !isMerged && !c.doubted && hasFile(s.emptied, c.in.Hosted(d)) {
-				c.doubted, c.origin = true, c.origin+", but without a layer: it may be half merged"
+				c.doubted, c.origin = true, c.origin+", but without an overlay: it may be half merged"
 			}
 		}
 	}

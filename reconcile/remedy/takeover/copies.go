@@ -78,7 +78,7 @@ func (t *takeover) endAbandonedCopies(ctx context.Context) {
 		if (abandoned[uuid] || mayBeMirrored(f.inst, mirrored)) && f.running && t.isFree(f.inst.Address) {
 			if err := f.host.EndCopy(ctx, uuid); err != nil && !errors.Is(err, hypervisor.ErrCopyEnding) {
 				t.notes = append(t.notes, fmt.Sprintf("an interrupted copy may have left the file systems of %s "+
-					"frozen (`virsh domfsthaw %s` thaws them): %v", f.inst.Address, f.inst.Domain, err))
+					"quiesced (`virsh domfsthaw %s` thaws them): %v", f.inst.Address, f.inst.Domain, err))
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func editAndApply(ctx context.Context, c *cli.Context, dir string, opts *Options
 }
 
 // writeEdits edits the folder, once the user has agreed. It precedes the request, because the next apply would take
-// back a spec in force that the folder lacks.
+// back an applied spec that the folder lacks.
 func (a *applier) writeEdits(ctx context.Context) error {
 	edits := a.opts.Edits
 	if !a.opts.hasEdits() || edits.IsWritten() {

@@ -30,7 +30,7 @@ type Options struct {
 	editOnly  bool           // the plan is that of a start, stop or drain; see checkEditOnly
 	drains    bool           // the targets are hosts that are to be emptied
 	foundBusy bool           // the drain's last plan had to leave guests on them, and waited for their operations
-	obstacles []wire.Message // why guests can be neither started nor stopped under the spec in force
+	obstacles []wire.Message // why guests can be neither started nor stopped under the applied spec
 }
 
 // qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.

@@ -26,7 +26,7 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 		return a.confirm(ctx)
 	case a.p.Saved, a.opts.confirmed, a.p.Session.Local != nil:
 		return nil
-	case request.Spec == nil && request.From == (wire.From{}): // The spec in force does not change.
+	case request.Spec == nil && request.From == (wire.From{}): // The applied spec does not change.
 		return nil
 	}
 	others, err := a.overlappingRevisions(ctx)

@@ -19,7 +19,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Power starts or stops the instances of opts.Asks. Where the folder in dir or the spec in force wants another state
+// Power starts or stops the instances of opts.Asks. Where the folder in dir or the applied spec wants another state
 // than goal, it edits the folder and applies those instances. For the others it is a one-off event. If there are no
 // files to edit, or a branch would take the edit back, a stop is recorded instead.
 func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, command string, goal spec.Power) error {
@@ -147,7 +147,7 @@ func checkEditOnly(plan *wire.Plan, command string) error {
 			refusal := &wire.Error{
 				Code:    api.CodeRefused,
 				Message: fmt.Sprintf("%s would also %s %s", command, verb, plan.Changes[i].Address),
-				Detail: []string{"The files here differ from the spec in force in more than this edit. " +
+				Detail: []string{"The files here differ from the applied spec in more than this edit. " +
 					"Bring them up to date, or apply them first: " +
 					advise.Command("plan -target %s", plan.Changes[i].Address) + " shows what that does."},
 			}
@@ -182,7 +182,7 @@ func harmOf(ch *wire.Change) string {
 	return ""
 }
 
-// previewEvent returns the plan of the one-off events under the spec in force, or nil. Recorded reports failures.
+// previewEvent returns the plan of the one-off events under the applied spec, or nil. Recorded reports failures.
 func previewEvent(ctx context.Context, c *cli.Context, dir string, opts *Options, command string) *wire.Plan {
 	s, err := connect.OpenShared(ctx, opts.Locate(c, dir, command), reconcile.Options{Parallelism: opts.Parallelism})
 	if err != nil {
@@ -197,7 +197,7 @@ func previewEvent(ctx context.Context, c *cli.Context, dir string, opts *Options
 	return plan
 }
 
-// needsFolder reports whether an event is refused only because the spec in force wants another state.
+// needsFolder reports whether an event is refused only because the applied spec wants another state.
 func needsFolder(plan *wire.Plan) bool {
 	return plan != nil &&
 		slices.ContainsFunc(plan.Errors, func(m wire.Message) bool { return m.Code == planner.CodeOtherState })

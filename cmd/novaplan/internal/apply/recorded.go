@@ -15,7 +15,7 @@ import (
 )
 
 // Recorded plans and applies a spec that the record holds: an older revision or a pending plan, as selected by
-// from, or else the spec in force with the one-off events in opts.
+// from, or else the applied spec with the one-off events in opts.
 func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, opts *Options, command string) error {
 	p, err := loadForRebuild(ctx, c, dir, opts, command)
 	if err != nil {

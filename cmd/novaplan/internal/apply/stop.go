@@ -46,7 +46,7 @@ func isOfBranch(head wire.Revision) bool {
 		head.Tip != nil && head.Tip.Source == head.Follows
 }
 
-// actWithoutEdit starts or stops guests by the spec in force. A stop is recorded, if the record allows that.
+// actWithoutEdit starts or stops guests by the applied spec. A stop is recorded, if the record allows that.
 func actWithoutEdit(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string, setting powerSetting,
 ) error {

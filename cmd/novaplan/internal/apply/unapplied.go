@@ -50,7 +50,7 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 	return err
 }
 
-// checkAgainstFiles refuses a one-off event that the spec in force allows but the unapplied files do not. Either the
+// checkAgainstFiles refuses a one-off event that the applied spec allows but the unapplied files do not. Either the
 // next apply would undo the event, or the user has just forbidden it. A recorded stop overrules the files.
 func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
 	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) ||

@@ -86,7 +86,7 @@ func checkImageFiles(ctx context.Context, store *uploads.Store) (checks []planne
 	}
 	check := planner.Check{
 		Host: "controller", Name: "image files", Status: planner.CheckOK,
-		Detail: "the servers have " + render.Count(len(files), "local image") + " of the spec in force",
+		Detail: "the servers have " + render.Count(len(files), "local image") + " of the applied spec",
 	}
 	for i, found := range store.LookUp(ctx, files) {
 		if !found.Stored && !found.AtPath {

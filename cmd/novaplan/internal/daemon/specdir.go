@@ -40,7 +40,7 @@ type specFolder struct {
 	offer func(folderOffer)
 	// catalog supplies the blocks that other stacks share. It may be nil.
 	catalog specdir.CatalogFunc
-	// imagesInForce returns the images of a stack's spec in force. It may be nil.
+	// imagesInForce returns the images of a stack's applied spec. It may be nil.
 	imagesInForce func(tenant string) []spec.Image
 	// activeKeyID returns the ID of the key that seal uses, or "" if unknown. It may be nil if the key never changes.
 	activeKeyID  func() string

@@ -68,19 +68,19 @@ func (s *server) identifyUploaded(
 		image := &plain.Images[i]
 		if !adoptImageFile(image, approved) {
 			mistakes = append(mistakes, imageMistake(image, "Image file in an upload",
-				"An uploaded spec can't make the server read a file that the spec in force doesn't name. "+
+				"An uploaded spec can't make the server read a file that the applied spec doesn't name. "+
 					"Give the image an http or https URL, or apply it once with the command line."))
 		}
 		if !u.MayFetch && s.conf.Mode == state.Real && hasNewChecksumList(image, approved) {
 			mistakes = append(mistakes, imageMistake(image, "Checksum list in a viewer's upload",
-				"A viewer can't make the server request a URL that the spec in force doesn't name for this source. "+
+				"A viewer can't make the server request a URL that the applied spec doesn't name for this source. "+
 					"Write the checksum itself, or plan as an operator."))
 		}
 	}
 	plain.EditVolumeFiles(func(file *spec.Image) bool {
 		if !adoptImageFile(file, approved) {
 			mistakes = append(mistakes, imageMistake(file, "Source file in an upload",
-				"An uploaded spec can't make the server read a file that the spec in force doesn't name. "+
+				"An uploaded spec can't make the server read a file that the applied spec doesn't name. "+
 					"Give the volume an http or https URL, or apply it once with the command line."))
 		}
 		return true

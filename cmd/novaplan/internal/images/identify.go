@@ -31,7 +31,7 @@ type Identifier struct {
 	newProgress func(what string) (disk.Progress, func())
 	// Warn reports a problem that the plan may do without. It may be nil.
 	Warn func(about spec.Address, err error)
-	// InForce returns the images of the spec in force, whose checksums serve if a list fails. It may be nil.
+	// InForce returns the images of the applied spec, whose checksums serve if a list fails. It may be nil.
 	InForce func(context.Context) ([]spec.Image, error)
 	// KeepChecksums prefers those checksums to the lists.
 	KeepChecksums bool

@@ -85,7 +85,7 @@ func (r *listReader) lookUp(ctx context.Context, image *spec.Image, list string)
 	return sum, err
 }
 
-// checksumInForce returns the checksum that the spec in force has for the source of an image, or "". The image's own
+// checksumInForce returns the checksum that the applied spec has for the source of an image, or "". The image's own
 // block is preferred, and it matches for a file of the same name, whose path differs from machine to machine.
 func (r *listReader) checksumInForce(image *spec.Image) (sum string, err error) {
 	all, err := r.inForce()

@@ -222,7 +222,7 @@ func (u Uploads) Send(ctx context.Context, c *cli.Context) error {
 	return nil
 }
 
-// renewAfter is well within the day for which the servers keep an upload that no spec in force names.
+// renewAfter is well within the day for which the servers keep an upload that no applied spec names.
 const renewAfter = 6 * time.Hour
 
 // renew has the servers keep uploaded files for another day, because the next ones may take longer than that. It sends

@@ -164,7 +164,7 @@ func (g *gateway) plan(w http.ResponseWriter, r request) error {
 	return g.read(w, r)
 }
 
-// loadFiles returns the request for a plan of the folder's files, or of the spec in force if there are none.
+// loadFiles returns the request for a plan of the folder's files, or of the applied spec if there are none.
 func (g *gateway) loadFiles(ctx context.Context, v *connect.View) (wire.PlanRequest, error) {
 	if !specdir.HasSpec(v.Location.Dir) {
 		return wire.PlanRequest{}, nil

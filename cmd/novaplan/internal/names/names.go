@@ -40,7 +40,7 @@ type Source = func() (*Directory, error)
 //
 // Each source may be nil, and is read at most once, when a word needs it.
 type Resolver struct {
-	Record Source // the spec in force, and the guests that exist
+	Record Source // the applied spec, and the guests that exist
 	Files  Source
 	Past   Source // former guests on which the command acts, as those in the trash
 	// Fallback has former guests that count only for a word which fits no other.

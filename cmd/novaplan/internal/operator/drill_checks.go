@@ -141,7 +141,7 @@ func (d *drill) checkSecrets() drillCheck {
 				continue
 			}
 			if rev.Number == heads[rev.TenantName()] {
-				return newCheck(drillFailed, "the secrets of the spec in force can't be opened: %s", advice)
+				return newCheck(drillFailed, "the secrets of the applied spec can't be opened: %s", advice)
 			}
 			lost++
 			break

@@ -122,7 +122,7 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	return p, nil
 }
 
-// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named, and dir
+// withoutSpec returns a proposal that uses a server's applied spec. It returns nil unless a server is named, and dir
 // is the working directory and has no spec, or the command is about another stack than dir's.
 func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) *Proposal {
 	if connect.ServerOf(c, dir) == nil || opts.Simulate {

@@ -19,7 +19,7 @@ import (
 
 // NameSources are the places where a command looks names up. None is read until it is called.
 type NameSources struct {
-	Record  names.Source // the spec in force, and the guests that exist
+	Record  names.Source // the applied spec, and the guests that exist
 	Files   names.Source // the folder, if it is of that stack and has no mistakes
 	Trash   names.Source
 	Deleted names.Source // the part of the trash that an undelete can bring back

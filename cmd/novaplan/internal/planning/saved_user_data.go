@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// formerUserData is the sealed user data that some instances have in the spec in force.
+// formerUserData is the sealed user data that some instances have in the applied spec.
 type formerUserData struct {
 	Secret    spec.Secret    `json:"secret"`
 	Instances []spec.Address `json:"instances"`

@@ -121,7 +121,7 @@ func (d *driver) begin(ctx context.Context) error {
 	case p.Plan.Blocked():
 		return cli.ExitCode(cli.ExitFailure)
 	case len(p.Plan.Waves) == 0:
-		return errors.New("the spec in force has no host to service")
+		return errors.New("the applied spec has no host to service")
 	case d.opts.DryRun:
 		return nil
 	}

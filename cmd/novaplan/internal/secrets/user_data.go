@@ -14,7 +14,7 @@ import (
 )
 
 // WithUserData returns a copy of a plan in which edited user data is compared by line, if this machine has the
-// cluster's key. The copy is for display: it must not be saved or sent. was is the spec in force.
+// cluster's key. The copy is for display: it must not be saved or sent. was is the applied spec.
 func WithUserData(p *wire.Plan, was *spec.Index, proposed *spec.Spec, cluster string) *wire.Plan {
 	isEdited := func(c wire.Change) bool {
 		return slices.ContainsFunc(c.Attributes, func(a wire.Attribute) bool { return a.Name == "user_data" })

@@ -26,7 +26,7 @@ func IsSpecFile(name string) bool {
 	return false
 }
 
-// A one-off event acts on the spec in force. A rebuild is the exception: it configures the new disk from the files, as
+// A one-off event acts on the applied spec. A rebuild is the exception: it configures the new disk from the files, as
 // plans advise. An event that the files forbid is refused even if they were not applied yet, unless -as-applied is
 // given.
 

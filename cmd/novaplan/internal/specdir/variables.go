@@ -133,7 +133,7 @@ func (in Inputs) WarnOfLacks(p *wire.Plan, lacks []Lack) (objection string) {
 	touched = phrase.Abridge(slices.Compact(touched), maxTouched, "and %d more")
 	m := wire.Message{
 		Code:    wire.CodeVariablesLack,
-		Summary: "the spec in force was applied with values that are not given now: " + strings.Join(sources, "; "),
+		Summary: "the last apply had values that are not given now: " + strings.Join(sources, "; "),
 		Detail:  []string{"That may be the only reason why these change: " + strings.Join(touched, ", ") + "."},
 	}
 	p.Warnings = slices.Insert(p.Warnings, 0, m)

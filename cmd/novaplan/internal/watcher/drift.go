@@ -101,7 +101,7 @@ func (w *watcher) rememberShown(p *wire.Plan) {
 	}
 }
 
-// reportGaps prints the parts of the spec in force that have become unreachable without a save, or reachable again. An
+// reportGaps prints the parts of the applied spec that have become unreachable without a save, or reachable again. An
 // apply reports its own failures.
 func (w *watcher) reportGaps(gaps []drift.Gap) {
 	if w.active != nil {

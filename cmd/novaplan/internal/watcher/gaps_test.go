@@ -121,7 +121,7 @@ func TestRefusedSpecAwaitsApprovalAfterAnotherApply(t *testing.T) {
 	})
 }
 
-// applyElsewhere puts a spec in force past the watcher.
+// applyElsewhere puts an applied spec past the watcher.
 func (b *harness) applyElsewhere(s *spec.Spec) {
 	b.t.Helper()
 	c := connect.NewController(b.rec, simulatedBackend(b.world), reconcile.Options{}, connect.Location{})

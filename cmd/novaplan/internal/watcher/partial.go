@@ -75,7 +75,7 @@ func (w *watcher) startPart(whole, part *planning.Proposal) {
 	w.startApply(part)
 }
 
-// appliedSpec returns the spec in force, or nil if this process does not know it.
+// appliedSpec returns the applied spec, or nil if this process does not know it.
 func (w *watcher) appliedSpec() *spec.Spec {
 	if w.session.Local == nil {
 		return w.applied

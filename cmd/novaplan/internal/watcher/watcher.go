@@ -85,7 +85,7 @@ type watcher struct {
 	lines      *progress.Lines       // prints the progress of operations
 	drift      driftUpdates          // findings of the drift controller
 	gaps       map[spec.Address]bool // the gaps that the user has heard of
-	blocked    []string              // those of them that the spec in force has as errors
+	blocked    []string              // those of them that the applied spec has as errors
 	reported   driftSummary          // the drift that was printed last
 	answers    *cli.Answers
 	retry      *loop.Backoff

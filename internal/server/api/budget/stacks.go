@@ -12,7 +12,7 @@ const (
 	// MaxOpenOfStack limits a stack's requests in flight. Streams, consoles and blocking reads reserve little or no
 	// memory, but each has a connection, buffers and a goroutine that wakes at every change.
 	MaxOpenOfStack = 256
-	smallFleet     = 1 << 20 // the cost in bytes below which planning the spec in force needs no turn
+	smallFleet     = 1 << 20 // the cost in bytes below which planning the applied spec needs no turn
 )
 
 // OfStack returns how much of a budget of total bytes the requests of one stack may hold together.

@@ -31,10 +31,10 @@ func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (plan
 			Message: "a rebalance, a roll and the loss of hosts are about the whole fleet, not about one stack"}
 	}
 	if o.IsMaintenance() && part != nil {
-		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a rebalance or a roll is for the spec in force"}
+		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a rebalance or a roll is for the applied spec"}
 	}
 	if o.RecordsStops() && (part != nil || o.Destroy) {
-		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a recorded stop is for the spec in force"}
+		return o, &wire.Error{Code: wire.CodeInvalid, Message: "a recorded stop is for the applied spec"}
 	}
 	if o = o.Within(s.Tenant); !s.Confined {
 		o.Asks = slices.Clone(o.Asks)

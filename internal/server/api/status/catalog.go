@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Host describes one host of the spec in force, or returns false if there is none of that address.
+// Host describes one host of the applied spec, or returns false if there is none of that address.
 func Host(st state.State, seen *planner.Observed, address spec.Address, opts Options) (wire.Host, bool) {
 	v := newFleetView(st, convert.SpecInForce(st), seen)
 	v.opts = opts
@@ -20,7 +20,7 @@ func Host(st state.State, seen *planner.Observed, address spec.Address, opts Opt
 	return wire.Host{}, false
 }
 
-// Volumes lists the volumes of the record, then those that only the spec in force has.
+// Volumes lists the volumes of the record, then those that only the applied spec has.
 func Volumes(st state.State) []wire.VolumeDetail {
 	v := newFleetView(st, convert.SpecInForce(st), &planner.Observed{})
 	names := map[spec.Address]string{}
@@ -59,7 +59,7 @@ func (v *fleetView) describeVolume(have *state.Volume) wire.Volume {
 	}
 }
 
-// Images lists the images of the spec in force.
+// Images lists the images of the applied spec.
 func Images(st state.State) []wire.Image {
 	return convert.Each(convert.SpecInForce(st).Images, func(i *spec.Image) wire.Image {
 		return wire.Image{

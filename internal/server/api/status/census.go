@@ -19,7 +19,7 @@ func NewCensus(st state.State, seen *planner.Observed) Census {
 	return Census{newFleetView(st, convert.SpecInForce(st), seen)}
 }
 
-// Hosts yields the hosts of the spec in force.
+// Hosts yields the hosts of the applied spec.
 func (c Census) Hosts() iter.Seq[wire.Host] {
 	return func(yield func(wire.Host) bool) {
 		hosts := c.view.desired.Spec.Hosts
@@ -31,7 +31,7 @@ func (c Census) Hosts() iter.Seq[wire.Host] {
 	}
 }
 
-// Instances yields the instances of the record, then those that only the spec in force has. Only Address, UUID,
+// Instances yields the instances of the record, then those that only the applied spec has. Only Address, UUID,
 // HostName, Flavor, State and Wanted are filled in.
 func (c Census) Instances() iter.Seq[wire.Instance] {
 	return func(yield func(wire.Instance) bool) {

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Detail describes one instance with its disks. It returns nil if neither the spec in force nor the record has it.
+// Detail describes one instance with its disks. It returns nil if neither the applied spec nor the record has it.
 func Detail(st state.State, seen *planner.Observed, address spec.Address, opts Options) *wire.InstanceDetail {
 	v := newFleetView(st, convert.SpecInForce(st), seen)
 	v.opts = opts

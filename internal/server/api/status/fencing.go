@@ -18,7 +18,7 @@ func describeFencing(f state.Fencing) *wire.Fencing {
 	return out
 }
 
-// describeFenceDevices lists the devices of the spec in force, since a fencing would use those and not a folder's.
+// describeFenceDevices lists the devices of the applied spec, since a fencing would use those and not a folder's.
 func describeFenceDevices(st state.State, host spec.Address) (all []wire.FenceDevice) {
 	if st.Desired == nil || st.Desired.Index.Hosts[host] == nil {
 		return nil

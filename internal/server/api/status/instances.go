@@ -147,7 +147,7 @@ func showRecordedStop(out *wire.Instance, stop *state.RecordedStop) {
 	out.Note = note
 }
 
-// nameInForce returns the name that the spec in force gives a guest. The record has the one of its first boot, which
+// nameInForce returns the name that the applied spec gives a guest. The record has the one of its first boot, which
 // only a rebuild changes. Unapplied files don't count, because they may give the address to another guest.
 func nameInForce(st state.State, in *state.Instance) string {
 	if st.Desired != nil {
@@ -205,7 +205,7 @@ func (v *fleetView) drainObstacle(in *state.Instance, actual string) string {
 	return o.String()
 }
 
-// lockReason returns the reason why the spec in force locks an instance, or "" if it doesn't.
+// lockReason returns the reason why the applied spec locks an instance, or "" if it doesn't.
 func lockReason(st state.State, address spec.Address) string {
 	if st.Desired == nil {
 		return ""
@@ -287,7 +287,7 @@ func withoutLogins(labels map[string]string) map[string]string {
 	return clean
 }
 
-// findOutdated compares a guest with its block in the spec in force, because another may be unapplied and unsealed.
+// findOutdated compares a guest with its block in the applied spec, because another may be unapplied and unsealed.
 func (v *fleetView) findOutdated(have *state.Instance) (attributes []string, objection string) {
 	d := v.st.Desired
 	if d == nil || d.Index.Instances[have.Address] == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Networks lists the networks of the spec in force, with their use by the instances that count.
+// Networks lists the networks of the applied spec, with their use by the instances that count.
 func Networks(st state.State, counts func(spec.Address) bool) []wire.Network {
 	blocks := convert.SpecInForce(st).Networks
 	all, positions := convert.Each(blocks, describeNetwork), make(map[spec.Address]int, len(blocks))

@@ -34,7 +34,7 @@ func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *f
 		shared:     map[string]bool{},
 		duplicates: map[string][]spec.Address{},
 	}
-	if v.desired == nil || v.desired.Spec != desired { // the spec in force has its index already
+	if v.desired == nil || v.desired.Spec != desired { // the applied spec has its index already
 		v.desired = state.NewDesired(desired)
 	}
 	for i := range desired.Pools {

@@ -58,7 +58,7 @@ func (c *checker) completeSettings() {
 	_, percent := c.ranges["max_percent"]
 	switch {
 	case count && percent && c.Settings.CapCount == 0 && c.Settings.CapPercent == 0:
-		c.errorf("max_changes", "A cap of zero",
+		c.errorf("max_changes", "A limit of zero",
 			"To have nothing changed without a question, write auto_apply = \"none\".")
 	case !count && !percent:
 	case !count:

@@ -61,7 +61,7 @@ var (
 	descContact     = gauge("member_last_contact_seconds", "Since a member was heard from; -1: never.", "member")
 	descMemberIndex = gauge("member_applied_index",
 		"Log index of the newest command that a member has applied, as this one knows it.", "member")
-	descRevision   = gauge("revision", "Revision of the spec in force.")
+	descRevision   = gauge("revision", "Revision of the applied spec.")
 	descHosts      = gauge("hosts", "Hosts in the spec, by mode.", "mode")
 	descClaimed    = gauge("host_claimed", "Whether our claim was read back on a host.", "host")
 	descFailed     = gauge("host_failed_builds", "Failed creates on a host since the last one that worked.", "host")

@@ -44,7 +44,7 @@ const titles = {
   certificate: 'The certificate of % ends', spec_refused: 'The folder is refused', drift: '% isn’t as recorded',
   unreached: '% isn’t as the spec says', not_ready: '% isn’t ready', rollout_halted: '% has halted a rollout',
   roll_interrupted: 'A roll has stopped', plan_waiting: '% waits for approval',
-  site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % is held',
+  site: 'The site is down or starting', stalled: 'Work on % has stalled', copy_held: 'A copy of % stays in the trash',
   member_unfit: 'Not fit to lead: %', too_few_servers: 'No server can be spared',
   repository: 'The branch can’t be followed', overridden: 'Applied from elsewhere: %',
   restored: 'Restored from an archive: %', task_failing: 'A task of % fails',
@@ -91,7 +91,7 @@ function failures() {
   }
   if (unapplied && !folder?.problem && !waiting.length) {
     items.push({
-      tone: '', title: 'The folder differs from the spec in force', href: '#/spec',
+      tone: '', title: 'The folder differs from the applied spec', href: '#/spec',
       text: ['Run ', h('code', 'novaplan apply'), ` in ${folder?.path}`,
         revision > 0 && `, or put the files back as in revision ${revision}`, '.'],
     });

@@ -27,7 +27,7 @@ export function blockView(name, parameters) {
         h('label', 'Count',
           h('input', { ...bind(typed, (v) => (typed = v)), type: 'number', min: 0, required: true })),
         h('button', 'Show the plan'))),
-    asked === inSpec() && h('p.notice', `The spec in force has ${number(asked)}.`),
+    asked === inSpec() && h('p.notice', `The applied spec has ${number(asked)}.`),
     asked !== undefined && asked !== inSpec() &&
       preview(`${number(asked)} instead of ${number(inSpec())}`, { address, count: asked }, href('block', name)),
     table.render(),

@@ -1,4 +1,4 @@
-// A one-off event goes by the spec in force. Like the commands, the page holds it back if an edit that isn't applied
+// A one-off event goes by the applied spec. Like the commands, the page holds it back if an edit that isn't applied
 // yet forbids it: a lock, for example, that was saved together with a change that waits for approval.
 
 import { post } from './api.js';

@@ -47,7 +47,7 @@ const options = {
     checkbox(ask, 'all_disks', 'All disks and volumes, at one instant'),
   ],
   rebuild: ({ instance }) => h('p',
-    'The new root disk and config drive are built from the spec in force. ',
+    'The new root disk and config drive are built from the applied spec. ',
     h('code', command('revert', instance)), ' brings the old one back while it is in the trash.'),
   restore: ({ instance, name, snapshot }) => h('p', `The disks are replaced by those of ${name ?? snapshot}. `,
     h('code', command('revert', instance)), ' brings the present ones back while they are in the trash.'),
@@ -121,7 +121,7 @@ export function oneOffEvents(instance) {
     return h('section.panel', { key: open.id, 'aria-label': label, tabindex: -1, mount: focus, onkeydown },
       h('div.fields', options[ask.action]?.(ask)),
       (waiting.length > 0 || unapplied || folder?.problem) &&
-        h('p.meta', 'This goes by the spec in force. The files have changes that aren’t applied yet.'),
+        h('p.meta', 'This goes by the applied spec. The files have changes that aren’t applied yet.'),
       proposal.render(),
       h('div', isPossible && objection.render()),
       proposal.decision(button('Leave it', close),

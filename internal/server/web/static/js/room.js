@@ -63,7 +63,7 @@ const report = ({ pool, flavors, survival, warnings, failover }, folds) => h('di
   flavors.length ? h('div.stack',
     h('p.meta', `Each row is how many more fit if no others are added, with their disks in ${pool}.`),
     plainTable(['Flavor', 'Zone', 'Now', 'One host lost', 'Worst host'], flavors.map(row))) :
-    h('p.none', 'The spec in force has no flavors.'));
+    h('p.none', 'The applied spec has no flavors.'));
 
 /** @param {Record<string, string>} parameters @returns {import('./app.js').View} */
 export function capacityView({ pool = '' }) {

@@ -84,7 +84,7 @@ export function specView(name, { address = '', pending, offset }) {
         h('span.meta', `Lines ${number(from + 1)} to ${number(next ?? lines)} of ${number(lines)}`),
         from > 0 && pageLink(Math.max(0, from - pageLines), 'Previous'), next && pageLink(next, 'Next')),
     ]));
-  // The spec in force has the blocks of all stacks, so with several of them it is no single revision.
+  // The applied spec has the blocks of all stacks, so with several of them it is no single revision.
   const isWhole = () => !name && (kept.value?.revisions ?? []).filter((each) => each.in_force).length > 1;
   const render = () => {
     if (pending) return h('div.column.stack', h('h1', `The spec of plan ${pending}`), content());
