@@ -115,7 +115,7 @@ func explainDamage(dir string, err error) error {
 		return fmt.Errorf("%s: %w; move that folder away and start this member again: "+
 			"the others let it in as a newcomer and send it the record "+
 			"(put no old copy of the folder back). When most members are lost at once, "+
-			"see peers.json in docs/trouble/recovery.md", dir, err)
+			"see peers.json in docs/trouble/lost-record.md", dir, err)
 	}
 	return fmt.Errorf("%s: %w; put a copy of that folder back, or remove raft and version in it and run 'novaplan "+
 		"takeover', which rebuilds the record from the hosts", dir, err)

@@ -73,8 +73,7 @@ func TestOtherToolsPage(t *testing.T) {
 	}
 	foreign := regexp.MustCompile("`(?:terraform|qm|incus|virsh|openstack) ([^`]*)`")
 	root, checked := quietRoot(), 0
-	commands, _, _ := strings.Cut(string(page), "| other OpenStack features")
-	for line := range strings.Lines(commands) {
+	for line := range strings.Lines(string(page)) {
 		theirs, ours, isRow := strings.Cut(line, " | ")
 		for _, m := range foreign.FindAllStringSubmatch(theirs, -1) {
 			words := strings.Fields(m[1])

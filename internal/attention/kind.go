@@ -175,6 +175,9 @@ func Severities() []string { return []string{critical, warning, info} }
 // SeverityOf returns the severity of a kind. An item has another if it is milder or graver than is usual for its kind.
 func SeverityOf(kind Kind) string { return traitsOf(kind).severity }
 
+// DelayOf returns how long an item of a kind usually lasts before it is notified.
+func DelayOf(kind Kind) time.Duration { return traitsOf(kind).delay }
+
 // CanBeCritical reports whether a server lists some items of a kind as critical.
 func CanBeCritical(kind Kind) bool { return SeverityOf(kind) == critical || kind == ServerDisk }
 

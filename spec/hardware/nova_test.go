@@ -127,7 +127,7 @@ func randomGuest(r *rand.Rand) *trialGuest {
 	return g
 }
 
-// differsOnPurpose reports whether a guest falls under "Differences from Nova" in docs/guests/hardware.md.
+// differsOnPurpose reports whether a guest falls under "Hardware" in docs/reference/openstack.md.
 func (g *trialGuest) differsOnPurpose() bool {
 	return !Asks(g.Flavor, g.Image) && g.Flavor["hw:mem_page_size"]+g.Image["hw_mem_page_size"] != "" ||
 		g.needs.PinnedVCPUs() > 0 &&

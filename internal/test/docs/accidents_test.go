@@ -14,11 +14,11 @@ var (
 	goTest     = regexp.MustCompile("`(Test[A-Za-z0-9]+)`")
 )
 
-// TestAccidents checks that every accident in docs/changes/watch.md has a row in the test matrix, and that the tests
+// TestAccidents checks that every accident in docs/reference/promises.md has a row in the test matrix, and that the tests
 // named there exist.
 func TestAccidents(t *testing.T) {
 	matrix := textOf(t, "cmd/novaplan/testdata/accidents.md")
-	_, documented, _ := strings.Cut(textOf(t, "docs/changes/watch.md"), "| accident | result |")
+	_, documented, _ := strings.Cut(textOf(t, "docs/reference/promises.md"), "| accident | result |")
 	documented, _, _ = strings.Cut(documented, "\n\n")
 	rows := 0
 	for line := range strings.Lines(matrix) {
@@ -28,7 +28,7 @@ func TestAccidents(t *testing.T) {
 		}
 		rows++
 		if !strings.Contains(documented, cells[0]) {
-			t.Errorf("docs/changes/watch.md lacks the accident %q", cells[0])
+			t.Errorf("docs/reference/promises.md lacks the accident %q", cells[0])
 		}
 		for _, cell := range cells[1:] {
 			if !namesATest(t, cell) && !strings.HasPrefix(strings.TrimSpace(cell), "can't happen: ") {
@@ -37,7 +37,7 @@ func TestAccidents(t *testing.T) {
 		}
 	}
 	if want := strings.Count(documented, "\n| "); rows < 12 || rows != want {
-		t.Errorf("the matrix has %d rows, docs/changes/watch.md has %d", rows, want)
+		t.Errorf("the matrix has %d rows, docs/reference/promises.md has %d", rows, want)
 	}
 }
 

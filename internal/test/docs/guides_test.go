@@ -4,8 +4,29 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
+
+// maxWords is the length of a page that somebody still reads.
+const maxWords = 1500
+
+func TestTaskPagesAreShort(t *testing.T) {
+	release := regexp.MustCompile(`\b(?:[Rr]elease|before|from) [0-9a-f]{7,8}\b|go test `)
+	for _, page := range manual(t) {
+		if folder := path.Base(path.Dir(page)); folder == "reference" || folder == "contributing" {
+			continue
+		}
+		text, _, _ := strings.Cut(textOf(t, page), "<!-- What follows is written by")
+		if found := release.FindString(text); found != "" {
+			t.Errorf("%s has %q, which belongs in the changelog or the reference", page, found)
+		}
+		if words := len(strings.Fields(textOf(t, page))); words > maxWords {
+			t.Errorf("%s has %d words, and the limit is %d: move lists to the reference and rare rules to a design "+
+				"note, and drop what a message explains", page, words, maxWords)
+		}
+	}
+}
 
 // TestGuidesNameNoInternals checks that the pages for users name neither Go tests nor the record's feature levels.
 // A figure may have the command that measures it.

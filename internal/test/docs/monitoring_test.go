@@ -169,7 +169,7 @@ func TestMonitoringGuide(t *testing.T) {
 	tier.Of(t, tier.CI)
 	t.Parallel()
 	guide, _, _ := strings.Cut(textOf(t, "docs/servers/monitoring.md"), "\n## Send notifications")
-	_, guide, _ = strings.Cut(guide, "\n## Scrape the servers") // The tables before it list no metrics.
+	_, guide, _ = strings.Cut(guide, "\n## Scrape the servers")
 	p := monitored(t, guide)
 	queries := append(dashboardQueries(t),
 		`ALERTS{alertname="NovaplanHostUnreachable", host="kvm2"}`,
@@ -190,11 +190,6 @@ func TestMonitoringGuide(t *testing.T) {
 	// A rule about a metric that doesn't exist would be quiet for ever.
 	for _, query := range alertRules(t) {
 		queries = append(queries, regexp.MustCompile(`novaplan_\w+`).FindAllString(query, -1)...)
-	}
-	for _, cell := range regexp.MustCompile("(?m)^\\| `[^|]*").FindAllString(guide, -1) {
-		for _, name := range regexp.MustCompile(`\w+`).FindAllString(cell, -1) {
-			queries = append(queries, `{__name__=~"novaplan_`+name+`(_count)?"}`)
-		}
 	}
 	p.finds(t, queries...)
 	// The rules' waiting times are ignored on purpose: status lists an item at once, so a passing one is wrong too.

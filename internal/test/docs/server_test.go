@@ -60,19 +60,15 @@ func alike(line string) string {
 // TLS, one killed, work that goes on. What the document shows of answers must be in them.
 func TestServerGuide(t *testing.T) {
 	settings := "```console\n$ mkdir alpha\n```\n```hcl\n# alpha/server.hcl\n" + patient + "```\n"
-	runServerGuide(t, settings+textBefore(t, serversPage, byHand), 22)
+	runServerGuide(t, settings+textOf(t, "docs/servers/servers.md"), 22)
 }
 
 func TestServersByHandGuide(t *testing.T) {
-	_, text, _ := strings.Cut(textOf(t, serversPage), byHand)
+	text := textOf(t, "docs/servers/by-hand.md")
 	runServerGuide(t, strings.Replace(text, "# alpha.hcl\n", "# alpha.hcl\n"+patient, 1), 14)
 }
 
-const (
-	serversPage = "docs/servers/servers.md"
-	byHand      = "## Setting up servers by hand"
-	patient     = "timeouts = \"wan\"\n" // A busy machine must not cause elections.
-)
+const patient = "timeouts = \"wan\"\n" // A busy machine must not cause elections.
 
 // textBefore returns a page up to one of its headings.
 func textBefore(t *testing.T, page, heading string) string {

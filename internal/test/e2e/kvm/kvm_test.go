@@ -158,7 +158,7 @@ func (f fleet) mountPool(host string) {
 		cd /srv/vms; touch probe; stat -c owner=%u probe; rm probe; findmnt /srv/vms`), "owner=64055", "vers=4")
 }
 
-// exportPool shares a folder of kvm1 as docs/hosts/hosts.md recommends.
+// exportPool shares a folder of kvm1 as docs/hosts/storage.md recommends.
 func (f fleet) exportPool() {
 	f.on("kvm1", `install -d -o 64055 -g 64055 -m 750 /srv/export
 		echo '/srv/export 10.99.0.0/24(rw,anonuid=64055,anongid=64055)' >/etc/exports; systemctl start nfs-server`)

@@ -58,8 +58,12 @@ func TestNotifyAsInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	reference, err := os.ReadFile("../../../../../docs/reference/attention.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, kind := range notify.Kinds() {
-		if !strings.Contains(string(page), "| `"+string(kind)+"` |") {
+		if !strings.Contains(string(reference), "| `"+string(kind)+"` |") {
 			t.Errorf("the manual lacks %s", kind)
 		}
 	}
