@@ -185,7 +185,35 @@ func TestArchiveOlderThanTheEndOfAVolumesGuest(t *testing.T) {
 				if has.Host != want.Host || has.Path != want.Path || len(guest.AttachedVolumes()) > 0 {
 					l.t.Errorf("the record has\n%+v, want\n%+v", has, want)
 				}
+				l.apply()
+				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.Path != want.Path || has.Instance != "" {
+					l.t.Errorf("after the guest's second termination, the record has %+v", has)
+				}
 			})
 		})
 	}
+}
+
+func TestArchiveOlderThanTheEndOfAGuestThatBootsFromAVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := labWithAVolume(t, func(l *lab) { l.wantInstances(0) })
+		defer func() { l.kill() }()
+		addGuest := func(l *lab) {
+			l.wantInstances(1)
+			l.spec.Instances[0].Image = ""
+			l.spec.Instances[0].Attach = []spec.Attach{{Volume: "volume.data[0]", Boot: true}}
+		}
+		l.applyEach(addGuest)
+		old := l.rec.State()
+		l.applyEach(func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" }, func(l *lab) { l.wantInstances(0) })
+		want, _ := l.rec.State().Volumes.Get("volume.data[0]")
+		l.kill()
+		l.restore(old)
+		l.takeover()
+		l.apply()
+		l.applyEach(addGuest)
+		if disks := l.only().AttachedVolumes(); len(disks) != 1 || disks[0].Path != want.Path {
+			t.Errorf("the next guest has %+v, want %s", disks, want.Path)
+		}
+	})
 }

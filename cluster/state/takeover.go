@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -199,8 +198,7 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 	for i := range c.Volumes {
 		v := c.Volumes[i]
 		old, ok := t.Volumes.Get(string(v.Address))
-		isFoundAttached := ok && slices.ContainsFunc(c.Instances, func(in Instance) bool { return in.Address == old.Instance })
-		if ok && (!t.givesWay(old, &v) || isFoundAttached) {
+		if ok && !t.givesWay(old, &v) {
 			continue // already recorded, for example through its instance
 		} else if ok {
 			t.detachVolume(old, old.Instance)

@@ -133,7 +133,12 @@ func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLab
 	}
 	const older = "there is a newer one"
 	old := newest[l.address()]
-	if old != nil && !l.isNewerThan(old) {
+	switch {
+	case old == nil || l.isNewerThan(old):
+	case l.Volume != nil && !old.isNewerThan(l):
+		return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them",
+			path.Base(old.Volume.Path), t.describePool(old.in))
+	default:
 		return older
 	}
 	newest[l.address()] = l
