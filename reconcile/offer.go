@@ -288,7 +288,7 @@ func describeOutdated(st state.State, o driftcontrol.Offer) string {
 		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
-const matchesAgain = "the folder matches the applied spec again"
+const matchesAgain = "the folder matches the spec in force again" // The history has it, and it is read from there.
 
 // dropSuperseded drops the pending plan of a folder that matches the applied spec again.
 func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) error {

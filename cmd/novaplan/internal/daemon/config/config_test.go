@@ -84,7 +84,7 @@ func TestServerConfigFindsEveryMistake(t *testing.T) {
 				"2 Wrong value for auto_apply", "3 Wrong value for max_changes", "4 Wrong value for max_percent",
 				"5 Wrong value for drift",
 			}},
-		"no limit":     {"settings {\n  max_changes = 0\n  max_percent = 0\n}\n", []string{"2 A limit of zero"}},
+		"no limit":   {"settings {\n  max_changes = 0\n  max_percent = 0\n}\n", []string{"2 A limit of zero"}},
 		"credential": {"secrets_key = \"${credentials}/key\"\n", []string{"1 Unknown variable"}},
 		"syntax":     {"name = \n", []string{"1 Invalid expression"}},
 	} {

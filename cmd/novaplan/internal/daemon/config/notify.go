@@ -54,7 +54,10 @@ func (r *reader) readNotify(block *hcl.Block) {
 	content := r.readBody(block.Body, schema, attributes)
 	ways := content.Blocks
 	if named := content.Attributes["kinds"]; named != nil && n.Severity == wire.SeverityCritical {
-		if mild := slices.DeleteFunc(slices.Clone(n.Kinds), attention.CanBeCritical); len(mild) > 0 {
+		canBeCritical := func(k notify.Kind) bool {
+			return slices.ContainsFunc(attention.WithIncluded([]notify.Kind{k}), attention.CanBeCritical)
+		}
+		if mild := slices.DeleteFunc(slices.Clone(n.Kinds), canBeCritical); len(mild) > 0 {
 			r.errorf(named.Expr.Range(), "Never critical",
 				"These kinds would never be sent: %s. Take them out of kinds, or remove severity.", phrase.List(mild, len(mild)))
 		}
