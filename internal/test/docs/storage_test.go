@@ -12,7 +12,7 @@ import (
 // traitRows has, for each trait, the title of its row and what a user gets with and without it.
 var traitRows = map[string][3]string{
 	"Format":           {"format of disks"},
-	"Overlays":         {"backups", "incremental", "incremental; in an unencrypted pool only until a restart or migration"},
+	"Overlays":         {"backups", "incremental", "incremental; unencrypted ones into a pool are full after a restart"},
 	"Files":            {"config drives and backups' files", "in the pool", "in a directory"},
 	"Clones":           {"a new root disk", "shares the cached image", "is a full copy"},
 	"Thin":             {"a disk takes room", "as it is written", "at once; no overcommit"},
