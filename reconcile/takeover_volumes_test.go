@@ -155,34 +155,42 @@ func (l *lab) applyEach(edits ...func(*lab)) {
 
 // The archive has the volume attached to a guest that has been terminated since, and names a file that is in the trash.
 func TestArchiveOlderThanTheEndOfAVolumesGuest(t *testing.T) {
-	for name, replaceFile := range map[string]func(*lab){
-		"failover": func(l *lab) {
-			l.killHost(1)
-			l.apply()
-			l.reviveFirst()
-		},
-		"move": func(l *lab) {
-			l.spec.Pools = append(l.spec.Pools,
-				spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
-			l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, spec.LossWait
-			l.spec.Volumes[0].Pool = "pool.other"
-		},
+	failOver := func(l *lab) {
+		l.killHost(1)
+		l.apply()
+		l.reviveFirst()
+	}
+	move := func(l *lab) {
+		l.spec.Pools = append(l.spec.Pools,
+			spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
+		l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, spec.LossWait
+		l.spec.Volumes[0].Pool = "pool.other"
+	}
+	dropLabels := func(l *lab) { l.must(l.c.Housekeeping(l.t.Context())) }
+	for name, c := range map[string]struct{ before, after []func(*lab) }{
+		"failover": {nil, []func(*lab){failOver, dropLabels}},
+		"move":     {nil, []func(*lab){move}},
+		"move, and a dead host's file still has its label": {[]func(*lab){failOver}, []func(*lab){move}},
+		"only a dead host's file still has its label":      {[]func(*lab){failOver}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
+				l.applyEach(c.before...)
 				old := l.rec.State()
-				replaceFile(l)
-				l.apply()
-				l.must(l.c.Housekeeping(l.t.Context()))
+				was, _ := old.Volumes.Get("volume.data[0]")
+				l.applyEach(c.after...)
 				l.wantInstances(0)
 				l.apply()
 				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
 				l.kill()
 				l.restore(old)
-				l.takeover()
+				notes := strings.Join(l.takeover(), "\n")
+				if was.Path != want.Path && !strings.Contains(notes, was.Path) || strings.Contains(notes, "can't tell") {
+					l.t.Errorf("the notes don't name %s, or have a doubt:\n%s", was.Path, notes)
+				}
 				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
 				guest, _ := l.rec.State().Instances.Get("instance.vm[0]")
-				if has.Host != want.Host || has.Path != want.Path || len(guest.AttachedVolumes()) > 0 {
+				if has.Host != want.Host || has.Path != want.Path || was.Path != want.Path && len(guest.AttachedVolumes()) > 0 {
 					l.t.Errorf("the record has\n%+v, want\n%+v", has, want)
 				}
 				l.apply()

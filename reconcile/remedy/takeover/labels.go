@@ -43,9 +43,10 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	newest := map[spec.Address]*foundLabel{}
 	t.volumes = t.indexVolumes()
 	for _, l := range t.sortedLabels() {
-		if t.isTrashed(l) || t.isReplicaLabel(l) {
+		if t.isTrashed(l, false) || t.isReplicaLabel(l) {
 			continue
 		}
+		l.wasTrashed = t.isTrashed(l, true)
 		t.useRecordedAddress(l)
 		reason := t.checkOwner(l, seen)
 		if reason == "" {
@@ -65,6 +66,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	t.collectReplicaLeftovers(&found)
 	t.noteUnlabelled(found)
 	t.noteLostVolumes(found)
+	t.noteReplacedFiles(found)
 	return found
 }
 
@@ -165,6 +167,8 @@ func (l *foundLabel) isNewerThan(old *foundLabel) bool {
 		return l.Snapshot.At.After(old.Snapshot.At)
 	case l.Shelved != nil:
 		return isNewerInstance(&l.Shelved.Instance, &old.Shelved.Instance)
+	case l.Volume.Incarnation == old.Volume.Incarnation: // A file that the record doesn't know was made after it.
+		return old.wasTrashed && !l.wasTrashed
 	}
 	return l.Volume.Incarnation > old.Volume.Incarnation
 }

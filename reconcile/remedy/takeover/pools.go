@@ -31,6 +31,8 @@ type foundPool struct {
 type foundLabel struct {
 	*operation.Label
 	in *foundPool
+	// wasTrashed is set if an old record has the files in its trash. They may have come back since.
+	wasTrashed bool
 }
 
 // readPools lists the pools of the spec on a host and reads the labels there. A shared pool is read once.
@@ -83,11 +85,12 @@ func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	return pools
 }
 
-// isTrashed reports whether the label's files are certainly in the trash. Housekeeping deletes such a label only later.
-func (t *takeover) isTrashed(l *foundLabel) bool {
+// isTrashed reports whether the label's files are in the trash, either certainly or by an entry that is doubted.
+// Housekeeping deletes such a label only later.
+func (t *takeover) isTrashed(l *foundLabel, isDoubted bool) bool {
 	files := l.Files()
 	for _, trash := range t.st.Trash.All() {
-		if !trash.Doubted && state.PoolKey(trash.Host, trash.Pool) == state.PoolKey(l.in.host, l.in.pool) &&
+		if trash.Doubted == isDoubted && state.PoolKey(trash.Host, trash.Pool) == state.PoolKey(l.in.host, l.in.pool) &&
 			slices.ContainsFunc(trash.Disks, func(d state.Disk) bool {
 				return slices.Contains(files, path.Base(d.Path))
 			}) {
@@ -115,7 +118,7 @@ func (t *takeover) readLabels(
 				found.explained[name] = true
 			}
 		default:
-			found.labels = append(found.labels, &foundLabel{l, found})
+			found.labels = append(found.labels, &foundLabel{Label: l, in: found})
 		}
 	}
 	return nil

@@ -67,7 +67,7 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 		switch {
 		case has.UUID != v.UUID:
 			return false, "the record has another volume of that name"
-		case path.Base(has.Path) != path.Base(v.Path) && t.isDetached(has):
+		case path.Base(has.Path) != path.Base(v.Path) && !l.wasTrashed && t.isDetached(has):
 			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer"
 		}
 		return true, ""
@@ -128,6 +128,22 @@ func (t *takeover) noteLostVolumes(found state.RecordFound) {
 			t.notes = append(t.notes, fmt.Sprintf("%s is in the record, but its file %s is not in %s: put the file "+
 				"back, or give the volume up by applying once without its block",
 				v.Address, path.Base(v.Path), t.describePool(pool)))
+		}
+	}
+}
+
+// noteReplacedFiles names each file that stays behind because a found volume takes the place of a recorded one.
+func (t *takeover) noteReplacedFiles(found state.RecordFound) {
+	for _, v := range found.Volumes {
+		old, ok := t.st.Volumes.Get(string(v.Address))
+		if !ok {
+			continue
+		}
+		pool := t.pools[state.PoolKey(old.Host, old.Pool)]
+		if pool != nil && pool.files[path.Base(old.Path)].Name != "" {
+			t.notes = append(t.notes, fmt.Sprintf("%s has got the file %s since the record was saved; its former file "+
+				"%s in %s was left alone, so delete it once you don't need it",
+				v.Address, v.Path, old.Path, t.describePool(pool)))
 		}
 	}
 }
