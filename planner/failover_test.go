@@ -19,7 +19,7 @@ func TestFailover(t *testing.T) {
 		"[] [{instance.b 5 evacuated h2":       func(world) {},
 		"no-room  instance.a fits on no other": func(world) {},
 		"higher priority come first":           func(world) {},
-		"[the applied spec doesn't enable":    func(w world) { w.st.Desired.Spec.Fencing.Enabled = false },
+		"[the applied spec doesn't enable":     func(w world) { w.st.Desired.Spec.Fencing.Enabled = false },
 		"[no server watches the hosts]":        func(w world) { w.Served = false },
 		"[it has no fence block":               func(w world) { w.Host = "host.h3" },
 		"[storm brake: 2 of 3":                 func(w world) { w.silence("host.h3") },

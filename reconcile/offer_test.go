@@ -40,7 +40,7 @@ func TestOffer(t *testing.T) {
 			"waiting", "1 instance would be terminated"},
 		"one less, all": {func(l *lab) { l.wantInstances(9) }, planner.Policy{Auto: planner.AutoAll}, "approved", ""},
 		"many less, all": {func(l *lab) { l.wantInstances(3) }, planner.Policy{Auto: planner.AutoAll},
-			"waiting", "the cap is 1"},
+			"waiting", "the limit is 1"},
 		"many less, no cap": {func(l *lab) { l.wantInstances(3) },
 			planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}, "approved", ""},
 		"many less, wide cap": {func(l *lab) { l.wantInstances(3) },
