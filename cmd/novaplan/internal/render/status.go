@@ -287,12 +287,15 @@ func instanceTable(s *wire.Status, o Options) string {
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		size := fmt.Sprintf("%d vcpu, %s, %s", in.VCPUs, MiB(in.MemoryMiB), MiB(in.DiskMiB))
-		hasFlavor := isJoined || isSplit && !spec.Address(in.Flavor).IsDerived()
+		flavor := in.Flavor
+		if spec.Address(flavor).IsDerived() {
+			flavor = textIf(isJoined, "-") // awk counts the columns.
+		}
 		t.Cells(
 			Cell{Text: in.Address}, Cell{Text: cmp.Or(in.HostName, "-")},
 			Cell{in.State + textIf(in.Locked != "", ", locked"), o.Palette.health(isAsWanted(in))},
 			Cell{Text: addressesText(in)},
-			Cell{Text: textIf(hasFlavor, in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
+			Cell{Text: textIf(o.Wide, flavor)}, Cell{Text: textIf(o.Wide, size)},
 			Cell{Text: textIf(isJoined, macs(in))}, Cell{Text: textIf(isJoined, in.UUID)},
 			Cell{Text: textIf(isJoined, in.Domain)},
 			Cell{Text: name(in)}, Cell{Text: instanceNote(in)},

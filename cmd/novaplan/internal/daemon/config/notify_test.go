@@ -38,7 +38,7 @@ notify "c" {
 }
 notify "d" {
   severity  = "critical"
-  kinds     = ["frozen", "drift"]
+  kinds     = ["frozen", "pool_filling"]
   heartbeat = "48h"
   webhook { url = "https://example.org" }
 }`)
