@@ -296,6 +296,7 @@ func TestEvalPrompt(t *testing.T) {
 
 func TestTablesOfLongNamesFitATerminal(t *testing.T) {
 	dir := applyLongNames(t)
+	onTerminal(t, dir, "status", "-o", "wide").wait(`\nINSTANCE +MAC +UUID +DOMAIN\r`)
 	for line, whole := range wideTables {
 		args := append([]string{"-c", `novaplan "$@"; echo THE END`, "sh"}, strings.Fields(line)...)
 		x := inWindow(t, dir, exec.Command("sh", args...))
