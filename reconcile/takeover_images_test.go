@@ -23,10 +23,10 @@ func (l *lab) loseRecord() {
 }
 
 // takeover runs a takeover and returns its messages about files that it left alone.
-func (l *lab) takeover() []string {
+func (l *lab) takeover(gone ...spec.Address) []string {
 	l.t.Helper()
 	wanted, before := l.copySpec(), l.rec.State().LastEvent
-	if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test"); err != nil {
+	if err := l.c.Takeover(l.t.Context(), &wanted, gone, "test"); err != nil {
 		l.t.Fatalf("%v\n%s", err, l.dump())
 	}
 	var left []string

@@ -2,6 +2,8 @@ package reconcile_test
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -197,9 +199,84 @@ func TestArchiveOlderThanTheEndOfAVolumesGuest(t *testing.T) {
 				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.Path != want.Path || has.Instance != "" {
 					l.t.Errorf("after the guest's second termination, the record has %+v", has)
 				}
+				if l.passDays(9); !l.hasFile(want.Path) || l.trashNames(want.Path) {
+					l.t.Errorf("the volume's file %s is deleted or in the trash", want.Path)
+				}
 			})
 		})
 	}
+}
+
+// After a failover, the dead host's file of a volume keeps its label until that host is back and housekeeping has run.
+// A takeover then can't be sure which file is newer. It names both, and neither is deleted. It takes the one that an
+// archive knew as the replica's, unless the dead host's definition of the guest is still there.
+func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasArchive bool
+		returns    string // when the dead host does: before or after the record is lost, or never
+		takesNewer bool
+	}{
+		"no record":                        {false, "before", false},
+		"an archive":                       {true, "before", true},
+		"an archive and a gone host":       {true, "never", true},
+		"an archive and an old definition": {true, "after", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
+				archive := l.rec.State()
+				older, _ := archive.Volumes.Get("volume.data[0]")
+				l.killHost(1)
+				l.apply()
+				if c.returns == "before" {
+					l.applyEach((*lab).reviveFirst)
+				}
+				l.applyEach(func(l *lab) { l.wantInstances(0) })
+				newer, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				if c.hasArchive {
+					l.kill()
+					l.restore(archive)
+				} else {
+					l.loseRecord()
+				}
+				if c.returns == "after" {
+					l.reviveFirst()
+				}
+				notes := l.takeover("host.kvm1") // It counts as gone only if it doesn't answer.
+				if !slices.ContainsFunc(notes, func(note string) bool {
+					return strings.Contains(note, "can't tell which is newer") &&
+						strings.Contains(note, path.Base(older.Path)) && strings.Contains(note, path.Base(newer.Path))
+				}) {
+					l.t.Errorf("no note has a doubt and both files:\n%s", strings.Join(notes, "\n"))
+				}
+				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); c.takesNewer && has.Path != newer.Path {
+					l.t.Errorf("the record has %s, want %s", has.Path, newer.Path)
+				}
+				l.apply()
+				l.passDays(9)
+				if !l.hasFile(older.Path) || !l.hasFile(newer.Path) {
+					l.t.Errorf("a file was deleted: kvm1 has %q, and kvm2 has %q", l.filesOn("kvm1"), l.filesOn("kvm2"))
+				}
+			})
+		})
+	}
+}
+
+// A drain has made the replica's file the volume's, and the restore of the archive puts that file into the trash.
+func TestArchiveOlderThanAVolumesMoveOntoItsReplica(t *testing.T) {
+	inPartnerLab(t, func(l partnerLab) {
+		archive := l.rec.State()
+		l.swapHosts()
+		l.applyEach(func(l *lab) { l.spec.Instances[0].Attach = nil })
+		want, _ := l.rec.State().Volumes.Get("volume.data[0]")
+		l.kill()
+		l.restore(archive)
+		l.takeover()
+		l.apply()
+		l.passDays(9)
+		if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.Path != want.Path || !l.hasFile(want.Path) {
+			l.t.Errorf("the record has %s, want %s among %q", has.Path, want.Path, l.filesOn("kvm2"))
+		}
+	})
 }
 
 func TestArchiveOlderThanTheEndOfAGuestThatBootsFromAVolume(t *testing.T) {

@@ -185,9 +185,6 @@ func (t *transition) renewLitter(c *Resolve) {
 // trashDiscarded moves the files that were not kept to the trash, except those that the record uses or holds.
 func (t *transition) trashDiscarded(c *Resolve, owner *Instance) {
 	holder, spared, entries := t.Holders(), map[string]bool{}, 0
-	for _, v := range t.Volumes.All() {
-		spared[HostedDisk{v.Host, v.Pool, Disk{Path: v.Path}}.Key()] = true
-	}
 	for _, trash := range t.Trash.All() {
 		for _, d := range trash.Disks {
 			if trash.IsHeld() {

@@ -206,6 +206,9 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 		v.Instance, v.CreatedAt = "", t.Time
 		t.setVolume(&v)
 		t.Trash = t.Trash.Without(v.UUID)
+		if t.Level >= LevelFailover { // The file may have been a replica's.
+			t.removeFromTrash(v.Host, v.Pool, []Disk{{Path: v.Path}})
+		}
 		if lives, _ := t.Lives.Get(string(v.Address)); lives < v.Incarnation {
 			t.Lives = t.Lives.With(string(v.Address), v.Incarnation)
 		}

@@ -53,6 +53,7 @@ func (st State) Holders() func(*Trash) spec.Address {
 	}
 	for _, v := range st.Volumes.All() {
 		by[v.UUID] = v.Address
+		note(v.Address, v.Host, v.Pool, []Disk{{Path: v.Path}})
 	}
 	for _, op := range st.Running() { // a reverting guest may already run on the old root disk
 		if op.Kind == Rebuilt && op.Build != nil {

@@ -43,10 +43,10 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	newest := map[spec.Address]*foundLabel{}
 	t.volumes = t.indexVolumes()
 	for _, l := range t.sortedLabels() {
-		if t.isTrashed(l, false) || t.isReplicaLabel(l) {
+		if t.findTrash(l, false) != nil || t.isReplicaLabel(l) {
 			continue
 		}
-		l.wasTrashed = t.isTrashed(l, true)
+		l.past = t.historyOf(l)
 		t.useRecordedAddress(l)
 		reason := t.checkOwner(l, seen)
 		if reason == "" {
@@ -54,6 +54,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 		}
 		if reason != "" {
 			t.skipLabel(l, reason)
+			t.holdIfReplica(l, &found)
 		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(newest)) {
@@ -167,8 +168,8 @@ func (l *foundLabel) isNewerThan(old *foundLabel) bool {
 		return l.Snapshot.At.After(old.Snapshot.At)
 	case l.Shelved != nil:
 		return isNewerInstance(&l.Shelved.Instance, &old.Shelved.Instance)
-	case l.Volume.Incarnation == old.Volume.Incarnation: // A file that the record doesn't know was made after it.
-		return old.wasTrashed && !l.wasTrashed
+	case l.Volume.Incarnation == old.Volume.Incarnation:
+		return l.past > old.past
 	}
 	return l.Volume.Incarnation > old.Volume.Incarnation
 }

@@ -30,10 +30,19 @@ type foundPool struct {
 // foundLabel is a label and the pool in which it was found.
 type foundLabel struct {
 	*operation.Label
-	in *foundPool
-	// wasTrashed is set if an old record has the files in its trash. They may have come back since.
-	wasTrashed bool
+	in   *foundPool
+	past fileHistory
 }
+
+// fileHistory is what an old record knows of a labelled file that it doesn't have in use. Of two such files of a volume,
+// the one with the greater value was the volume's later.
+type fileHistory int
+
+const (
+	wasTrashed fileHistory = iota // It may have come back since.
+	wasReplica                    // A replica has no label, so a failover or a drain has made it the volume's file since.
+	wasUnknown                    // It was made since.
+)
 
 // readPools lists the pools of the spec on a host and reads the labels there. A shared pool is read once.
 func (t *takeover) readPools(ctx context.Context, host spec.Address, h hypervisor.Host) error {
@@ -85,19 +94,30 @@ func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	return pools
 }
 
-// isTrashed reports whether the label's files are in the trash, either certainly or by an entry that is doubted.
-// Housekeeping deletes such a label only later.
-func (t *takeover) isTrashed(l *foundLabel, isDoubted bool) bool {
+// historyOf returns what the doubted entries of the trash say of a label's files.
+func (t *takeover) historyOf(l *foundLabel) fileHistory {
+	switch trash := t.findTrash(l, true); {
+	case trash == nil:
+		return wasUnknown
+	case trash.IsReplica():
+		return wasReplica
+	}
+	return wasTrashed
+}
+
+// findTrash returns the certain or the doubted entry of the trash that has the label's files, or nil. Housekeeping
+// deletes such a label only later.
+func (t *takeover) findTrash(l *foundLabel, isDoubted bool) *state.Trash {
 	files := l.Files()
 	for _, trash := range t.st.Trash.All() {
 		if trash.Doubted == isDoubted && state.PoolKey(trash.Host, trash.Pool) == state.PoolKey(l.in.host, l.in.pool) &&
 			slices.ContainsFunc(trash.Disks, func(d state.Disk) bool {
 				return slices.Contains(files, path.Base(d.Path))
 			}) {
-			return true
+			return trash
 		}
 	}
-	return false
+	return nil
 }
 
 func (t *takeover) readLabels(

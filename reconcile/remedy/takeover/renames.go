@@ -48,7 +48,7 @@ func (t *takeover) renameAttachedVolumes() {
 	labelled := map[string][]spec.Address{} // by UUID
 	choices := map[string][]spec.Address{}  // likewise, the best first
 	for _, l := range t.sortedLabels() {
-		if v := l.Volume; v != nil && !t.isTrashed(l, false) {
+		if v := l.Volume; v != nil && t.findTrash(l, false) == nil {
 			labelled[v.UUID] = append(labelled[v.UUID], v.Address)
 			choices[v.UUID] = []spec.Address{v.Address}
 		}

@@ -61,6 +61,17 @@ func (t *takeover) isReplicaLabel(l *foundLabel) bool {
 	})
 }
 
+// holdIfReplica keeps the trash from deleting a skipped file that was a replica's, and may have a volume's last writes.
+func (t *takeover) holdIfReplica(l *foundLabel, found *state.RecordFound) {
+	if l.Volume != nil && l.past == wasReplica && t.fileUsers[l.Volume.Path] == "" {
+		trash := t.findTrash(l, true)
+		found.Leftovers = append(found.Leftovers, state.ReplicaLeftovers{
+			Instance: trash.Instance, UUID: trash.UUID,
+			Files: []state.ReplicaFile{{Host: l.in.host, Pool: l.in.pool, Path: l.Volume.Path}},
+		})
+	}
+}
+
 // guestsWithoutReplica returns the guests whose replica the record has lost, by their UUIDs and those of their volumes.
 // It leaves out every guest whose own disks aren't certain: the files may then be all that is left of it.
 func (t *takeover) guestsWithoutReplica() map[string]*state.Instance {

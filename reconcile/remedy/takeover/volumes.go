@@ -67,7 +67,8 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 		switch {
 		case has.UUID != v.UUID:
 			return false, "the record has another volume of that name"
-		case path.Base(has.Path) != path.Base(v.Path) && !l.wasTrashed && t.isDetached(has):
+		case path.Base(has.Path) == path.Base(v.Path), t.fileUsers[v.Path] != "":
+		case l.past == wasReplica, l.past == wasUnknown && t.isDetached(has):
 			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer"
 		}
 		return true, ""
@@ -88,13 +89,19 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 }
 
 // replacesRecorded reports whether a label's file has taken the place of a recorded volume's, which an old record has
-// missed: the volume was moved or restored, or deleted and made anew. The recorded file has then lost its label.
+// missed: the volume was moved or restored, or deleted and made anew. The recorded file has then lost its label, unless
+// its host was dead. So a replica's file with a label is taken in any case, which also keeps it from being purged.
 func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
-	pool := t.pools[state.PoolKey(has.Host, has.Pool)]
-	if t.st.Level < state.LevelIdentity || pool == nil || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
+	if t.st.Level < state.LevelIdentity || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
 		return false
 	}
-	return !t.volumes.labelled[poolFile{pool, has.Path}]
+	return t.hasLostLabel(has) || l.past == wasReplica
+}
+
+// hasLostLabel reports whether a recorded volume's pool was read, and has no label for its file.
+func (t *takeover) hasLostLabel(v *state.Volume) bool {
+	pool := t.pools[state.PoolKey(v.Host, v.Pool)]
+	return pool != nil && !t.volumes.labelled[poolFile{pool, v.Path}]
 }
 
 // isDetached reports whether neither an instance nor an operation has a recorded volume once the takeover has ended.
@@ -140,7 +147,11 @@ func (t *takeover) noteReplacedFiles(found state.RecordFound) {
 			continue
 		}
 		pool := t.pools[state.PoolKey(old.Host, old.Pool)]
-		if pool != nil && pool.files[path.Base(old.Path)].Name != "" {
+		if !t.hasLostLabel(old) {
+			t.notes = append(t.notes, fmt.Sprintf("%s gets the file %s on %s, which was its replica and seems to have "+
+				"been in use since; its former file %s on %s was left alone, because novaplan can't tell which is newer",
+				v.Address, v.Path, t.Hosts.Name(t.st, v.Host), old.Path, t.Hosts.Name(t.st, old.Host)))
+		} else if pool.files[path.Base(old.Path)].Name != "" {
 			t.notes = append(t.notes, fmt.Sprintf("%s has got the file %s since the record was saved; its former file "+
 				"%s in %s was left alone, so delete it once you don't need it",
 				v.Address, v.Path, old.Path, t.describePool(pool)))
