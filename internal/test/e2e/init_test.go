@@ -57,7 +57,9 @@ func TestFirstFiveMinutes(t *testing.T) {
 	f.run("adopt", "fleeting").exits(1).says("it is transient", "nothing to adopt")
 	f.run("adopt", "fleeting", "first").exits(1).says("it is transient", "No file was written")
 	f.run("adopt", "kvm1").ok().says("instance.first-kvm1", "Wrote adopted.np.hcl")
-	f.run("plan").ok().says("1 to adopt")
+	f.defineBare("kvm1", "define", "erp.ova", f.lab.Hosts[0].Local) // No file has that name.
+	f.run("adopt", "erp.ova").ok().says("instance.erp-ova")
+	f.run("plan").ok().says("2 to adopt")
 	f.apply()
 	f.settled()
 	f.run("adopt", "-all").ok().says("nothing to adopt")
