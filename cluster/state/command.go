@@ -277,6 +277,8 @@ type RecordFound struct {
 	Stops []SetStop `json:"stops,omitempty"`
 	// Leftovers go to the trash. They need LevelDrift.
 	Leftovers []ReplicaLeftovers `json:"leftovers,omitempty"`
+	// Spared leave the trash, because they may have a volume's last writes. They need LevelFailover.
+	Spared []HostedDisk `json:"spared,omitempty"`
 }
 
 // RaiseLevel lets Apply use newer behaviour.

@@ -83,11 +83,6 @@ func (trash *Trash) IsHeldLeftover() bool {
 func (t *transition) trashLeftovers(all []ReplicaLeftovers) {
 	for _, left := range all {
 		if in, ok := t.Instances.Get(string(left.Instance)); ok && in.UUID == left.UUID && t.ReplicaOf(in) == nil {
-			for _, f := range left.Files {
-				if t.Level >= LevelFailover { // An archive may have had it as a replica's, which isn't held.
-					t.takeOutOfTrash(HostedDisk{f.Host, f.Pool, Disk{Path: f.Path}})
-				}
-			}
 			t.trashReplicaFiles(in, &Replica{Spent: left.Files}, t.lostReplicaRetention(in))
 			t.holdReplicaFiles(in, func(*Trash) bool { return t.Level >= LevelFailover })
 		}

@@ -95,6 +95,9 @@ func (t *transition) recordFound(c *RecordFound) *Refusal {
 		})
 	}
 	t.trashLeftovers(c.Leftovers)
+	for _, f := range c.Spared {
+		t.takeOutOfTrash(f)
+	}
 	if t.recordFoundFiles(c); !c.Known {
 		t.adoptFound(c)
 	}
@@ -112,6 +115,9 @@ func (t *transition) isSameOrNewer(old, found *Instance) bool {
 // checkFoundFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
 // have a shelved instance on a host.
 func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
+	if refused := t.requireLevel(LevelFailover); refused != nil && len(c.Spared) > 0 {
+		return refused
+	}
 	if c.Found() == 0 {
 		return nil
 	}
@@ -207,7 +213,7 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 		t.setVolume(&v)
 		t.Trash = t.Trash.Without(v.UUID)
 		if t.Level >= LevelFailover { // The file may have been a replica's.
-			t.removeFromTrash(v.Host, v.Pool, []Disk{{Path: v.Path}})
+			t.takeOutOfTrash(HostedDisk{v.Host, v.Pool, Disk{Path: v.Path}})
 		}
 		if lives, _ := t.Lives.Get(string(v.Address)); lives < v.Incarnation {
 			t.Lives = t.Lives.With(string(v.Address), v.Incarnation)

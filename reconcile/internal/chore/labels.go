@@ -60,12 +60,6 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 		p := at(s.Host, s.Pool)
 		p.want = append(p.want, operation.ShelvedLabel(st, s))
 	}
-	for _, v := range st.Volumes.All() {
-		if !v.Making {
-			p := at(v.Host, v.Pool)
-			p.want = append(p.want, operation.VolumeLabel(st, v))
-		}
-	}
 	for _, r := range st.Replicas.All() {
 		for _, f := range r.Copy.Files() { // A takeover must not find a volume's label beside its former file.
 			name := path.Base(f.Path)
@@ -82,6 +76,13 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 			if name := path.Base(d.Path); disk.MayBeLabelled(name) {
 				at(trash.Host, trash.Pool).trashed[name] = true
 			}
+		}
+	}
+	for _, v := range st.Volumes.All() {
+		if !v.Making {
+			p := at(v.Host, v.Pool)
+			p.want = append(p.want, operation.VolumeLabel(st, v))
+			delete(p.trashed, path.Base(v.Path)) // A takeover may have found it among the files of a replica.
 		}
 	}
 	return pools

@@ -54,7 +54,6 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 		}
 		if reason != "" {
 			t.skipLabel(l, reason)
-			t.holdIfReplica(l, &found)
 		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(newest)) {
@@ -64,6 +63,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	for i := range found.Shelved {
 		t.checkReplica(&found.Shelved[i])
 	}
+	found.Spared = t.spared
 	t.collectReplicaLeftovers(&found)
 	t.noteUnlabelled(found)
 	t.noteLostVolumes(found)
@@ -134,21 +134,26 @@ func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLab
 	if recorded || reason != "" {
 		return reason
 	}
-	const older = "there is a newer one"
 	old := newest[l.address()]
-	switch {
-	case old == nil || l.isNewerThan(old):
-	case l.Volume != nil && !old.isNewerThan(l):
-		return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them",
-			path.Base(old.Volume.Path), t.describePool(old.in))
-	default:
-		return older
+	if old != nil && !l.isNewerThan(old) {
+		return t.explainChoice(old, l)
 	}
 	newest[l.address()] = l
 	if old != nil {
-		t.skipLabel(old, older)
+		t.skipLabel(old, t.explainChoice(l, old))
 	}
 	return ""
+}
+
+// explainChoice says why a label is skipped for another of its address. Any two files of a volume may have been in use
+// in either order, unless only one of them was known to be in the trash.
+func (t *takeover) explainChoice(taken, skipped *foundLabel) string {
+	if taken.Volume == nil || taken.Volume.Incarnation != skipped.Volume.Incarnation ||
+		skipped.past == wasTrashed && taken.past != wasTrashed {
+		return "there is a newer one"
+	}
+	return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them",
+		path.Base(taken.Volume.Path), t.describePool(taken.in))
 }
 
 // address returns the address of the label's subject. Subjects of different kinds never share an address.
@@ -260,6 +265,7 @@ func (t *takeover) skipLabel(l *foundLabel, reason string) {
 	for _, name := range files {
 		l.in.explained[name] = true
 	}
+	t.spareIfReplica(l)
 	t.notes = append(t.notes,
 		fmt.Sprintf("%s, %s in %s, was left alone: %s",
 			subject, strings.Join(files, ", "), t.describePool(l.in), reason))

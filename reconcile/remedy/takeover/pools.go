@@ -35,7 +35,7 @@ type foundLabel struct {
 }
 
 // fileHistory is what an old record knows of a labelled file that it doesn't have in use. Of two such files of a volume,
-// the one with the greater value was the volume's later.
+// the one with the greater value is more likely to be the newer.
 type fileHistory int
 
 const (

@@ -61,14 +61,15 @@ func (t *takeover) isReplicaLabel(l *foundLabel) bool {
 	})
 }
 
-// holdIfReplica keeps the trash from deleting a skipped file that was a replica's, and may have a volume's last writes.
-func (t *takeover) holdIfReplica(l *foundLabel, found *state.RecordFound) {
-	if l.Volume != nil && l.past == wasReplica && t.fileUsers[l.Volume.Path] == "" {
-		trash := t.findTrash(l, true)
-		found.Leftovers = append(found.Leftovers, state.ReplicaLeftovers{
-			Instance: trash.Instance, UUID: trash.UUID,
-			Files: []state.ReplicaFile{{Host: l.in.host, Pool: l.in.pool, Path: l.Volume.Path}},
-		})
+// spareIfReplica keeps the trash from deleting a skipped file that was a replica's, and may have a volume's last writes.
+func (t *takeover) spareIfReplica(l *foundLabel) {
+	switch {
+	case l.Volume == nil || l.past != wasReplica:
+	case t.st.Level >= state.LevelFailover:
+		t.spared = append(t.spared, state.HostedDisk{Host: l.in.host, Pool: l.in.pool, Disk: state.Disk{Path: l.Volume.Path}})
+	default: // The pool's trash stays in doubt until a takeover at a later level.
+		key := state.PoolKey(l.in.host, l.in.pool)
+		t.survey.Pools = slices.DeleteFunc(t.survey.Pools, func(read string) bool { return read == key })
 	}
 }
 

@@ -92,6 +92,7 @@ type takeover struct {
 	fileUsers map[string]string      // name of the domain that uses each file, by path
 	pools     map[string]*foundPool  // by state.PoolKey
 	volumes   volumeIndex            // made once all hosts are read
+	spared    []state.HostedDisk     // see spareIfReplica
 	notes     []string               // history notes about skipped files
 
 	firmware []state.Command // see takeFirmware
@@ -175,7 +176,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	}
 	commands = append(commands, t.thawCommands()...)
 	images.By = by
-	if images.Found()+len(images.Leftovers) > 0 {
+	if images.Found()+len(images.Leftovers)+len(images.Spared) > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
 	commands = append(commands, t.firmware...)

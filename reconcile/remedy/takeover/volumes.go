@@ -12,6 +12,8 @@ import (
 type volumeIndex struct {
 	busy     map[string]bool // UUIDs of the volumes that an operation works on
 	labelled map[poolFile]bool
+	// onReplica has the UUIDs of the volumes with a label beside a file that the old record knew as their replica's.
+	onReplica map[string]bool
 	// These hold found instances: by their own addresses, and by the UUIDs and addresses of their volumes.
 	instances, byAddress map[spec.Address][]*foundInstance
 	byUUID               map[string][]*foundInstance
@@ -24,7 +26,7 @@ type poolFile struct {
 
 func (t *takeover) indexVolumes() volumeIndex {
 	x := volumeIndex{
-		busy: map[string]bool{}, labelled: map[poolFile]bool{},
+		busy: map[string]bool{}, labelled: map[poolFile]bool{}, onReplica: map[string]bool{},
 		instances: map[spec.Address][]*foundInstance{}, byAddress: map[spec.Address][]*foundInstance{},
 		byUUID: map[string][]*foundInstance{},
 	}
@@ -37,6 +39,7 @@ func (t *takeover) indexVolumes() volumeIndex {
 		for _, l := range p.labels {
 			if l.Volume != nil {
 				x.labelled[poolFile{p, l.Volume.Path}] = true
+				x.onReplica[l.Volume.UUID] = x.onReplica[l.Volume.UUID] || t.historyOf(l) == wasReplica
 			}
 		}
 	}
@@ -68,7 +71,7 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 		case has.UUID != v.UUID:
 			return false, "the record has another volume of that name"
 		case path.Base(has.Path) == path.Base(v.Path), t.fileUsers[v.Path] != "":
-		case l.past == wasReplica, l.past == wasUnknown && t.isDetached(has):
+		case l.past == wasReplica, t.isDetached(has) && (l.past == wasUnknown || t.poolOf(has) == nil):
 			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer"
 		}
 		return true, ""
@@ -90,17 +93,20 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 
 // replacesRecorded reports whether a label's file has taken the place of a recorded volume's, which an old record has
 // missed: the volume was moved or restored, or deleted and made anew. The recorded file has then lost its label, unless
-// its host was dead. So a replica's file with a label is taken in any case, which also keeps it from being purged.
+// its host was dead. A label beside the replica's file suggests that too.
 func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
 	if t.st.Level < state.LevelIdentity || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
 		return false
 	}
-	return t.hasLostLabel(has) || l.past == wasReplica
+	return t.hasLostLabel(has) || t.volumes.onReplica[has.UUID] && l.past != wasTrashed && l.Volume.Path != has.Path
 }
+
+// poolOf returns a recorded volume's pool, or nil if that wasn't read.
+func (t *takeover) poolOf(v *state.Volume) *foundPool { return t.pools[state.PoolKey(v.Host, v.Pool)] }
 
 // hasLostLabel reports whether a recorded volume's pool was read, and has no label for its file.
 func (t *takeover) hasLostLabel(v *state.Volume) bool {
-	pool := t.pools[state.PoolKey(v.Host, v.Pool)]
+	pool := t.poolOf(v)
 	return pool != nil && !t.volumes.labelled[poolFile{pool, v.Path}]
 }
 
@@ -125,7 +131,7 @@ func (t *takeover) noteLostVolumes(found state.RecordFound) {
 		succeeded[found.Volumes[i].Address] = true
 	}
 	for _, v := range t.st.Volumes.All() {
-		pool := t.pools[state.PoolKey(v.Host, v.Pool)]
+		pool := t.poolOf(v)
 		owner, isAttached := t.st.Instances.Get(string(v.Instance))
 		isLostWithOwner := isAttached && t.isOnNoHost(owner) // Plans name the missing disks of that guest.
 		if pool == nil || v.Making || !t.isDetached(v) || isLostWithOwner || succeeded[v.Address] {
@@ -146,10 +152,10 @@ func (t *takeover) noteReplacedFiles(found state.RecordFound) {
 		if !ok {
 			continue
 		}
-		pool := t.pools[state.PoolKey(old.Host, old.Pool)]
+		pool := t.poolOf(old)
 		if !t.hasLostLabel(old) {
-			t.notes = append(t.notes, fmt.Sprintf("%s gets the file %s on %s, which was its replica and seems to have "+
-				"been in use since; its former file %s on %s was left alone, because novaplan can't tell which is newer",
+			t.notes = append(t.notes, fmt.Sprintf("%s gets the file %s on %s, which seems to have been in use since "+
+				"the record was saved; its former file %s on %s was left alone, because novaplan can't tell which is newer",
 				v.Address, v.Path, t.Hosts.Name(t.st, v.Host), old.Path, t.Hosts.Name(t.st, old.Host)))
 		} else if pool.files[path.Base(old.Path)].Name != "" {
 			t.notes = append(t.notes, fmt.Sprintf("%s has got the file %s since the record was saved; its former file "+
