@@ -44,6 +44,7 @@ type daemonUse struct{ connections, descriptors, memoryKiB int }
 // a daemon never frees a client that has used a stream. There is a night of backups for each 200 rounds.
 func TestModularHostsStayAsTheyAre(t *testing.T) {
 	tier.Of(t, tier.All)
+	t.Parallel() // It mostly waits, for nearly an hour.
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", "proxy"), labtest.Traits("kvm2", "proxy"))
 	f := &fleet{t: t, lab: lab, dir: t.TempDir(), config: t.TempDir(), image: lab.CounterImage(), served: true}
 	f.patience = 15 * time.Minute
