@@ -118,27 +118,28 @@ func (s *site) lastInLog(in wire.Instance, pattern string) int {
 }
 
 // outlastsRetention has the trash emptied after the retention of the ledger's old disks. That must delete only their
-// config drive.
+// config drive, and the temporary files of a round if one was under way.
 func (s *site) outlastsRetention(host string) {
 	s.t.Helper()
-	has := func(entries int) func(*wire.Status) error {
+	has := func(least, most int) func(*wire.Status) error {
 		return func(all *wire.Status) error {
 			left := slices.DeleteFunc(all.Trash, func(t wire.Trash) bool { return t.Instance != siteLedger })
 			isEarly := func(t wire.Trash) bool { return t.Expires.After(time.Now()) }
 			isAway := func(h wire.Host) bool { return h.Name == host && h.Fencing != nil }
-			if len(left) != entries || slices.ContainsFunc(left, isEarly) || slices.ContainsFunc(all.Hosts, isAway) {
+			if len(left) < least || len(left) > most || slices.ContainsFunc(left, isEarly) ||
+				slices.ContainsFunc(all.Hosts, isAway) {
 				return fmt.Errorf("the trash has %+v, and the hosts are %+v", left, all.Hosts)
 			}
 			return nil
 		}
 	}
-	s.await("the host is back, and the retention is over", has(3))
+	s.await("the host is back, and the retention is over", has(3, 4))
 	// A rename brings housekeeping forward.
 	s.shell(`sed -i 's/image "linux"/image "busybox"/; s/image\.linux/image.busybox/' "$0"`,
 		filepath.Join(s.checkout().dir, "ledger.np.hcl"))
 	s.put("checkout/prod/moved.np.hcl", "moved {\n  from = image.linux\n  to   = image.busybox\n}\n")
 	s.push("Rename an image")
-	s.await("the trash has only the held disks", has(2))
+	s.await("the trash has only the held disks", has(2, 2))
 }
 
 // hasEntries fails the test unless both disks of a guest have the entries of the ledger up to a number.
