@@ -25,5 +25,5 @@ cd ../imported`
 
 func TestImportingGuide(t *testing.T) {
 	tooltest.Need(t, "qemu-img")
-	runGuide(t, textOf(t, "docs/moving-in/importing.md"), 3, exports)
+	runGuide(t, textBefore(t, "docs/moving-in/importing.md", "### Import from Proxmox"), 3, exports)
 }
