@@ -34,6 +34,11 @@ instance "db" {
 // runOffLink runs a command that must send less than 4 MiB between this machine and the lab.
 func (f *fleet) runOffLink(args ...string) {
 	f.t.Helper()
+	f.runSendingLess(4<<20, args...)
+}
+
+func (f *fleet) runSendingLess(limit int, args ...string) {
+	f.t.Helper()
 	link := "npl" + strings.Split(f.lab.Gateway, ".")[2]
 	count := func() (sum int) {
 		for _, way := range []string{"rx", "tx"} {
@@ -49,7 +54,7 @@ func (f *fleet) runOffLink(args ...string) {
 	before := count()
 	out := f.run(append(args, "-auto-approve")...).ok()
 	sent := count() - before
-	if f.t.Logf("%q: %d KiB", args, sent>>10); sent >= 4<<20 || strings.Contains(out.stdout+out.stderr, "samples") {
+	if f.t.Logf("%q: %d KiB", args, sent>>10); sent >= limit || strings.Contains(out.stdout+out.stderr, "samples") {
 		f.t.Errorf("the data has crossed the controller's link, or was not all compared:\n%s%s", out.stdout, out.stderr)
 	}
 }
@@ -100,7 +105,7 @@ instance "clone" {
   pool   = count.index == 2 ? pool.shared : pool.local
   host   = host.kvm[count.index == 0 ? "1" : "2"]
 }`)
-	f.runOffLink("apply")
+	f.runSendingLess(8<<20, "apply") // Three config drives and the calls take 5 MiB, whatever the disk holds.
 	for n := range 3 {
 		onDisk("instance.clone["+strconv.Itoa(n)+"]", `qemu-img compare -U $0 first`)
 	}
