@@ -72,7 +72,7 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 			return false, "the record has another volume of that name"
 		case path.Base(has.Path) == path.Base(v.Path), t.fileUsers[v.Path] != "":
 		case l.past == wasReplica, t.isDetached(has) && (l.past == wasUnknown || t.poolOf(has) == nil):
-			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer"
+			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer, so compare them"
 		}
 		return true, ""
 	}
@@ -155,7 +155,8 @@ func (t *takeover) noteReplacedFiles(found state.RecordFound) {
 		pool := t.poolOf(old)
 		if !t.hasLostLabel(old) {
 			t.notes = append(t.notes, fmt.Sprintf("%s gets the file %s on %s, which seems to have been in use since "+
-				"the record was saved; its former file %s on %s was left alone, because novaplan can't tell which is newer",
+				"the record was saved; its former file %s on %s was left alone; novaplan can't tell which is newer, "+
+				"so compare them before a guest gets the volume",
 				v.Address, v.Path, t.Hosts.Name(t.st, v.Host), old.Path, t.Hosts.Name(t.st, old.Host)))
 		} else if pool.files[path.Base(old.Path)].Name != "" {
 			t.notes = append(t.notes, fmt.Sprintf("%s has got the file %s since the record was saved; its former file "+
