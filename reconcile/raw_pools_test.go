@@ -587,3 +587,54 @@ func TestCompleteCopyOutlivesDeadHost(t *testing.T) {
 		}
 	})
 }
+
+// TestLogicalVolumeNeverGetsAnEarlierName: a record that has forgotten a guest gives its UUID to the next one at that
+// address. Other hosts may still map the names of the first guest's logical volumes to the old extents.
+func TestLogicalVolumeNeverGetsAnEarlierName(t *testing.T) {
+	for _, saved := range []string{"before the approval", "after the approval", "during the create", "never"} {
+		t.Run(saved, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newPoolLab(t, "none", []string{"san"})
+				l.spec.Flavors[0].Ephemeral, l.spec.Flavors[0].Swap = 5, 5
+				l.startController()
+				defer func() { l.kill() }()
+				l.volumes(0)
+				guest := l.spec.Instances
+				l.spec.Instances = nil
+				l.apply()
+				archives := map[string]state.State{"before the approval": l.rec.State()}
+				l.spec.Instances = guest
+				l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
+				l.approve()
+				archives["after the approval"] = l.rec.State()
+				time.Sleep(20 * time.Second)
+				archives["during the create"] = l.rec.State()
+				time.Sleep(10 * time.Minute)
+				l.apply()
+				first := l.only()
+
+				l.spec.Instances = nil
+				l.apply()
+				l.passDays(4)
+				if old, ok := archives[saved]; ok {
+					l.kill()
+					l.restore(old)
+				} else {
+					l.loseRecord()
+				}
+				time.Sleep(time.Hour)
+				l.takeover()
+				l.spec.Instances = guest
+				l.apply()
+				for _, d := range l.only().Disks {
+					if slices.ContainsFunc(first.Disks, func(old state.Disk) bool { return old.Path == d.Path }) {
+						t.Errorf("both guests got %s", d.Path)
+					}
+				}
+				if found := l.world.Truth().Violations; len(found) > 0 {
+					t.Errorf("%+v", found)
+				}
+			})
+		})
+	}
+}

@@ -160,6 +160,9 @@ type Operation struct {
 	Setup *Setup `json:"setup,omitempty"`
 	// Key is the key of a DeliverKey, without Former.
 	Key *DeliveredKey `json:"key,omitempty"`
+	// Token is in the names of the logical volumes that a plain create makes. It is set when the operation starts, and
+	// needs LevelFailover.
+	Token string `json:"token,omitempty"`
 	// Cargo is set when the operation starts.
 	Cargo []PoolReservation `json:"cargo,omitempty"`
 	// Image is the image that a CacheImage precaches.

@@ -1,7 +1,11 @@
 package state
 
 import (
+	"crypto/sha256"
+	"encoding/base32"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +39,7 @@ func (t *transition) start(c *Start) *Refusal {
 		return r
 	}
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
-	next.Cargo, next.Wanted = t.reservationsOf(op), t.wantedBy(op)
+	next.Cargo, next.Wanted, next.Token = t.reservationsOf(op), t.wantedBy(op), t.tokenFor(op)
 	t.beginReplicaUse(&next)
 	switch op.Action {
 	case MoveDisks:
@@ -78,6 +82,17 @@ func (t *transition) withCurrentSize(op *Operation) *Operation {
 		op.Size = op.Size.WithComputeOf(in.Size)
 	}
 	return op
+}
+
+// tokenFor returns the Token of an operation that starts now. After the restore of an archive, a new instance may get
+// the UUID of one that was deleted since, and other hosts may still map the names of its logical volumes to the old
+// extents. The token comes from the time, because every counter goes back with the archive.
+func (t *transition) tokenFor(op *Operation) string {
+	if op.Action != Create || op.Kind != "" || op.Build.Pool.Traits().Thin || t.Level < LevelFailover {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Append(nil, t.Time.UnixNano()))
+	return strings.ToLower(base32.StdEncoding.EncodeToString(sum[:]))[:10]
 }
 
 // beginCreate adds the new instance to the record, on its target host and in phase Building.

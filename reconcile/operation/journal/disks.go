@@ -59,6 +59,9 @@ func (j Journal) InPool(host spec.Address, name string) disk.Ref {
 // that a create is tried on gets different names, so a late deletion hits only the file that it was meant for, even in
 // a shared pool.
 func (j Journal) NewDisk(role hypervisor.DiskRole, bytes int64) state.Disk {
+	if j.Op.Token != "" {
+		return j.AttemptDisk(role, j.Op.Token, bytes)
+	}
 	_, format := j.poolFor(role)
 	return j.namedDisk(role, disk.VolumeName(j.Instance.UUID, role, len(j.Op.Tried), format), bytes)
 }
