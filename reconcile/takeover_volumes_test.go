@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -257,6 +258,43 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 				l.passDays(9)
 				if !l.hasFile(older.Path) || !l.hasFile(newer.Path) {
 					l.t.Errorf("a file was deleted: kvm1 has %q, and kvm2 has %q", l.filesOn("kvm1"), l.filesOn("kvm2"))
+				}
+			})
+		})
+	}
+}
+
+// A revert has brought back a file that the archive has in the trash. If the host of the recorded file is gone, the
+// takeover can't tell that from a label which was left behind.
+func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
+	restore := func(l *lab) { l.do(restoreDataBackup) }
+	revert := func(l *lab) { l.do(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}) }
+	moveTo := func(host spec.Address) func(*lab) { return func(l *lab) { l.spec.Instances[0].Host = host } }
+	for _, isGone := range []bool{false, true} {
+		t.Run(fmt.Sprint("gone=", isGone), func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				withVolumeBackups(l)
+				l.applyEach(restore, moveTo("host.kvm2"))
+				archive := l.rec.State()
+				l.applyEach(moveTo("host.kvm1"), revert, func(l *lab) { l.wantInstances(0) })
+				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				l.kill()
+				if isGone {
+					l.world.SetCondition("kvm2", sim.Down)
+				}
+				l.restore(archive)
+				notes := strings.Join(l.takeover("host.kvm2"), "\n")
+				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				isNamed := isGone && strings.Contains(notes, "can't tell") && strings.Contains(notes, path.Base(want.Path))
+				if has.Path != want.Path && !isNamed {
+					t.Errorf("the record has %s, want %s\n%s", has.Path, want.Path, notes)
+				}
+				for range 9 {
+					time.Sleep(25 * time.Hour)
+					_ = l.c.Housekeeping(t.Context()) // It fails while a host is down.
+				}
+				if !l.hasFile(want.Path) {
+					t.Errorf("the volume's file %s is deleted", want.Path)
 				}
 			})
 		})

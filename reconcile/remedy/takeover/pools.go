@@ -39,10 +39,14 @@ type foundLabel struct {
 type fileHistory int
 
 const (
-	wasTrashed fileHistory = iota // It may have come back since.
+	wasHeld    fileHistory = iota // Its host may have died before the label was deleted. The trash keeps it.
+	wasTrashed                    // It lost its label then, so it has probably come back since.
 	wasReplica                    // A replica has no label, so a failover or a drain has made it the volume's file since.
 	wasUnknown                    // It was made since.
 )
+
+// expires reports whether the old record's trash would delete the file.
+func (h fileHistory) expires() bool { return h == wasTrashed || h == wasReplica }
 
 // readPools lists the pools of the spec on a host and reads the labels there. A shared pool is read once.
 func (t *takeover) readPools(ctx context.Context, host spec.Address, h hypervisor.Host) error {
@@ -101,6 +105,8 @@ func (t *takeover) historyOf(l *foundLabel) fileHistory {
 		return wasUnknown
 	case trash.IsReplica():
 		return wasReplica
+	case trash.IsHeld():
+		return wasHeld
 	}
 	return wasTrashed
 }

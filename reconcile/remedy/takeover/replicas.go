@@ -61,18 +61,6 @@ func (t *takeover) isReplicaLabel(l *foundLabel) bool {
 	})
 }
 
-// spareIfReplica keeps the trash from deleting a skipped file that was a replica's, and may have a volume's last writes.
-func (t *takeover) spareIfReplica(l *foundLabel) {
-	switch {
-	case l.Volume == nil || l.past != wasReplica:
-	case t.st.Level >= state.LevelFailover:
-		t.spared = append(t.spared, state.HostedDisk{Host: l.in.host, Pool: l.in.pool, Disk: state.Disk{Path: l.Volume.Path}})
-	default: // The pool's trash stays in doubt until a takeover at a later level.
-		key := state.PoolKey(l.in.host, l.in.pool)
-		t.survey.Pools = slices.DeleteFunc(t.survey.Pools, func(read string) bool { return read == key })
-	}
-}
-
 // guestsWithoutReplica returns the guests whose replica the record has lost, by their UUIDs and those of their volumes.
 // It leaves out every guest whose own disks aren't certain: the files may then be all that is left of it.
 func (t *takeover) guestsWithoutReplica() map[string]*state.Instance {

@@ -92,7 +92,7 @@ type takeover struct {
 	fileUsers map[string]string      // name of the domain that uses each file, by path
 	pools     map[string]*foundPool  // by state.PoolKey
 	volumes   volumeIndex            // made once all hosts are read
-	spared    []state.HostedDisk     // see spareIfReplica
+	spared    []state.HostedDisk     // see spare
 	notes     []string               // history notes about skipped files
 
 	firmware []state.Command // see takeFirmware

@@ -71,7 +71,7 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 		case has.UUID != v.UUID:
 			return false, "the record has another volume of that name"
 		case path.Base(has.Path) == path.Base(v.Path), t.fileUsers[v.Path] != "":
-		case l.past == wasReplica, t.isDetached(has) && (l.past == wasUnknown || t.poolOf(has) == nil):
+		case l.past.expires(), t.isDetached(has) && (l.past == wasUnknown || t.poolOf(has) == nil):
 			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer, so compare them"
 		}
 		return true, ""
@@ -98,7 +98,7 @@ func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
 	if t.st.Level < state.LevelIdentity || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
 		return false
 	}
-	return t.hasLostLabel(has) || t.volumes.onReplica[has.UUID] && l.past != wasTrashed && l.Volume.Path != has.Path
+	return t.hasLostLabel(has) || t.volumes.onReplica[has.UUID] && l.past > wasTrashed && l.Volume.Path != has.Path
 }
 
 // poolOf returns a recorded volume's pool, or nil if that wasn't read.
