@@ -53,6 +53,18 @@ func connectHost(f *fleet, h labtest.Host) *directHost {
 	return &directHost{h, conn}
 }
 
+// restartCrashed does what systemd does on a real host. libvirtd may crash if its client is killed while it opens a
+// stream; see rpcconn.Conn.AwaitStreamOpen. Listing the pools waits for a worker that opens one on a volume.
+func (k *trial) restartCrashed() {
+	for _, h := range k.hosts {
+		if _, _, err := h.ConnectListAllStoragePools(1, 0); err != nil {
+			k.t.Logf("the libvirtd of %s has crashed, and is started again: %v", h.Name, err)
+			k.lab.StartLibvirtd(h.Name)
+			k.must(h.ConnectToURI(libvirt.QEMUSystem))
+		}
+	}
+}
+
 func (f *fleet) must(err error) {
 	f.t.Helper()
 	if err != nil {

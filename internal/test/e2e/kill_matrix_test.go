@@ -181,10 +181,12 @@ func killMatrix(t *testing.T, scenarios []killScenario) {
 
 func newTrial(f *fleet, hosts *hostPair, image string) *trial {
 	f.dir, f.config = f.t.TempDir(), f.t.TempDir()
+	k := &trial{fleet: f, hostPair: hosts, newest: map[string]content{}, approved: map[string][]content{}}
+	k.restartCrashed() // A crash that came late has failed the last trial, and shouldn't fail all others.
 	f.retry(100*time.Millisecond, hosts.wipe)
 	a, b := hosts.hosts[0], hosts.hosts[1]
 	f.write("hosts.np.hcl", fmt.Sprintf(trialHosts, a.Name, a.URI, b.Name, b.URI, hosts.shared.Inside, image))
-	return &trial{fleet: f, hostPair: hosts, newest: map[string]content{}, approved: map[string][]content{}}
+	return k
 }
 
 // play returns false if the command ended before it was killed.
@@ -210,6 +212,7 @@ func (k *trial) play(s killScenario, moment string) bool {
 	if !kill(s, moment, command) {
 		return false
 	}
+	k.restartCrashed()
 	if s.afterKill != nil {
 		s.afterKill(k)
 	}
@@ -293,6 +296,7 @@ func (k *trial) killInEveryStep(s killScenario, _ string, command []string) bool
 		p.signal(syscall.SIGKILL)
 		if r := p.wait(); r.code == -1 {
 			killed = append(killed, left[at])
+			k.restartCrashed()
 		} else {
 			r.ok()
 		}
