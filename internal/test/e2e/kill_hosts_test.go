@@ -55,14 +55,16 @@ func connectHost(f *fleet, h labtest.Host) *directHost {
 
 // restartCrashed does what systemd does on a real host. libvirtd may crash if its client is killed while it opens a
 // stream; see rpcconn.Conn.AwaitStreamOpen. Listing the pools waits for a worker that opens one on a volume.
-func (k *trial) restartCrashed() {
+func (k *trial) restartCrashed() (hasCrashed bool) {
 	for _, h := range k.hosts {
 		if _, _, err := h.ConnectListAllStoragePools(1, 0); err != nil {
 			k.t.Logf("the libvirtd of %s has crashed, and is started again: %v", h.Name, err)
 			k.lab.StartLibvirtd(h.Name)
 			k.must(h.ConnectToURI(libvirt.QEMUSystem))
+			hasCrashed = true
 		}
 	}
+	return hasCrashed
 }
 
 func (f *fleet) must(err error) {

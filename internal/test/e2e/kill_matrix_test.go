@@ -182,7 +182,9 @@ func killMatrix(t *testing.T, scenarios []killScenario) {
 func newTrial(f *fleet, hosts *hostPair, image string) *trial {
 	f.dir, f.config = f.t.TempDir(), f.t.TempDir()
 	k := &trial{fleet: f, hostPair: hosts, newest: map[string]content{}, approved: map[string][]content{}}
-	k.restartCrashed() // A crash that came late has failed the last trial, and shouldn't fail all others.
+	if k.restartCrashed() { // It fails this trial, and not all that follow.
+		f.t.Error("in the last trial on these hosts, libvirtd has crashed without a kill to explain it")
+	}
 	f.retry(100*time.Millisecond, hosts.wipe)
 	a, b := hosts.hosts[0], hosts.hosts[1]
 	f.write("hosts.np.hcl", fmt.Sprintf(trialHosts, a.Name, a.URI, b.Name, b.URI, hosts.shared.Inside, image))
