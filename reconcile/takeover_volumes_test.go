@@ -11,7 +11,9 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -265,13 +267,13 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 }
 
 // A revert has brought back a file that the archive has in the trash. If the host of the recorded file is gone, the
-// takeover can't tell that from a label which was left behind.
+// takeover can't tell that from a label which was left behind. Nor can it if the label is damaged.
 func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 	restore := func(l *lab) { l.do(restoreDataBackup) }
 	revert := func(l *lab) { l.do(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}) }
 	moveTo := func(host spec.Address) func(*lab) { return func(l *lab) { l.spec.Instances[0].Host = host } }
-	for _, isGone := range []bool{false, true} {
-		t.Run(fmt.Sprint("gone=", isGone), func(t *testing.T) {
+	for _, fault := range []string{"none", "gone host", "damaged label"} {
+		t.Run(fault, func(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
 				withVolumeBackups(l)
 				l.applyEach(restore, moveTo("host.kvm2"))
@@ -279,13 +281,17 @@ func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 				l.applyEach(moveTo("host.kvm1"), revert, func(l *lab) { l.wantInstances(0) })
 				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
 				l.kill()
-				if isGone {
+				switch fault {
+				case "gone host":
 					l.world.SetCondition("kvm2", sim.Down)
+				case "damaged label":
+					l.must(l.world.OpenDirect("kvm1").UploadVolume(t.Context(), disk.HostPool(want.Pool),
+						operation.VolumeLabel(l.rec.State(), want).Name(), strings.NewReader("novaplan"), 8, nil))
 				}
 				l.restore(archive)
 				notes := strings.Join(l.takeover("host.kvm2"), "\n")
 				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
-				isNamed := isGone && strings.Contains(notes, "can't tell") && strings.Contains(notes, path.Base(want.Path))
+				isNamed := fault != "none" && strings.Contains(notes, "can't tell") && strings.Contains(notes, path.Base(want.Path))
 				if has.Path != want.Path && !isNamed {
 					t.Errorf("the record has %s, want %s\n%s", has.Path, want.Path, notes)
 				}
@@ -331,7 +337,8 @@ func TestArchiveOlderThanAVolumesMoveOntoItsReplica(t *testing.T) {
 				l.passDays(9)
 				for address, want := range volumes.All() {
 					has, _ := l.rec.State().Volumes.Get(address)
-					isNamed := level < state.LevelFailover && strings.Contains(notes, path.Base(want.Path))
+					isNamed := level < state.LevelFailover && strings.Contains(notes, path.Base(want.Path)) &&
+						strings.Contains(notes, "upgrade all servers")
 					if has.Path != want.Path && !isNamed || !l.hasFile(want.Path) {
 						l.t.Errorf("the record has %s, want %s among %q\n%s", has.Path, want.Path, l.filesOn("kvm2"), notes)
 					}

@@ -63,6 +63,7 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	for i := range found.Shelved {
 		t.checkReplica(&found.Shelved[i])
 	}
+	t.spareUnreadable()
 	found.Spared = t.spared
 	t.collectReplicaLeftovers(&found)
 	t.noteUnlabelled(found)
@@ -146,10 +147,10 @@ func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLab
 }
 
 // explainChoice says why a label is skipped for another of its address. Any two files of a volume may have been in use
-// in either order, unless only one of them was left on a dead host.
+// in either order, unless one was left on a dead host and the other has come into use since.
 func (t *takeover) explainChoice(taken, skipped *foundLabel) string {
 	if taken.Volume == nil || taken.Volume.Incarnation != skipped.Volume.Incarnation ||
-		skipped.past == wasHeld && taken.past != wasHeld {
+		skipped.past == wasHeld && taken.past > wasTrashed {
 		return "there is a newer one"
 	}
 	return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them",
@@ -265,22 +266,12 @@ func (t *takeover) skipLabel(l *foundLabel, reason string) {
 	for _, name := range files {
 		l.in.explained[name] = true
 	}
-	t.spare(l)
+	if l.Volume != nil && l.past.expires() {
+		t.spare(l.in, l.Volume.Path)
+	}
 	t.notes = append(t.notes,
 		fmt.Sprintf("%s, %s in %s, was left alone: %s",
 			subject, strings.Join(files, ", "), t.describePool(l.in), reason))
-}
-
-// spare keeps the trash from deleting a skipped file that may have a volume's last writes.
-func (t *takeover) spare(l *foundLabel) {
-	switch {
-	case l.Volume == nil || !l.past.expires():
-	case t.st.Level >= state.LevelFailover:
-		t.spared = append(t.spared, state.HostedDisk{Host: l.in.host, Pool: l.in.pool, Disk: state.Disk{Path: l.Volume.Path}})
-	default: // The pool's trash stays in doubt until a takeover at a later level.
-		key := state.PoolKey(l.in.host, l.in.pool)
-		t.survey.Pools = slices.DeleteFunc(t.survey.Pools, func(read string) bool { return read == key })
-	}
 }
 
 // takeFirmware notes the UEFI variables and TPM state in a label that is recorded, unless their key is missing.

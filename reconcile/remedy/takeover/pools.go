@@ -24,6 +24,7 @@ type foundPool struct {
 	pool      state.Pool
 	files     map[string]hypervisor.Volume // by name
 	labels    []*foundLabel
+	damaged   []string        // the images of labels that can't be read, as disk.ImageOfLabel gives them
 	explained map[string]bool // skipped files that need no further note
 }
 
@@ -40,7 +41,7 @@ type fileHistory int
 
 const (
 	wasHeld    fileHistory = iota // Its host may have died before the label was deleted. The trash keeps it.
-	wasTrashed                    // It lost its label then, so it has probably come back since.
+	wasTrashed                    // It has come back since, or its host was silent when the label was to go.
 	wasReplica                    // A replica has no label, so a failover or a drain has made it the volume's file since.
 	wasUnknown                    // It was made since.
 )
@@ -130,12 +131,14 @@ func (t *takeover) readLabels(
 	ctx context.Context, h hypervisor.Host, port hypervisor.Pool, found *foundPool, volumes []hypervisor.Volume,
 ) error {
 	for _, v := range volumes {
-		if _, ok := disk.ImageOfLabel(v.Name); !ok {
+		image, ok := disk.ImageOfLabel(v.Name)
+		if !ok {
 			continue
 		}
 		l, err := operation.ReadLabel(ctx, h, port, v.Name)
 		switch {
-		case errors.Is(err, disk.ErrImage): // The label's file is reported as unlabelled.
+		case errors.Is(err, disk.ErrImage): // The label's file is spared, or reported as unlabelled.
+			found.damaged = append(found.damaged, image)
 			t.Log.Warn("a label can't be read", "host", string(found.host), "error", err)
 		case err != nil:
 			return err
