@@ -34,23 +34,27 @@ func atLevel(s scenario, level uint32) scenario {
 	return s
 }
 
-// unreleased are the scenarios that no release could begin, because they need the newest level.
-var unreleased = []string{
-	"backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
-	"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key", "restore from a bucket",
-	"put files back", "restore a site", "fail over", "fail an adopted guest over",
-}
-
-func isUnreleased(s scenario) bool {
-	return slices.Contains(unreleased, s.name) ||
-		slices.ContainsFunc(movingOntoReplicas, func(m scenario) bool { return m.name == s.name })
+// neededLevel returns the first of the tested levels at which a scenario can begin.
+func neededLevel(s scenario) uint32 {
+	switch s.name {
+	case "backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
+		"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key",
+		"restore from a bucket", "put files back", "restore a site":
+		return state.LevelDrift
+	case "fail over", "fail an adopted guest over", "deliver a key":
+		return state.LevelFailover
+	}
+	if slices.ContainsFunc(movingOntoReplicas, func(m scenario) bool { return m.name == s.name }) {
+		return state.LevelDrift
+	}
+	return state.LevelTeams
 }
 
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
 func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.All) && i%7 != 0 || level < state.Level && isUnreleased(s) {
+		if tier.Samples(t, tier.All) && i%7 != 0 || level < neededLevel(s) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -117,13 +121,16 @@ func (tr *trial) checkSettles() {
 //tier:race all
 func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	for _, level := range []uint32{state.LevelTeams, state.Level} {
-		t.Run(fmt.Sprint("at ", level), func(t *testing.T) {
-			forEachJournal(t, state.LevelTeams, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
+	for _, c := range []struct{ begun, finished uint32 }{
+		{state.LevelTeams, state.LevelTeams}, {state.LevelTeams, state.Level},
+		{state.LevelDrift, state.LevelDrift}, {state.LevelDrift, state.Level},
+	} {
+		t.Run(fmt.Sprint(c.begun, " to ", c.finished), func(t *testing.T) {
+			forEachJournal(t, c.begun, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
 				tr.crashAtPoint()
-				_, err := tr.rec.Propose(tr.t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: level}})
+				_, err := tr.rec.Propose(tr.t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: c.finished}})
 				tr.must(err)
-				if op := tr.resume(); op.Phase != state.Done || tr.rec.State().Level != level {
+				if op := tr.resume(); op.Phase != state.Done || tr.rec.State().Level != c.finished {
 					tr.t.Errorf("it is %s at level %d\n%s", op.Phase, tr.rec.State().Level, tr.dump())
 				}
 				tr.checkSettles()
