@@ -188,10 +188,12 @@ func (v *View) DeleteSecurityGroup(ctx context.Context, id string) error {
 	})
 }
 
-// membersOf returns the blocks of the instances that have a group of the API, even if they failed or are being deleted.
+// membersOf returns the blocks of the servers that have a group of the API, for as long as clients see them: even if
+// they failed or are being deleted.
 func (v *View) membersOf(group spec.Address) (all []*spec.Instance) {
 	for o := range v.State.ObjectsOf(group.Tenant(), "instance") {
-		if in := o.Block.Instance; in != nil && slices.Contains(in.SecurityGroups, group) {
+		isGone := o.Deleted && !v.State.Exists(o.Address)
+		if in := o.Block.Instance; in != nil && !isGone && slices.Contains(in.SecurityGroups, group) {
 			all = append(all, in)
 		}
 	}
