@@ -241,6 +241,18 @@ func TestAFailedDrainDoesNotDelayTheEvacuation(t *testing.T) {
 	})
 }
 
+// A host that reboots between two questions has a new lease, although it was never missed.
+func TestLeaseIsCheckedAfterAQuickReboot(t *testing.T) {
+	withFencing(t, func(l *lab) { l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = "/srv/leases", nil }, func(l *lab) {
+		l.world.SetCondition("kvm1", sim.Down)
+		l.world.SetCondition("kvm1", sim.Up)
+		time.Sleep(5 * time.Minute)
+		l.world.SetCondition("kvm1", sim.Down)
+		time.Sleep(5 * time.Minute)
+		l.wantStage(state.HostFenced, "lease")
+	})
+}
+
 // The host comes back without its watchdog, and is cut off before its lease is checked again.
 func TestAnOldLeaseProvesNothingAboutAReturnedHost(t *testing.T) {
 	withFencing(t, func(l *lab) { l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = "/srv/leases", nil }, func(l *lab) {

@@ -40,6 +40,7 @@ type signs struct {
 	lease   hypervisor.LeaseProbe // likewise
 	renewed time.Time             // when lease.Renewal last changed
 	checked time.Time             // when the devices were read; zero if the host may have booted since
+	boot    string                // the host's recorded boot at that time
 	// confirmed is the Since of the stage fenced, once this leader has looked for signs against it.
 	confirmed time.Time
 }
@@ -133,10 +134,14 @@ const (
 
 // checkDevices reads a host's devices if that is due, and records the results that have changed.
 func (l *loop) checkDevices(ctx context.Context, w *watch, h *spec.Host) {
-	st, age := l.state(), time.Since(w.get().checked)
-	devices := st.FenceDevices(h)
+	st, last := l.state(), w.get()
+	devices, age, boot := st.FenceDevices(h), time.Since(last.checked), ""
+	if recorded, ok := st.Hosts.Get(string(h.Address)); ok {
+		boot = recorded.Boot
+	}
 	if !slices.ContainsFunc(devices, func(d state.FenceDevice) bool {
-		return d.Since.IsZero() || age >= checkInterval || d.Problem != "" && age >= recheckInterval
+		return d.Since.IsZero() || age >= checkInterval || d.Problem != "" && age >= recheckInterval ||
+			d.IsLease() && boot != last.boot // Each boot has a new lease, however short the silence was.
 	}) {
 		return
 	}
@@ -153,7 +158,7 @@ func (l *loop) checkDevices(ctx context.Context, w *watch, h *spec.Host) {
 				}
 			}
 		}
-		w.update(func(s *signs) { s.checked = time.Now() })
+		w.update(func(s *signs) { s.checked, s.boot = time.Now(), boot })
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {
