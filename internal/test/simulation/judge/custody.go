@@ -90,6 +90,8 @@ func (j *Judge) locateTips() map[Data]whereabouts {
 				switch {
 				case h.IsPurged:
 					w.expires = max(w.expires, h.since)
+				case h.Expires > 0 && h.named < t.at && j.wasDestroyed([]Disk{d}, h.named):
+					// The entry's own file is lost. It doesn't keep the later writes to a shared file of that name.
 				case h.Expires > 0:
 					w.expires = max(w.expires, h.Expires, j.leftAt(t)+j.retention)
 				case slices.Contains(h.Owners, t.disk.Owner()):

@@ -135,6 +135,14 @@ func (s *story) purge(path string) *story {
 	return s.hold(Holding{Name: "trash", Disks: []Disk{{Place: Place{Path: path}}}, Expires: Never, IsPurged: true})
 }
 
+// hideTrashed puts a host's own file into the trash, and mounts a share over it, which has another file of that name.
+func (s *story) hideTrashed(path string) *story {
+	own := Place{"kvm2", path}
+	s.add(Event{Files: []File{{Place: own}}})
+	s.hold(Holding{Name: "older trash", Disks: []Disk{{Place: own}}, Expires: s.now + retention})
+	return s.add(Event{Cause: Cause{IsDisaster: true}, Files: []File{{Place: own, IsGone: true}}})
+}
+
 // restoreOldRecord brings back a record with a file as the guest's disk, and without trash.
 func (s *story) restoreOldRecord(path string) *story {
 	return s.add(Event{Cause: Cause{IsDisaster: true}, Holdings: []Holding{
@@ -308,6 +316,12 @@ func TestCustody(t *testing.T) {
 		"early, by other work":  {newStory().copy("a", "c").rebuild().begin(Consent{}).delete("a"), "the record keeps"},
 		"early, on a share":     {newStory().shareFolder("kvm1").delete("x"), "the record keeps"},
 		"a purge":               {newStory().terminate(retention).purge("a").delete("a"), ""},
+		"a purge of a file with the name of a lost one": {
+			newStory().hideTrashed("a").write().terminate(retention).purge("a").delete("a"), "",
+		},
+		"no purge of a file with the name of a lost one": {
+			newStory().hideTrashed("a").write().terminate(retention).delete("a"), lost,
+		},
 		"a purge of an earlier termination": {
 			newStory().terminate(retention).purge("a").record("a").terminate(retention).delete("a"), lost,
 		},
