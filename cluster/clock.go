@@ -22,7 +22,7 @@ const MaxClockSkew = time.Minute
 type clock struct {
 	now  func() time.Time
 	mu   sync.Mutex
-	last time.Time
+	last time.Time // a step since then is news to the record
 }
 
 // encode turns commands into timestamped log entries.
@@ -182,6 +182,10 @@ func (m *member) watchClock() {
 	for loop.Sleep(m.ctx, m.pollInterval) == nil && n.Err() == nil {
 		switch problem := n.ClockProblem(); {
 		case n.checkLeader() != nil:
+			// A follower's step is kept for the time when it leads, unless the record's clock agrees with the new time.
+			if n.clock.now().Sub(n.State().Time).Abs() < MaxClockSkew {
+				n.clock.read()
+			}
 		case problem != "":
 			m.log.Error("this member hands the lead over", "why", problem)
 			n.handOverLeadership()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 func TestWhoseClockIsWrong(t *testing.T) {
@@ -47,7 +48,7 @@ func withClocks(g *testCluster) map[string]*atomic.Int64 {
 	offsets := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
 	g.options = func(o *Options) {
 		offset := offsets[o.Membership.ID]
-		o.Now = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+		o.Now = func() time.Time { return tooltest.SteppedTime(time.Now(), time.Duration(offset.Load())) }
 	}
 	return offsets
 }
@@ -78,6 +79,41 @@ func TestLeaderWithAWrongClockWritesNothing(t *testing.T) {
 			time.Sleep(time.Second)
 			if err := next.TransferLeadership(t.Context(), id); err != nil {
 				t.Error(err)
+			}
+		})
+	}
+}
+
+// A faulty source of time sets all clocks forward. The leader sees its own step first and hands over, so the trash
+// depends on a member that has never written. A clock that was only set right is no news when its member leads later.
+func TestNextLeaderTellsOfAJump(t *testing.T) {
+	for _, isCorrection := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := inMemory(t)
+			offsets := withClocks(g)
+			if isCorrection {
+				offsets["b"].Store(int64(-time.Hour))
+			}
+			first := g.bootstrap("a", "b", "c")
+			time.Sleep(5 * time.Second)
+			if isCorrection {
+				offsets["b"].Store(0)
+				time.Sleep(5 * time.Second)
+				if err := first.TransferLeadership(t.Context(), "b"); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				g.kill("a")
+				offsets["b"].Store(int64(time.Hour))
+				offsets["c"].Store(int64(time.Hour))
+			}
+			time.Sleep(30 * time.Second)
+			next := g.leader()
+			if _, err := next.Propose(t.Context(), state.Command{Purge: &state.Purge{}}); err != nil {
+				t.Fatal(err)
+			}
+			if jump := next.State().ClockJump; next == first || jump.IsZero() != isCorrection {
+				t.Errorf("correction %t: the first leads: %t; the record has a jump at %s", isCorrection, next == first, jump)
 			}
 		})
 	}

@@ -94,7 +94,7 @@ func Open(ctx context.Context, dir string, opts Options) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{
-		record: newRecord(state.State{}), dir: f, opts: opts, lock: lock, clock: clock{now: opts.Now},
+		record: newRecord(state.State{}), dir: f, opts: opts, lock: lock, clock: clock{now: opts.Now, last: opts.Now()},
 		notify: make(chan bool, 16), raftStopped: make(chan struct{}), leadershipChanged: make(chan struct{}),
 		down: make(chan struct{}), handoverFailed: make(chan struct{}, 1),
 	}

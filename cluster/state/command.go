@@ -13,7 +13,7 @@ type Entry struct {
 	Term  uint64
 	At    time.Time // the proposer's clock; see State.Time
 	// ClockStepped is set if the proposer's wall clock and monotonic clock diverged by more than MaxClockJump since its
-	// last entry.
+	// last entry, or while it followed.
 	ClockStepped bool
 	Command      Command
 }

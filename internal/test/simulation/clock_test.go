@@ -1,33 +1,14 @@
 package simulation
 
 import (
-	"testing"
 	"time"
-	"unsafe"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
-
-// processStart has a monotonic reading, which no time from within a bubble has.
-var processStart = time.Now()
-
-// steppedTime returns what time.Now gives on a machine whose wall clock is off: the monotonic reading stays true.
-// Package time has no way to make that, so this edits the second word of a Time. TestSteppedTime pins its meaning.
-func steppedTime(now time.Time, offset time.Duration) time.Time {
-	t := processStart.Add(now.Round(0).Add(offset).Sub(processStart))
-	(*[2]int64)(unsafe.Pointer(&t))[1] -= int64(offset)
-	return t
-}
-
-func TestSteppedTime(t *testing.T) {
-	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-	before, after := steppedTime(now, 0), steppedTime(now.Add(time.Second), -time.Hour)
-	if !before.Equal(now) || after.Sub(before) != time.Second || after.Round(0).Sub(now) != time.Second-time.Hour {
-		t.Errorf("%s is followed by %s", before, after)
-	}
-}
 
 // readClock returns the time that a member gives its entries of the record.
 func (m *member) readClock() time.Time {
-	return steppedTime(time.Now(), time.Duration(m.clockOffset.Load()))
+	return tooltest.SteppedTime(time.Now(), time.Duration(m.clockOffset.Load()))
 }
 
 // injectClockJump sometimes sets the leader's clock forward or back, for up to two minutes. The leader then hands over,
