@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -66,6 +67,38 @@ func TestNoGuestStartsOnAnOldCopyOfAShare(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The guest of a failed create has run. Its host has lost the share by the time of the undo, and finds no disk there.
+func TestUndoDoesNotForgetADiskOnAMissingShare(t *testing.T) {
+	test := func(l *lab) {
+		l.wantInstances(2)
+		l.spec.Instances[1].Host = "host.kvm2"
+		l.kill()
+		var file string
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			if op.Instance == "instance.vm[1]" && step == "verify" && when == operation.Before && file == "" {
+				in, _ := l.rec.State().Instances.Get(string(op.Instance))
+				file = in.Disks[0].Path
+				l.world.SetPoolUnmounted("kvm2", "/srv/vms", true)
+				_, err := l.rec.Propose(l.t.Context(), state.Command{
+					Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"},
+				})
+				l.must(err)
+			}
+		}
+		l.startController()
+		l.approve()
+		time.Sleep(time.Minute)
+		l.kill()
+		l.startController()
+		time.Sleep(30 * time.Minute)
+		if !l.trashNames(file) {
+			l.t.Errorf("%q is not in the trash\n%s", file, l.dump())
+		}
+	}
+	withIdentity(t, test)
+	inLabOfThree(t, true, func(_ *testing.T, l *lab) { test(l) })
 }
 
 func loseFirstHost(l *lab) {

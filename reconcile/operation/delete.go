@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -46,7 +47,7 @@ func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 	}
 	v, err := r.readFile(reading, at)
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		return nil
+		return r.confirmAbsence(ctx, f)
 	}
 	if err != nil ||
 		!disk.IsAuxiliary(at.Name) && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
@@ -76,6 +77,29 @@ func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 		return r.trashFile(ctx, at, v, err.Error())
 	}
 	return err
+}
+
+// confirmAbsence fails if a missing file may have writes of the guest, and its host may only have lost the shared pool:
+// it doesn't see the pool's marker or, where there is none, any file at all.
+func (r *Runner) confirmAbsence(ctx context.Context, f journal.File) error {
+	at, st := f.Ref, r.env.Record.State()
+	if !at.Pool.Shared || !f.HoldsData() || f.Stage < journal.Offered || slices.Contains(r.deleted, at) {
+		return nil
+	}
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err != nil {
+		return err
+	}
+	if id := st.IdentityOf(st.Whole(), at.Pool.Path); id.Binds() {
+		if changed, err := sharedpool.ReadMarker(ctx, st, h, id.Path); err != nil || changed == id.Changed {
+			return err
+		}
+	} else if files, err := h.SelectVolumes(ctx, at.Pool, hypervisor.NamesOnly); len(files) > 0 ||
+		err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+		return err
+	}
+	return fmt.Errorf("%w: %s is missing on %s, which may have lost the pool", hypervisor.ErrRefused, at.Path(),
+		r.hostName(at.Host))
 }
 
 // lacksOriginal reports whether a shelve or a move between pools has made a complete copy of a disk that is now missing
