@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,7 +94,8 @@ var showingKinds = []attention.Kind{
 	attention.StorageMissing, attention.CutOff,
 }
 
-// findUnshown returns the mismatches that nothing works on, and that no item about the guest or its host shows.
+// findUnshown returns the mismatches that nothing works on, and that no item shows: none about the guest, its host or
+// the volume that it lacks.
 func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.Address]string {
 	st := in.State
 	if st.Desired == nil || st.Roll != nil {
@@ -110,8 +112,11 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 		}
 	}
 	mismatches := s.findMismatches(truth, st)
-	maps.DeleteFunc(mismatches, func(a spec.Address, _ string) bool {
+	maps.DeleteFunc(mismatches, func(a spec.Address, how string) bool {
 		shown := slices.Concat(kinds[a], kinds["fleet"])
+		if volume, ok := strings.CutPrefix(how, "lacks "); ok {
+			shown = append(shown, kinds[spec.Address(volume)]...)
+		}
 		if have, ok := st.Instances.Get(string(a)); ok {
 			shown = append(shown, kinds[have.Host]...)
 		}
