@@ -23,11 +23,12 @@ type clock struct {
 	now  func() time.Time
 	mu   sync.Mutex
 	last time.Time // a step since then is news to the record
+	// isUntold is set if the entry that told of a step may not have reached the record.
+	isUntold bool
 }
 
-// encode turns commands into timestamped log entries.
-func (c *clock) encode(commands []state.Command) ([][]byte, error) {
-	at, stepped := c.read()
+// encodeEntries turns commands into log entries with a reading of the clock.
+func encodeEntries(commands []state.Command, at time.Time, stepped bool) ([][]byte, error) {
 	entries := make([][]byte, len(commands))
 	for i, command := range commands {
 		data, err := state.EncodeCommand(state.Entry{At: at, ClockStepped: stepped && i == 0, Command: command})
@@ -46,11 +47,16 @@ func (c *clock) read() (now time.Time, stepped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now = c.now()
-	if !c.last.IsZero() {
-		stepped = clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
-	}
-	c.last = now
+	stepped = c.hasSteppedBy(now)
+	c.last, c.isUntold = now, false
 	return now, stepped
+}
+
+// repeatStep has the next reading report a step again.
+func (c *clock) repeatStep() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isUntold = true
 }
 
 // clocksDiverged reports whether two measurements of one interval differ by more than state.MaxClockJump.
@@ -62,8 +68,11 @@ func clocksDiverged(wall, monotonic time.Duration) bool {
 func (c *clock) hasStepped() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.now()
-	return !c.last.IsZero() && clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
+	return c.hasSteppedBy(c.now())
+}
+
+func (c *clock) hasSteppedBy(now time.Time) bool {
+	return c.isUntold || !c.last.IsZero() && clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
 }
 
 // clockReading is a member's clock, compared with this member's.
@@ -183,6 +192,7 @@ func (m *member) watchClock() {
 		switch problem := n.ClockProblem(); {
 		case n.checkLeader() != nil:
 			// A follower's step is kept for the time when it leads, unless the record's clock agrees with the new time.
+			// If it leads before the next write, even a correction makes the trash wait, which is the safe side.
 			if n.clock.now().Sub(n.State().Time).Abs() < MaxClockSkew {
 				n.clock.read()
 			}

@@ -119,6 +119,30 @@ func TestNextLeaderTellsOfAJump(t *testing.T) {
 	}
 }
 
+// All clocks jump while the members can't reach each other. Each entry that tells of the jump is lost.
+func TestJumpOutlastsAFailedProposal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		offsets := withClocks(g)
+		g.bootstrap("a", "b", "c")
+		for _, id := range g.order {
+			g.network.Isolate(g.members[id].address)
+		}
+		time.Sleep(time.Minute)
+		for _, id := range g.order {
+			offsets[id].Store(int64(time.Hour))
+			if _, err := g.node(id).Propose(t.Context(), state.Command{Purge: &state.Purge{}}); err == nil {
+				t.Fatalf("%s has written without a majority", id)
+			}
+		}
+		g.network.Heal()
+		time.Sleep(time.Minute)
+		if g.leader().State().ClockJump.IsZero() {
+			t.Error("the record has no jump")
+		}
+	})
+}
+
 // Tokens would otherwise stay expired until the next write.
 func TestRecordFollowsAClockThatIsSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

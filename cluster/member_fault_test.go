@@ -237,7 +237,7 @@ func TestLevelIsNotRaisedBesideANewcomer(t *testing.T) {
 func TestFuturesEndWithRaft(t *testing.T) {
 	g := inMemory(t)
 	n := g.bootstrap("a")
-	entries, err := n.clock.encode([]state.Command{inventory(1)})
+	entries, err := encodeEntries([]state.Command{inventory(1)}, time.Now(), false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,8 @@ func (m *Memory) Propose(ctx context.Context, c state.Command) (state.Result, er
 
 // ProposeAll applies commands in order, like [Node.ProposeAll].
 func (m *Memory) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
-	entries, err := m.clock.encode(commands)
+	at, stepped := m.clock.read()
+	entries, err := encodeEntries(commands, at, stepped)
 	if err != nil {
 		return nil, err
 	}

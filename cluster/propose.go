@@ -24,11 +24,17 @@ func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, erro
 }
 
 // ProposeAll is Propose for several commands in order, which share disk writes. Each is applied or refused on its own.
-func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
+func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) (_ []state.Result, err error) {
 	if problem := n.ClockProblem(); problem != "" {
 		return nil, fmt.Errorf("%w: it writes nothing, because %s", ErrNotLeader, problem)
 	}
-	entries, err := n.clock.encode(commands)
+	at, stepped := n.clock.read()
+	defer func() {
+		if stepped && err != nil {
+			n.clock.repeatStep()
+		}
+	}()
+	entries, err := encodeEntries(commands, at, stepped)
 	if err != nil {
 		return nil, err
 	}
