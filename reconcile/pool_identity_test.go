@@ -3,6 +3,7 @@ package reconcile_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -99,6 +100,22 @@ func TestUndoDoesNotForgetADiskOnAMissingShare(t *testing.T) {
 	}
 	withIdentity(t, test)
 	inLabOfThree(t, true, func(_ *testing.T, l *lab) { test(l) })
+}
+
+// A pool that is empty because its first disk couldn't be made has lost nothing.
+func TestFailedFirstDiskLeavesNoTrash(t *testing.T) {
+	for kind := range typedPools {
+		synctest.Test(t, func(t *testing.T) {
+			l := newPoolLab(t, "none", []string{kind})
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CreateVolume"})
+			l.startController()
+			defer l.kill()
+			l.tryToApply(time.Hour)
+			if st := l.rec.State(); st.Trash.Len() > 0 || st.Instances.Len() > 0 {
+				t.Errorf("%s: the trash has %v\n%s", kind, l.trashedFiles(), l.dump())
+			}
+		})
+	}
 }
 
 func loseFirstHost(l *lab) {

@@ -34,8 +34,8 @@ func VolumeName(uuid string, role hypervisor.DiskRole, n int, format string) str
 }
 
 // MovedName returns the name of an instance's disk after a move to another pool:
-// np-<uuid>-<role>-g<generation>-<token>.<format>. The generation is only informative. The token is unique to the
-// attempt, so no two files ever have the same name.
+// np-<uuid>-<role>-g<generation>-<token>.<format>. The token is unique to the attempt. A create keeps its token, but
+// has another generation on each host that it tries. So no two files ever have the same name.
 func MovedName(uuid string, role hypervisor.DiskRole, generation uint64, token, format string) string {
 	return fmt.Sprintf("np-%s-%s-g%d-%s.%s", uuid, role, generation, token, extension(format))
 }

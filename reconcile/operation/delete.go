@@ -46,8 +46,14 @@ func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 		reading = hypervisor.WithMaxAge(ctx, time.Hour)
 	}
 	v, err := r.readFile(reading, at)
+	if errors.Is(err, hypervisor.ErrNotFound) && r.mayBeOutOfSight(f) {
+		if err := r.checkPoolMounted(ctx, at); err != nil {
+			return err
+		}
+		v, err = r.readFile(ctx, at) // The host may have got the pool back only just now.
+	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
-		return r.confirmAbsence(ctx, f)
+		return nil
 	}
 	if err != nil ||
 		!disk.IsAuxiliary(at.Name) && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
@@ -79,13 +85,18 @@ func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 	return err
 }
 
-// confirmAbsence fails if a missing file may have writes of the guest, and its host may only have lost the shared pool:
-// it doesn't see the pool's marker or, where there is none, any file at all.
-func (r *Runner) confirmAbsence(ctx context.Context, f journal.File) error {
-	at, st := f.Ref, r.env.Record.State()
-	if !at.Pool.Shared || !f.HoldsData() || f.Stage < journal.Offered || slices.Contains(r.deleted, at) {
-		return nil
-	}
+// mayBeOutOfSight reports whether a missing file may have writes of the guest, and is in a shared folder. Only a folder
+// looks empty to a host that has lost it.
+func (r *Runner) mayBeOutOfSight(f journal.File) bool {
+	isUnused := (r.op.Action == state.Create || r.op.Action == state.CreateVolume) && r.op.Kind == "" &&
+		!r.resumed && !r.begun["define"]
+	return f.Ref.Pool.Shared && disk.AreFiles(f.Ref.Pool) && f.HoldsData() && f.Stage >= journal.Offered && !isUnused &&
+		!slices.Contains(r.deleted, f.Ref)
+}
+
+// checkPoolMounted fails if the host of a missing file doesn't see its pool's marker or, where there is none, any file.
+func (r *Runner) checkPoolMounted(ctx context.Context, at disk.Ref) error {
+	st := r.env.Record.State()
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
 	if err != nil {
 		return err
