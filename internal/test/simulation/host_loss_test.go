@@ -100,8 +100,9 @@ func (s *simulation) canComeBack(address spec.Address) bool {
 	st := s.newestRecord()
 	in, _ := st.Instances.Get(string(address))
 	want := st.Desired.Index.Instances[address]
-	if in != nil && in.HasAutostart() { // Its host would start it again. It may have been adopted with that.
-		return false
+	startsWithHost := func(d sim.DomainTruth) bool { return d.UUID == in.UUID && d.Autostart }
+	if in != nil && in.HasAutostart() && slices.ContainsFunc(s.world.Truth().Domains, startsWithHost) {
+		return false // Its host would start it again. It may have been adopted with that.
 	}
 	if in != nil && want != nil && s.canFailOver(st, in, want) {
 		return true
