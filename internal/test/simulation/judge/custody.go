@@ -13,6 +13,7 @@ type tip struct {
 	isAstray bool
 	// isStruck is set during a disaster that takes a file with it. Nobody has promised to keep its other copies.
 	isStruck bool
+	isPurged bool // somebody has asked to delete it from the trash, since it was last used
 }
 
 // whereabouts says who has a tip.
@@ -21,6 +22,7 @@ type whereabouts struct {
 	isKnown bool // a domain or the record names a file with it, or the record needn't
 	isUsed  bool // by its guest, or by the record outside the trash
 	expires Time // the last entry of the trash that has it; zero if there is none
+	isHeld  bool // by an entry that nobody has purged
 }
 
 // judgeCustody is the rule Custody: the last write of every branch stays in a file until the trash has had its time.
@@ -31,11 +33,14 @@ func (j *Judge) judgeCustody() {
 		w := all[data]
 		switch {
 		case w.isUsed:
-			t.used, t.until = j.event.At, Never
+			t.used, t.until, t.isPurged = j.event.At, Never, false
 		case data == j.head(t.disk) && j.findGivingUp(t.disk, t.used) == nil:
 			// The time of the trash begins only with a consent.
 		case w.expires > 0 && t.until > j.event.At: // Once its time is over, a deletion may be on its way.
 			t.until = w.expires
+			if w.isHeld && !t.isPurged { // Otherwise other copies, such as a replica, stay only as long as they say.
+				t.until = max(t.until, j.leftAt(t)+j.retention)
+			}
 		}
 		mustStay := j.event.At < t.until
 		switch {
@@ -89,11 +94,11 @@ func (j *Judge) locateTips() map[Data]whereabouts {
 				w.isKnown, f.isForeign = true, f.isForeign && h.Expires > 0
 				switch {
 				case h.IsPurged:
-					w.expires = max(w.expires, h.since)
+					w.expires, t.isPurged = max(w.expires, h.since), true
 				case h.Expires > 0 && h.named < t.at && j.wasDestroyed([]Disk{d}, h.named):
 					// The entry's own file is lost. It doesn't keep the later writes to a shared file of that name.
 				case h.Expires > 0:
-					w.expires = max(w.expires, h.Expires, j.leftAt(t)+j.retention)
+					w.expires, w.isHeld = max(w.expires, h.Expires), true
 				case slices.Contains(h.Owners, t.disk.Owner()):
 					w.isUsed = true
 				}
@@ -135,7 +140,8 @@ func (j *Judge) judgeFileChange(next File) {
 	for _, h := range j.holdings {
 		needs := func(d Disk) bool {
 			own := j.findFile(d.Place)
-			return !d.IsSpare && (own == f || j.standsOn(own, f)) && !j.wasDestroyed([]Disk{d}, h.named)
+			return !d.IsSpare && (own == f || j.standsOn(own, f)) && !j.wasDestroyed([]Disk{d}, h.named) &&
+				!j.isIdleLayer(own, d.ID, h.Disks)
 		}
 		isWorkedOn := func(owner string) bool { return j.wasSentWith(owner, anyConsent) }
 		isKept := !h.IsPurged && j.event.At < h.Expires || h.Expires == 0 && !slices.ContainsFunc(h.Owners, isWorkedOn)
@@ -143,6 +149,18 @@ func (j *Judge) judgeFileChange(next File) {
 			j.failf(Custody, "%s is deleted, which the record keeps for %s", f.Place, h.Name)
 		}
 	}
+}
+
+// isIdleLayer reports whether a file has no blocks, is no domain's disk, and lies over another file that the record has
+// for the same disk. The disk is whole without it.
+func (j *Judge) isIdleLayer(f *file, id DiskID, recorded []Disk) bool {
+	for _, guest := range j.domains {
+		if slices.ContainsFunc(guest.Disks, func(d Disk) bool { return j.findFile(d.Place) == f }) {
+			return false
+		}
+	}
+	return id != "" && f.Blocks == Data{} &&
+		slices.ContainsFunc(recorded, func(d Disk) bool { return d.ID == id && d.Path == f.Backing })
 }
 
 // isMerge reports whether a change is a part of giving a file later writes to the same disk. A host that forbids commits

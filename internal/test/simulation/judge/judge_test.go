@@ -135,6 +135,16 @@ func (s *story) purge(path string) *story {
 	return s.hold(Holding{Name: "trash", Disks: []Disk{{Place: Place{Path: path}}}, Expires: Never, IsPurged: true})
 }
 
+// trashReplica copies the file "a" to "r", which the trash keeps for a while.
+func (s *story) trashReplica(d time.Duration) *story {
+	return s.copy("a", "r").hold(Holding{Name: "replica", Disks: []Disk{{Place: Place{Path: "r"}}}, Expires: s.now + d})
+}
+
+// recordLayer lays the empty file "top" over "a", and records both for the root disk.
+func (s *story) recordLayer() *story {
+	return s.cover("a", "top").hold(Holding{Name: "g", Disks: append(disks("a"), disks("top")...)})
+}
+
 // hideTrashed puts a host's own file into the trash, and mounts a share over it, which has another file of that name.
 func (s *story) hideTrashed(path string) *story {
 	own := Place{"kvm2", path}
@@ -316,6 +326,15 @@ func TestCustody(t *testing.T) {
 		"early, by other work":  {newStory().copy("a", "c").rebuild().begin(Consent{}).delete("a"), "the record keeps"},
 		"early, on a share":     {newStory().shareFolder("kvm1").delete("x"), "the record keeps"},
 		"a purge":               {newStory().terminate(retention).purge("a").delete("a"), ""},
+		"a purge, and a replica that expires": {
+			newStory().terminate(retention).trashReplica(time.Minute).purge("a").delete("a").wait(time.Minute).delete("r"), "",
+		},
+		"a purge, and a replica that hasn't expired": {
+			newStory().terminate(retention).trashReplica(time.Minute).purge("a").delete("a").delete("r"), lost,
+		},
+		"an empty layer":             {newStory().recordLayer().delete("top"), ""},
+		"an empty layer of a domain": {newStory().recordLayer().start("top").crash().delete("top"), "the record keeps"},
+		"the disk below a layer":     {newStory().copy("a", "b").recordLayer().crash().delete("a"), "the record keeps"},
 		"a purge of a file with the name of a lost one": {
 			newStory().hideTrashed("a").write().terminate(retention).purge("a").delete("a"), "",
 		},
