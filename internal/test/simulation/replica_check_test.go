@@ -1,8 +1,8 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,7 +62,11 @@ func (s *simulation) noteReplicaFiles(st state.State) {
 	if r := s.replicas.Load(); r != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		maps.Copy(r.files, replicaFiles(st))
+		for at := range replicaFiles(st) {
+			if st.Time.After(r.files[at]) {
+				r.files[at] = st.Time
+			}
+		}
 	}
 }
 
@@ -155,8 +159,18 @@ func hasPiledUp(marks []string) bool {
 	})
 }
 
+// mayBeAnothers reports whether a file has a name that others may use, and was written after some time. A merge that
+// outlasts its round does that, and nothing on the host tells it from the work of a person.
+func (s *simulation) mayBeAnothers(d sim.DiskTruth, since time.Time) bool {
+	if d.Host == "" || strings.HasPrefix(d.Name, "np-") {
+		return false
+	}
+	infos, err := s.world.OpenDirect(d.Host).StatFiles(context.Background(), []string{d.Path})
+	return err == nil && infos[d.Path].Modified > since.UnixNano()
+}
+
 // checkReplicaLeaks checks that the record still knows each file of a replica or layer that exists, unless it was
-// created late, and that marks don't pile up.
+// created late or may be somebody else's by now, and that marks don't pile up.
 func (s *simulation) checkReplicaLeaks() {
 	r := s.replicas.Load()
 	if r == nil || s.failed() {
@@ -174,7 +188,8 @@ func (s *simulation) checkReplicaLeaks() {
 	for _, d := range truth.Disks {
 		_, isExempt := s.unrecorded.Load(d.Path)
 		isExempt = isExempt || s.overlays[d.Path] != "" // novaplan deletes no backing file.
-		if at := d.Host + ":" + d.Path; r.files[at] && !named[at] && !known[d.Path] && !isExempt {
+		at := d.Host + ":" + d.Path
+		if last, was := r.files[at]; was && !named[at] && !known[d.Path] && !isExempt && !s.mayBeAnothers(d, last) {
 			s.stuckf("I6: %s of a replica is left over", at)
 		}
 		if marks := strings.Fields(d.Marks); d.Writer != "" && hasPiledUp(marks) {

@@ -36,14 +36,14 @@ type replicas struct {
 
 	mu    sync.Mutex
 	trap  *roundTrap
-	files map[string]bool // "host:path" of all that the record has ever named as files of replicas or layers
+	files map[string]time.Time // when the record last named each file of a replica or layer, by "host:path"
 }
 
 // addReplicas gives the guests with local disks replica blocks, and keeps more volumes in local pools.
 func (s *simulation) addReplicas() {
 	s.log("guests get replicas")
 	s.world.UseExactMarks()
-	s.replicas.Store(&replicas{heard: map[string]time.Time{}, files: map[string]bool{}})
+	s.replicas.Store(&replicas{heard: map[string]time.Time{}, files: map[string]time.Time{}})
 	w := s.workload
 	w.appArmor = s.hasAppArmor
 	w.adoptedReplica = &spec.Replica{Interval: 2 * time.Minute, Quiesce: true}

@@ -298,7 +298,8 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 	for _, f := range p.files[trash.ID] {
 		switch err := p.deleteFile(ctx, trash, f); {
 		case errors.Is(err, disk.ErrReplaced):
-			spared = errors.Join(spared, fmt.Errorf("%w, so it is left alone and no longer in the trash", err))
+			spared = errors.Join(spared, fmt.Errorf(
+				"%w, so it is left alone and no longer in the trash; delete it by hand if nothing needs it", err))
 			if p.st.Level >= state.LevelIdentity {
 				done.Spared = append(done.Spared, f.Path())
 			}
