@@ -58,6 +58,11 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 		}
 		s.silence.lasted[a] = lasted
 		if lasted >= lookDeadline {
+			for op := range st.Open() {
+				if op.Instance == a {
+					s.log("%s (%s) is %s, after %v; its limit: %v", op.ID, op.Action, op.Phase, op.After, st.OverLimit(op))
+				}
+			}
 			s.failf("I10: %s %s, and for %s nothing has needed attention or been under way", a, unshown[a], lookDeadline)
 		}
 	}
