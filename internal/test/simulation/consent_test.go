@@ -81,7 +81,11 @@ func (r *recorder) followOperations(st state.State) (changed []judge.Consent) {
 		}
 		// on_timeout applies as soon as it is in force. Where post-copy isn't possible, it means a pause too.
 		hurries := c.Moves && cmp.Or(st.Whole().Migration.OnTimeout, spec.AbortMigration) != spec.AbortMigration
-		if !isKnown || hurries && !c.Pauses {
+		rewound := len(c.Rewinds)
+		if in, ok := st.Instances.Get(string(running[id].Instance)); ok && running[id].Kind.Returns() {
+			r.addFirmwareTerms(&c, st, running[id], in) // The host of its first attempt may have died under it.
+		}
+		if !isKnown || hurries && !c.Pauses || len(c.Rewinds) > rewound {
 			c.Pauses = c.Pauses || hurries
 			r.consents[id], changed = c, append(changed, c)
 		}
