@@ -72,6 +72,7 @@ func TestNoGuestStartsOnAnOldCopyOfAShare(t *testing.T) {
 
 // The guest of a failed create has run. Its host has lost the share by the time of the undo, and finds no disk there.
 func TestUndoDoesNotForgetADiskOnAMissingShare(t *testing.T) {
+	tier.Of(t, tier.CI)
 	test := func(l *lab) {
 		l.wantInstances(2)
 		l.spec.Instances[1].Host = "host.kvm2"
@@ -104,6 +105,7 @@ func TestUndoDoesNotForgetADiskOnAMissingShare(t *testing.T) {
 
 // A pool that is empty because its first disk couldn't be made has lost nothing.
 func TestFailedFirstDiskLeavesNoTrash(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for kind := range typedPools {
 		synctest.Test(t, func(t *testing.T) {
 			l := newPoolLab(t, "none", []string{kind})

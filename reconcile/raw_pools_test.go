@@ -591,6 +591,7 @@ func TestCompleteCopyOutlivesDeadHost(t *testing.T) {
 // TestLogicalVolumeNeverGetsAnEarlierName: a record that has forgotten a guest gives its UUID to the next one at that
 // address. Other hosts may still map the names of the first guest's logical volumes to the old extents.
 func TestLogicalVolumeNeverGetsAnEarlierName(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for _, saved := range []string{"before the approval", "after the approval", "during the create", "never"} {
 		t.Run(saved, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -269,6 +270,7 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 // A revert has brought back a file that the archive has in the trash. If the host of the recorded file is gone, the
 // takeover can't tell that from a label which was left behind. Nor can it if the label is damaged.
 func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
+	tier.Of(t, tier.CI)
 	restore := func(l *lab) { l.do(restoreDataBackup) }
 	revert := func(l *lab) { l.do(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}) }
 	moveTo := func(host spec.Address) func(*lab) { return func(l *lab) { l.spec.Instances[0].Host = host } }
