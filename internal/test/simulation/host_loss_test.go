@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,27 @@ func (s *simulation) checkHostLoss() {
 	s.check()
 	s.checkActive()
 	s.judgeRemedies()
+}
+
+// drillsSilentSwitch reports whether nothing but a switch can prove that a host is dead.
+func (f features) drillsSilentSwitch() bool { return f.hasFencing && !f.hasLeases }
+
+// checkSilentSwitch cuts a host of the healthy fleet off, together with its only switch. The witness knows that it runs
+// on, so it must not be called fenced.
+func (s *simulation) checkSilentSwitch() {
+	host := hostName(0)
+	s.log("%s and its switch are cut off", host)
+	s.world.SetSwitchFault(host, "", sim.SwitchSilent)
+	s.world.SetCondition(host, sim.Cut)
+	s.awaitChecking(func(st state.State) bool {
+		return strings.Contains(st.HostFencing(hostAddress(host)).Waits, "fence -by-hand")
+	})
+	// If none of its guests could come back, its switch isn't even tried.
+	if f := s.newestRecord().HostFencing(hostAddress(host)); !s.failed() && f.Waits == "" {
+		s.stuckf("I6: %s and its switch have been silent for %s, and nothing says why it waits: %+v", host,
+			recoveryDeadline, f)
+	}
+	s.bringBack(host)
 }
 
 // drillsBlocklist reports whether the fleet can do without a host whose power stays on. A shared volume group can't.

@@ -59,7 +59,7 @@ var symptoms = map[string]symptom{
 	"compare_paths":           {`^I2, custody: clone`, hasChores},
 	"drop_backup_parent":      {`^I2, true copies: backup`, hasChores},
 	"drop_generation":         {finding: `^I[26]\b`},
-	"fence_on_timeout":        {falseFence + `|^I1: \S+ is evacuated from \w+, where it runs`, features.drillsBlocklist},
+	"fence_on_timeout":        {falseFence, features.drillsSilentSwitch},
 	"forget_in_flight":        {finding: `^I5`},
 	"hide_gaps":               {finding: `^I10`},
 	"hide_interruption":       {finding: surprise},

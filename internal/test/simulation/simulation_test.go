@@ -150,6 +150,9 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		if !s.failed() {
 			s.checkHostLoss()
 		}
+		if !s.failed() && s.drillsSilentSwitch() {
+			s.checkSilentSwitch()
+		}
 		if !s.failed() {
 			s.checkDriftRepair()
 		}
