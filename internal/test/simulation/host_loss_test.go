@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,7 +58,8 @@ func (s *simulation) checkSilentSwitch() {
 	s.world.SetSwitchFault(host, "", sim.SwitchSilent)
 	s.world.SetCondition(host, sim.Cut)
 	s.awaitChecking(func(st state.State) bool {
-		return strings.Contains(st.HostFencing(hostAddress(host)).Waits, "fence -by-hand")
+		f := st.HostFencing(hostAddress(host))
+		return f.Stage == state.HostFencing && f.Waits != ""
 	})
 	// If none of its guests could come back, its switch isn't even tried.
 	if f := s.newestRecord().HostFencing(hostAddress(host)); !s.failed() && f.Waits == "" {
