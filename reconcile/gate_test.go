@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -219,6 +221,45 @@ func TestSharedTrashWaitsForAFencedHostWithForeignDomains(t *testing.T) {
 			t.Errorf("once kvm2 is gone for good: %s", said)
 		}
 	})
+}
+
+// The paths that a host's domains name lead nowhere while it lacks the share, or to an old copy below the mount point.
+func TestSharedTrashWaitsForAHostThatLacksTheShare(t *testing.T) {
+	tier.Of(t, tier.CI)
+	uses := maps.Clone(usesOfAFile)
+	uses["not at all"] = nil
+	for how, use := range uses {
+		for _, hasOldCopy := range []bool{false, true} {
+			t.Run(fmt.Sprint(how, "/old copy=", hasOldCopy), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					l := newLab(t, 2, true)
+					l.startController()
+					defer l.kill()
+					l.wantInstances(2)
+					l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
+					l.apply()
+					root := l.root("instance.vm[1]")
+					l.wantInstances(0)
+					l.apply()
+					if use != nil {
+						_, err := use(l.world, root)
+						l.must(err)
+					}
+					l.world.SetPoolUnmounted("kvm1", "/srv/vms", true)
+					if hasOldCopy {
+						l.world.LeaveOldCopy("kvm1", "/srv/vms")
+					}
+					said := l.emptyTrashBothWays()
+					l.world.SetPoolUnmounted("kvm1", "/srv/vms", false)
+					_, err := l.world.OpenDirect("kvm2").GetVolume(t.Context(),
+						hypervisor.Pool{Path: "/srv/vms", Shared: true}, path.Base(root))
+					if isUsed := use != nil; (err == nil) != isUsed || strings.Contains(said, "domain other") != isUsed {
+						t.Errorf("the file: %v; the trash says %s", err, said)
+					}
+				})
+			})
+		}
+	}
 }
 
 // The first deletion arrives after a new leader has sent a second, and the guest is back on that host.

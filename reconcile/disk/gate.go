@@ -15,7 +15,7 @@ import (
 var (
 	// ErrInUse means that a domain or an overlay uses the file.
 	ErrInUse = errors.New("in use")
-	// ErrUnread means that a host that may use the file can't be asked.
+	// ErrUnread means that a host that may use the file can't be asked, or can't tell.
 	ErrUnread = errors.New("it may be in use")
 	// ErrReplaced means that the file isn't the one that was given up.
 	ErrReplaced = errors.New("changed or replaced since it was given up")
@@ -106,6 +106,9 @@ func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool)
 		if u.overlay == nil || !isGone(u.overlay) {
 			return fmt.Errorf("%s is %w: %s", f.Path(), ErrInUse, u.clause)
 		}
+	}
+	if why := b.look.doubts[f]; why != "" {
+		return fmt.Errorf("%s: %w: %s", f.Path(), ErrUnread, why)
 	}
 	for _, v := range b.gate.Viewers {
 		if err := b.look.unread[v.Name]; err != nil && f.Shared {

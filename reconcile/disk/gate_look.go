@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -27,7 +29,8 @@ type look struct {
 	mu     sync.Mutex
 	infos  map[*Target]hypervisor.FileInfo // of the files that exist, before their users were looked for
 	users  map[*Target][]user
-	unread map[string]error // by the name of the host
+	doubts map[*Target]string // why a domain may use a file, although none is known to
+	unread map[string]error   // by the name of the host
 }
 
 // user is a domain or an overlay that uses a file.
@@ -41,6 +44,8 @@ type reference struct {
 	path    string
 	by      string // "domain web", or the path of the overlay
 	overlay *Target
+	// isForeign means that somebody else may have written the path, so it may be a link or another spelling.
+	isForeign bool
 }
 
 // parallelHosts is how many hosts are read at once.
@@ -50,7 +55,8 @@ const parallelHosts = 32
 func (g Gate) lookAt(ctx context.Context, files []*Target, deleted map[*Target]bool) *look {
 	l := &look{
 		gate: g, byName: map[string][]*Target{}, byInfo: map[hypervisor.FileInfo][]*Target{}, configDrivesOnly: true,
-		infos: map[*Target]hypervisor.FileInfo{}, users: map[*Target][]user{}, unread: map[string]error{},
+		infos: map[*Target]hypervisor.FileInfo{}, users: map[*Target][]user{}, doubts: map[*Target]string{},
+		unread: map[string]error{},
 	}
 	viewers, own := map[string]Viewer{}, map[string][]*Target{}
 	for _, v := range g.Viewers {
@@ -165,7 +171,7 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		}
 		for _, overlay := range volumes {
 			if overlay.BackingPath != "" && !mutant.ComparePaths {
-				refs = append(refs, reference{overlay.BackingPath, overlay.Path, l.fileAt(v, overlay.Path)})
+				refs = append(refs, reference{path: overlay.BackingPath, by: overlay.Path, overlay: l.fileAt(v, overlay.Path)})
 			}
 		}
 	}
@@ -180,12 +186,51 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		for i, r := range refs {
 			paths[i] = r.path
 		}
+		shared := l.sharedFilesFor(v, refs)
+		for _, f := range shared {
+			paths = append(paths, f.Path())
+		}
 		if infos, err = v.Host.StatFiles(ctx, slices.Compact(slices.Sorted(slices.Values(paths)))); err != nil {
 			return err
 		}
+		l.noteDoubts(v, shared, refs, infos)
 	}
 	l.noteUsers(v, refs, infos)
 	return nil
+}
+
+// sharedFilesFor returns the files in shared folders that a host must see for its foreign paths to prove anything.
+func (l *look) sharedFilesFor(v Viewer, refs []reference) (files []*Target) {
+	if !slices.ContainsFunc(refs, func(r reference) bool { return r.isForeign }) {
+		return nil
+	}
+	for f := range l.infos {
+		if f.Shared && AreFiles(f.Pool) && f.Through.Name != v.Name {
+			files = append(files, f)
+		}
+	}
+	return files
+}
+
+// noteDoubts notes the shared files that a host doesn't see, if one of its paths may lead there once the share is back:
+// one that now leads nowhere, or to what the host has in the file's place.
+func (l *look) noteDoubts(v Viewer, shared []*Target, refs []reference, infos map[string]hypervisor.FileInfo) {
+	leadingTo := map[hypervisor.FileInfo]reference{} // The zero FileInfo stands for a missing file.
+	for _, r := range refs {
+		if r.isForeign && path.IsAbs(r.path) && !xmlpatch.IsDevice(r.path) {
+			leadingTo[infos[r.path]] = r
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range shared {
+		instead := infos[f.Path()]
+		r := cmp.Or(leadingTo[instead], leadingTo[hypervisor.FileInfo{}])
+		if instead != l.infos[f] && r.path != "" {
+			l.doubts[f] = fmt.Sprintf("%s doesn't see it, so novaplan can't tell whether %s uses it as %s; "+
+				"mount the pool there, or take that path out of the domain", v.Name, r.by, r.path)
+		}
+	}
 }
 
 func (l *look) noteUsers(v Viewer, refs []reference, infos map[string]hypervisor.FileInfo) {
@@ -231,7 +276,8 @@ func (l *look) domainReferences(ctx context.Context, h Host) ([]reference, error
 		if d.Next != nil {
 			files = slices.Concat(files, d.Next.Disks)
 		}
-		if !isPlain(d, files) && !l.configDrivesOnly && !mutant.ComparePaths {
+		isForeign := !isPlain(d, files)
+		if isForeign && !l.configDrivesOnly && !mutant.ComparePaths {
 			more, err := h.BackingFiles(ctx, d.UUID)
 			if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 				return nil, err
@@ -240,7 +286,7 @@ func (l *look) domainReferences(ctx context.Context, h Host) ([]reference, error
 		}
 		for _, file := range slices.Concat(files, []string{d.NVRAM}) {
 			if file != "" {
-				refs = append(refs, reference{path: file, by: "domain " + d.Name})
+				refs = append(refs, reference{path: file, by: "domain " + d.Name, isForeign: isForeign})
 			}
 		}
 	}
