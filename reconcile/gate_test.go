@@ -256,10 +256,33 @@ func TestSharedTrashWaitsForAHostThatLacksTheShare(t *testing.T) {
 					if isUsed := use != nil; (err == nil) != isUsed || strings.Contains(said, "domain other") != isUsed {
 						t.Errorf("the file: %v; the trash says %s", err, said)
 					}
+					for _, trash := range l.rec.State().Trash.All() {
+						if trash.Purged != nil {
+							t.Errorf("%s can't be undeleted after a deletion that was refused", trash.Instance)
+						}
+					}
 				})
 			})
 		}
 	}
+}
+
+// The host sees the pool, but its domain goes through a second mount of it, which is down.
+func TestTrashKeepsAFileWhoseNameEndsADeadPath(t *testing.T) {
+	tier.Of(t, tier.CI)
+	inLab(t, func(t *testing.T, l *lab) {
+		l.wantInstances(1)
+		l.applyOnFirst()
+		root := l.root("instance.vm[0]")
+		_, err := usesOfAFile["through a link to its folder"](l.world, root)
+		l.must(err)
+		l.wantInstances(0)
+		l.apply()
+		l.world.Link("kvm1", "/mnt/old", "/nowhere")
+		if said := l.emptyTrashBothWays(); !strings.Contains(said, "may be in use: domain other") || !l.fileIsThere(root) {
+			t.Errorf("the trash says %s", said)
+		}
+	})
 }
 
 // The first deletion arrives after a new leader has sent a second, and the guest is back on that host.

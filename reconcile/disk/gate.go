@@ -13,9 +13,9 @@ import (
 
 // These are the reasons for which the gate keeps a file.
 var (
-	// ErrInUse means that a domain or an overlay uses the file.
+	// ErrInUse means that a domain or an overlay uses the file, or has a path that may lead to it.
 	ErrInUse = errors.New("in use")
-	// ErrUnread means that a host that may use the file can't be asked, or can't tell.
+	// ErrUnread means that a host that may use the file can't be asked.
 	ErrUnread = errors.New("it may be in use")
 	// ErrReplaced means that the file isn't the one that was given up.
 	ErrReplaced = errors.New("changed or replaced since it was given up")
@@ -107,8 +107,8 @@ func (b *Batch) check(ctx context.Context, f *Target, isGone func(*Target) bool)
 			return fmt.Errorf("%s is %w: %s", f.Path(), ErrInUse, u.clause)
 		}
 	}
-	if why := b.look.doubts[f]; why != "" {
-		return fmt.Errorf("%s: %w: %s", f.Path(), ErrUnread, why)
+	if why := b.look.doubts[f]; why != nil {
+		return fmt.Errorf("%s: %w", f.Path(), why)
 	}
 	for _, v := range b.gate.Viewers {
 		if err := b.look.unread[v.Name]; err != nil && f.Shared {

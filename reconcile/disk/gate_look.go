@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/mutant"
-	"github.com/novaplan/novaplan/internal/xmlpatch"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -29,8 +27,8 @@ type look struct {
 	mu     sync.Mutex
 	infos  map[*Target]hypervisor.FileInfo // of the files that exist, before their users were looked for
 	users  map[*Target][]user
-	doubts map[*Target]string // why a domain may use a file, although none is known to
-	unread map[string]error   // by the name of the host
+	doubts map[*Target]error // why a domain may use a file, although none is known to
+	unread map[string]error  // by the name of the host
 }
 
 // user is a domain or an overlay that uses a file.
@@ -44,7 +42,8 @@ type reference struct {
 	path    string
 	by      string // "domain web", or the path of the overlay
 	overlay *Target
-	// isForeign means that somebody else may have written the path, so it may be a link or another spelling.
+	// isForeign means that somebody else may have written the path, so it may be a link or another spelling. That of
+	// the UEFI variables doesn't count, because it leads nowhere until a domain's first start.
 	isForeign bool
 }
 
@@ -55,7 +54,7 @@ const parallelHosts = 32
 func (g Gate) lookAt(ctx context.Context, files []*Target, deleted map[*Target]bool) *look {
 	l := &look{
 		gate: g, byName: map[string][]*Target{}, byInfo: map[hypervisor.FileInfo][]*Target{}, configDrivesOnly: true,
-		infos: map[*Target]hypervisor.FileInfo{}, users: map[*Target][]user{}, doubts: map[*Target]string{},
+		infos: map[*Target]hypervisor.FileInfo{}, users: map[*Target][]user{}, doubts: map[*Target]error{},
 		unread: map[string]error{},
 	}
 	viewers, own := map[string]Viewer{}, map[string][]*Target{}
@@ -186,51 +185,14 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		for i, r := range refs {
 			paths[i] = r.path
 		}
-		shared := l.sharedFilesFor(v, refs)
-		for _, f := range shared {
-			paths = append(paths, f.Path())
-		}
+		before := l.viewSharedFiles(ctx, v, refs)
 		if infos, err = v.Host.StatFiles(ctx, slices.Compact(slices.Sorted(slices.Values(paths)))); err != nil {
 			return err
 		}
-		l.noteDoubts(v, shared, refs, infos)
+		l.noteDoubts(v, refs, infos, before, l.viewSharedFiles(ctx, v, refs)) // The share may come or go meanwhile.
 	}
 	l.noteUsers(v, refs, infos)
 	return nil
-}
-
-// sharedFilesFor returns the files in shared folders that a host must see for its foreign paths to prove anything.
-func (l *look) sharedFilesFor(v Viewer, refs []reference) (files []*Target) {
-	if !slices.ContainsFunc(refs, func(r reference) bool { return r.isForeign }) {
-		return nil
-	}
-	for f := range l.infos {
-		if f.Shared && AreFiles(f.Pool) && f.Through.Name != v.Name {
-			files = append(files, f)
-		}
-	}
-	return files
-}
-
-// noteDoubts notes the shared files that a host doesn't see, if one of its paths may lead there once the share is back:
-// one that now leads nowhere, or to what the host has in the file's place.
-func (l *look) noteDoubts(v Viewer, shared []*Target, refs []reference, infos map[string]hypervisor.FileInfo) {
-	leadingTo := map[hypervisor.FileInfo]reference{} // The zero FileInfo stands for a missing file.
-	for _, r := range refs {
-		if r.isForeign && path.IsAbs(r.path) && !xmlpatch.IsDevice(r.path) {
-			leadingTo[infos[r.path]] = r
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, f := range shared {
-		instead := infos[f.Path()]
-		r := cmp.Or(leadingTo[instead], leadingTo[hypervisor.FileInfo{}])
-		if instead != l.infos[f] && r.path != "" {
-			l.doubts[f] = fmt.Sprintf("%s doesn't see it, so novaplan can't tell whether %s uses it as %s; "+
-				"mount the pool there, or take that path out of the domain", v.Name, r.by, r.path)
-		}
-	}
 }
 
 func (l *look) noteUsers(v Viewer, refs []reference, infos map[string]hypervisor.FileInfo) {
@@ -286,7 +248,7 @@ func (l *look) domainReferences(ctx context.Context, h Host) ([]reference, error
 		}
 		for _, file := range slices.Concat(files, []string{d.NVRAM}) {
 			if file != "" {
-				refs = append(refs, reference{path: file, by: "domain " + d.Name, isForeign: isForeign})
+				refs = append(refs, reference{path: file, by: "domain " + d.Name, isForeign: isForeign && file != d.NVRAM})
 			}
 		}
 	}

@@ -156,6 +156,9 @@ func (c *Cache) evictImage(ctx context.Context, st state.State, image *state.Cac
 		if last == nil || errors.Is(last, disk.ErrInUse) || errors.Is(last, disk.ErrWanted) {
 			return nil
 		}
+		if errors.Is(last, disk.ErrUnread) { // The next host may be the one that lacks the share, and find no image.
+			break
+		}
 	}
 	return last
 }
