@@ -47,17 +47,16 @@ func (r *Runner) putImagesBackForStart(ctx context.Context, host spec.Address) e
 	switch {
 	case r.op.Action == state.Create && r.op.Kind != state.Undelete, r.env.Record.State().Level < state.LevelDrift:
 		return nil
-	case r.journal().UndoCause() != nil || r.op.Phase == state.Revoking:
-		// The guest ran on it, and an undo waits for no pool, unless the image may have been replaced since.
-		if host != inst.Host || !slices.ContainsFunc(inst.Disks, func(d state.Disk) bool {
-			return !d.Found && d.MayStandOnImage() && r.mayBeHalfPutBack(disk.At(host, inst.PoolOf(d), d.Path))
-		}) {
-			return nil
-		}
+	case host != inst.Host && r.isBeingUndone():
+		return nil
 	case host != inst.Host:
 		inst = new(r.migratedInstance())
 	}
 	return r.putImagesBack(ctx, inst)
+}
+
+func (r *Runner) isBeingUndone() bool {
+	return r.journal().UndoCause() != nil || r.op.Phase == state.Revoking
 }
 
 // putImagesBack puts back the cached images that the disks of inst stand on, where they aren't intact.
@@ -75,6 +74,8 @@ func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error 
 			return fmt.Errorf("an image in %s may be only partly put back, which can't be checked now: %w", at.Pool.Path, err)
 		} else if r.op.Action != state.PutBack && (!isUnanswered(err) || hypervisor.FailedSubdriver(err) != "") {
 			continue // QEMU needs neither a pool nor libvirt's storage driver, and says itself what it lacks.
+		} else if r.isBeingUndone() && !r.mayBeHalfPutBack(at) {
+			continue // The guest ran on it, and an undo waits for no pool.
 		}
 		if base.Name != "" {
 			err = r.access().PutImageBack(ctx, inst, d, base)
