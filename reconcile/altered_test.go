@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -238,6 +240,45 @@ func TestDeletedImageThatIsHalfBackStartsNoGuest(t *testing.T) {
 			t.Error(violations)
 		}
 	}, "shared")
+}
+
+// breakingUploads is a host whose uploads end after the first kilobyte.
+type breakingUploads struct{ hypervisor.Host }
+
+func (h breakingUploads) UploadVolume(
+	ctx context.Context, pool hypervisor.Pool, name string, content io.Reader, size int64, progress func(int64),
+) error {
+	return h.Host.UploadVolume(ctx, pool, name, io.LimitReader(content, 1024), size, progress)
+}
+
+// The comparison of a replica puts an image back too, and no operation tells of that.
+func TestUndoStartsNoGuestOnAnImageThatIsHalfBack(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withGuest(t, func(l *lab) {
+		want := l.writeAll(1)
+		base := l.images()[0]
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
+		l.interruptBefore("define")
+		op := l.rec.State().Running()[0]
+		l.deleteByHand("np-image-*.qcow2")
+		at := disk.Named(op.From, hypervisor.Pool{Path: path.Dir(base)}, path.Base(base))
+		digest, _ := disk.KeyOf(at.Name)
+		err := l.opts.Images.PutBack(l.t.Context(), breakingUploads{l.world.OpenDirect(op.From.Short())}, at,
+			disk.Original{Digest: digest, Image: &l.spec.Images[0]}, nil)
+		if err == nil {
+			l.t.Error("the image is whole")
+		}
+		_, err = l.rec.Propose(l.t.Context(), state.Command{
+			Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"},
+		})
+		l.must(err)
+		l.startController()
+		time.Sleep(10 * time.Minute)
+		l.checkSees("after the undo", want)
+		if violations := l.world.Truth().Violations; len(violations) > 0 {
+			l.t.Error(violations)
+		}
+	}, "local")
 }
 
 // editableSource is a small simulated image whose digest is real, until somebody edits the file.
