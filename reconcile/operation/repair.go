@@ -37,7 +37,7 @@ func (p *Prospect) addDeletions(r *Runner) {
 		}
 	}
 	for _, f := range p.Files {
-		add(f.Ref, f.Stage != journal.Current && (r.journal().UndoCause() != nil || r.op.Phase == state.Revoking))
+		add(f.Ref, f.Stage != journal.Current && r.isBeingUndone())
 	}
 	if r.op.Action != state.Migrate || r.op.Kind.FromDead() {
 		return

@@ -316,7 +316,7 @@ func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
 
 // commitUndoCause keeps later runs from going forward. It does nothing if cause is nil.
 func (r *Runner) commitUndoCause(ctx context.Context, cause error) error {
-	if cause == nil || r.op.Phase == state.Revoking || r.journal().UndoCause() != nil {
+	if cause == nil || r.isBeingUndone() {
 		return nil
 	}
 	return r.commitStep(ctx, journal.StepUndoing+cause.Error())
