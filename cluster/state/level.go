@@ -11,7 +11,7 @@ import (
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 14
+const Level uint32 = 15
 
 // The levels.
 const (
@@ -59,6 +59,9 @@ const (
 	// It also adds stops that bind a tenant and outlast the trash, and the boots of hosts. Blocks get
 	// autostart and devices, running guests get keys, and config drives follow the edits of networks.
 	LevelFailover uint32 = 14
+	// LevelDefaults adds what safe defaults need: the authority that certifies hosts, shutdowns that never cut the
+	// power unasked, and the settings by which a spec accepts a risk.
+	LevelDefaults uint32 = 15
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
