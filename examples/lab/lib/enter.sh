@@ -46,8 +46,9 @@ mount_release() {
 
 mount_libvirt_folders() {
   # Consoles are locked in /run/lock, which minimal systems lack.
-  mkdir -p /run/lock /run/libvirt /var/cache/libvirt /var/log/libvirt /var/lib/libvirt /etc/libvirt
+  mkdir -p /run/lock /run/libvirt /var/cache/libvirt /var/log/libvirt /var/lib/libvirt /etc/libvirt /etc/pki
   mount --bind "$dir/etc" /etc/libvirt
+  mount --bind "$dir/pki" /etc/pki
   mount --bind "$dir/lib" /var/lib/libvirt
   mount --bind "$dir/cache" /var/cache/libvirt
   mount --bind "$dir/log" /var/log/libvirt

@@ -6,7 +6,7 @@
 host_prepare() {
   local host=$1 dir
   dir=$LAB_DIR/$host
-  mkdir -p "$dir"/{etc,lib/images,run,cache,log/qemu,dev,srv/shared}
+  mkdir -p "$dir"/{etc,pki,lib/images,run,cache,log/qemu,dev,srv/shared}
   [ -s "$dir/uuid" ] || cat /proc/sys/kernel/random/uuid >"$dir/uuid"
   [ -d "$dir/etc/nwfilter" ] || cp -a /etc/libvirt/nwfilter "$dir/etc/" 2>/dev/null || true
   [ -e "$dir/cache/qemu" ] || cp -a "$(capabilities_cache "$host")/qemu" "$dir/cache/" 2>/dev/null || true
@@ -19,7 +19,10 @@ host_prepare() {
 host_prepare_traits() {
   local dir=$LAB_DIR/$1
   read_traits "$dir"
-  ! has_trait release || ln -sfn "$(release_dir "${TRAIT[release]}")" "$dir/release"
+  if has_trait release; then
+    ln -sfn "$(release_dir "${TRAIT[release]}")" "$dir/release"
+    mkdir -p "$dir/release/etc/pki" # the host sees that /etc read-only
+  fi
   ! has_trait names || printf '127.0.0.1 localhost\n127.0.1.1 %s.example.org %s\n' "$1" "$1" >"$dir/hosts"
   # There is no virtlogd, so under an old libvirt QEMU opens its serial log itself.
   ! has_trait user || chown "${TRAIT[user]}" "$dir/log/qemu"
