@@ -115,7 +115,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	c.env = &operation.Env{
 		Env: hostwork.Env{
 			Record: rec, Hosts: c.hosts, Endpoint: opts.Endpoint, Log: opts.Log, Limits: times.CallLimits(),
-			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor,
+			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor, HostSecret: opts.HostSecret,
 		},
 		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,

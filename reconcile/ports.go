@@ -66,6 +66,9 @@ type Options struct {
 	Seal func(string) (spec.Secret, error)
 	// UnsealFormer lets a takeover open such copies with the key of the cluster that made them. It may be nil.
 	UnsealFormer func(cluster string, s spec.Secret) (string, error)
+	// HostSecret returns the secret from which the certificates of the hosts' QEMU follow. Without it, each controller
+	// gives the hosts new ones.
+	HostSecret func() ([]byte, error)
 	// Backups are the folders of this process that may keep backups.
 	Backups backup.Folders
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,

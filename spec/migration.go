@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -51,10 +52,24 @@ type NativeTLS string
 
 // The values of NativeTLS.
 const (
-	TLSAuto   NativeTLS = "auto" // those to hosts that their peers reach by qemu+tls
+	TLSAuto   NativeTLS = "auto" // see Migration.Encrypts
 	TLSAlways NativeTLS = "always"
 	TLSNever  NativeTLS = "never"
 )
+
+// Encrypts reports whether the guests' data that one host sends to another is encrypted. By default it is, unless
+// novaplan itself talks to one of them in plain text, and the source doesn't log in to the destination over TLS.
+func (m *Migration) Encrypts(from, to *Host) bool {
+	if m.NativeTLS == TLSAlways || m.NativeTLS == TLSNever {
+		return m.NativeTLS == TLSAlways
+	}
+	scheme := func(uri string) string {
+		scheme, _, _ := strings.Cut(strings.ToLower(uri), "://")
+		return scheme
+	}
+	login := scheme(cmp.Or(to.PeerURI, to.URI))
+	return scheme(from.URI) != "qemu+tcp" && scheme(to.URI) != "qemu+tcp" || login == "qemu+tls" || login == "qemu"
+}
 
 // HasRoutes reports whether the spec sets NativeTLS or the InboundAddress of any host.
 func (s *Spec) HasRoutes() bool {

@@ -46,13 +46,19 @@ func (p Pair) Overwrite(certFile, keyFile string) error {
 	return p.write(certFile, keyFile, durable.Install)
 }
 
+// KeyPEM returns the private key as the text of its file.
+func (p Pair) KeyPEM() ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(p.Key)
+	return pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: der}), err
+}
+
 // write writes both files under temporary names, and calls install to give each its final name.
 func (p Pair) write(certFile, keyFile string, install func(*os.File, string) error) error {
-	key, err := x509.MarshalPKCS8PrivateKey(p.Key)
+	key, err := p.KeyPEM()
 	if err != nil {
 		return err
 	}
-	if err := writeFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: key}), 0o600, install); err != nil {
+	if err := writeFile(keyFile, key, 0o600, install); err != nil {
 		return err
 	}
 	return writeFile(certFile, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: p.Cert.Raw}), 0o644, install)

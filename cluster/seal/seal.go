@@ -87,6 +87,11 @@ func (k *Key) Seal(plain string) spec.Secret {
 	return spec.Secret{HMAC: sum, Sealed: k.aead.Seal(nonce, nonce, []byte(plain), sum)}
 }
 
+// Derive returns a secret for a purpose other than sealing. It changes when the key is rotated.
+func (k *Key) Derive(purpose string) ([]byte, error) {
+	return hkdf.Expand(sha256.New, k.master, "novaplan derive "+purpose, KeyBytes)
+}
+
 // Open returns the text of a sealed secret, or ErrOpen. One that was never sealed is returned as it is; the
 // zero Secret is "".
 func (k *Key) Open(s spec.Secret) (string, error) {

@@ -77,18 +77,28 @@ func (t *transition) recordUnclaim(address spec.Address) {
 	h := t.hostCopy(address)
 	h.Claimed, h.Inventory.Owner, h.Gone = false, "", false
 	t.Hosts = t.Hosts.With(string(address), h)
+	t.countDeparture()
+}
+
+func (t *transition) countDeparture() {
+	if t.Level >= LevelDefaults {
+		t.Departures++
+	}
 }
 
 // forgetHost drops a host that left the spec and is known to hold nothing. One that a pool awaits stays, because only
 // its entry can show that it is gone, or where to see that it was rebooted.
 func (t *transition) forgetHost(address spec.Address) {
-	if h, ok := t.Hosts.Get(string(address)); ok && h.Unread || len(t.PoolsAwaiting(address)) > 0 ||
-		len(t.KeptOn(address)) > 0 {
+	h, ok := t.Hosts.Get(string(address))
+	if ok && h.Unread || len(t.PoolsAwaiting(address)) > 0 || len(t.KeptOn(address)) > 0 {
 		return
 	}
 	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.hasLocalVolumes(address) &&
 		len(t.ReplicasOn(address)) == 0 {
 		t.Hosts = t.Hosts.Without(string(address))
+		if ok && h.Claimed { // It is gone, and was never released.
+			t.countDeparture()
+		}
 	}
 }
 

@@ -54,6 +54,8 @@ type snapshotHead struct {
 	Authority *Authority `json:"authority,omitempty"`
 	// Since LevelDrift:
 	Restoration *Restoration `json:"restoration,omitempty"`
+	// Since LevelDefaults:
+	Departures uint64 `json:"departures,omitempty"`
 }
 
 const (
@@ -102,7 +104,7 @@ func writeRows(st State, out io.Writer) error {
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
 		TurnedFrom: st.TurnedFrom, Roll: st.Roll, Site: st.Site, Authority: st.Authority,
-		Restoration: st.Restoration,
+		Restoration: st.Restoration, Departures: st.Departures,
 	}
 	if err := w.write(tableHead, "", h); err != nil {
 		return err
@@ -270,7 +272,7 @@ func readHead(st *State, data []byte) error {
 	st.TokensBegun, st.Incomplete, st.Settings = h.TokensBegun, h.Incomplete, h.Settings
 	st.Epoch, st.TurnedFrom, st.Roll, st.Site = h.Epoch, h.TurnedFrom, h.Roll, h.Site
 	st.Authority = h.Authority
-	st.Restoration = h.Restoration
+	st.Restoration, st.Departures = h.Restoration, h.Departures
 	return nil
 }
 

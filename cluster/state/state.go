@@ -80,6 +80,9 @@ type State struct {
 	Enrolled   Map[*Enrolled]  // by series
 	JoinTokens Map[*JoinToken] // by id
 	HostKeys   Map[string]     // public SSH keys, one in each line, by HostKeys.Host
+	// Departures counts the hosts that have left the fleet, from LevelDefaults on. Each may have kept its key, so the
+	// authority that certifies hosts changes with this number.
+	Departures uint64
 	// Restoration is nil unless stacks are held after a restore.
 	Restoration *Restoration
 	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.

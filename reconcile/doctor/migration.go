@@ -75,12 +75,18 @@ func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 		p.Detail, p.Fix = err.Error(), loginFix(from, to, uri)
 		return c.unlessUnanswered(err, p)
 	}
-	route, err := h.FindRoute(ctx, hostwork.RouteRequest(&c.Spec.Migration, to))
+	req := hostwork.RouteRequest(&c.Spec.Migration, from, to)
+	route, err := h.FindRoute(ctx, req)
 	switch failure, proven := errors.AsType[*hypervisor.RouteError](err); {
+	case proven && failure.IsAboutTLS():
+		return c.checkCertificates(ctx, p, h, from, to, failure)
 	case proven:
 		p.Detail, p.Fix = failure.Error(), c.routeFix(from, to, failure)
 	case err != nil:
 		p.Detail = "the login works, but the data connection is untested: " + err.Error()
+	case route.NoPostCopy && req.Encrypted:
+		p.Detail = describeRoute(uri, route) + "; that rules out post-copy, so a guest is paused at the timeout"
+		p.Fix = `write on_timeout = "pause" in the migration block, ` + plainFix
 	case route.NoPostCopy:
 		p.Detail = describeRoute(uri, route) + "; no post-copy, so a guest is paused at the timeout"
 		p.Fix = "on " + to.Name + ": echo vm.unprivileged_userfaultfd=1 > /etc/sysctl.d/60-post-copy.conf && " +
@@ -112,16 +118,8 @@ func loginFix(from, to *spec.Host, uri string) string {
 		from.Name, to.Name, edit, distro.Quote(uri))
 }
 
-// routeFix returns the advice for a route that doesn't work.
+// routeFix returns the advice for a route that doesn't reach the destination.
 func (c *checker) routeFix(from, to *spec.Host, failure *hypervisor.RouteError) string {
-	const plain = `or send guests' memory and disks unencrypted: native_tls = "never" in the migration block`
-	switch failure.Fault {
-	case hypervisor.RouteNoCertificate:
-		return c.certificateFix(to) + plain
-	case hypervisor.RouteNoHandshake:
-		return c.certificateFix(from) + fmt.Sprintf("on %s, see that the certificate names %s and is valid: "+
-			"openssl x509 -noout -text -in /etc/pki/qemu/server-cert.pem\n", to.Name, failure.Via) + plain
-	}
 	fix := fmt.Sprintf("on %s: %s\n", to.Name,
 		c.advice(to).OpenPorts(hypervisor.FirstMigrationPort, hypervisor.LastMigrationPort))
 	if _, err := netip.ParseAddr(failure.Via); err != nil {
@@ -133,12 +131,4 @@ func (c *checker) routeFix(from, to *spec.Host, failure *hypervisor.RouteError) 
 	}
 	return fix + fmt.Sprintf("or set live_migration_inbound_addr of %s to an address that other hosts reach",
 		to.Address)
-}
-
-// certificateFix returns the commands that give QEMU certificates. They aren't copies of libvirt's, because a guest
-// that breaks into its QEMU could log in to every host with libvirt's client key.
-func (c *checker) certificateFix(s *spec.Host) string {
-	return fmt.Sprintf("on %s, with certificates from a CA that libvirt doesn't trust: "+
-		"install -D -m 600 -t /etc/pki/qemu ca-cert.pem server-cert.pem server-key.pem client-cert.pem client-key.pem"+
-		" && chown -R %s /etc/pki/qemu\n", s.Name, c.advice(s).QEMUOwner())
 }

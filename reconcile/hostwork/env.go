@@ -44,9 +44,12 @@ type Env struct {
 	PutBack func(context.Context, hypervisor.Host, disk.Ref, disk.Original, disk.Progress) error
 	// HasSuccessor reports whether another server would take over if this process died. It may be nil.
 	HasSuccessor func(context.Context) bool
+	// HostSecret returns the secret from which the hosts' certificates follow. It may be nil; see authority.
+	HostSecret func() ([]byte, error)
 
-	pools  sync.Map // set of poolKey values for which EnsurePool has succeeded
-	routes routeCache
+	certifier certifier
+	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
+	routes    routeCache
 }
 
 // Begin returns the access of a new piece of work in an epoch. It reports no progress until its Reporter is set.

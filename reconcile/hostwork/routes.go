@@ -19,43 +19,48 @@ import (
 // StepAddressed is committed before a migration goes to another address than the destination advertises.
 const StepAddressed = "addressed"
 
-// RouteRequest returns the spec's requirements for migrations to a host.
-func RouteRequest(settings *spec.Migration, to *spec.Host) hypervisor.RouteRequest {
+// RouteRequest returns the spec's requirements for migrations between two hosts.
+func RouteRequest(settings *spec.Migration, from, to *spec.Host) hypervisor.RouteRequest {
 	return hypervisor.RouteRequest{
-		Dest:    hypervisor.Target{Name: to.Name, URI: to.URI, PeerURI: to.PeerURI},
-		Address: to.InboundAddress, Encryption: EncryptionOf(settings), PostCopy: settings.OnTimeout == spec.PostCopy,
+		Dest: targetOf(to), Address: to.InboundAddress,
+		Encrypted: settings.Encrypts(from, to), PostCopy: settings.OnTimeout == spec.PostCopy,
 	}
 }
 
-// EncryptionOf returns how the data of migrations is encrypted.
-func EncryptionOf(settings *spec.Migration) hypervisor.Encryption {
-	switch settings.NativeTLS {
-	case spec.TLSAlways:
-		return hypervisor.EncryptAlways
-	case spec.TLSNever:
-		return hypervisor.EncryptNever
-	}
-	return hypervisor.EncryptLikeLogin
+func targetOf(h *spec.Host) hypervisor.Target {
+	return hypervisor.Target{Name: h.Name, URI: h.URI, PeerURI: h.PeerURI}
 }
 
-// FindRoute returns a recent route, or has the source find one. Only a proven fault stops the migration: a guest may
-// well move between hosts that can't run the probe.
+// FindRoute returns a recent route, or has the source find one. If the route is to be encrypted, both hosts first get
+// the certificates that they lack. Only a proven fault stops the migration: a guest may well move between hosts that
+// can't run the probe.
 func (a *Access) FindRoute(ctx context.Context, source, dest spec.Address) (hypervisor.Route, error) {
 	pair := hostPair{source, dest}
-	to := a.Desired.Index.Hosts[pair.to]
+	from, to := a.Desired.Index.Hosts[source], a.Desired.Index.Hosts[dest]
 	if to == nil {
-		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", a.HostName(pair.to))
+		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", a.HostName(dest))
+	}
+	if from == nil { // It is being emptied, because it has left the spec.
+		target, err := a.Hosts.Target(source)
+		if err != nil {
+			return hypervisor.Route{}, err
+		}
+		from = &spec.Host{Address: source, Name: target.Name, URI: target.URI, PeerURI: target.PeerURI}
 	}
 	defer a.routes.awaitTurn(ctx, pair)()
-	if route, ok := a.routes.get(a.Record.State(), a.Desired, pair); ok {
-		return route, nil
-	}
-	h, err := a.Host(ctx, pair.from)
+	req := RouteRequest(&a.Desired.Spec.Migration, from, to)
+	ends, err := a.certifyEnds(ctx, req.Encrypted, from, to)
 	if err != nil {
 		return hypervisor.Route{}, err
 	}
-	route, err := h.FindRoute(ctx, RouteRequest(&a.Desired.Spec.Migration, to))
-	switch _, proven := errors.AsType[*hypervisor.RouteError](err); {
+	if route, ok := a.routes.get(a.Record.State(), a.Desired, pair); ok && ends.canTake(route) {
+		return ends.complete(route, req), nil
+	}
+	route, err := a.testRoute(ctx, req, ends)
+	route = ends.complete(route, req)
+	switch fault, proven := errors.AsType[*hypervisor.RouteError](err); {
+	case proven && fault.IsAboutTLS():
+		return route, ends.explain(err)
 	case proven && to.InboundAddress != "":
 		return route, fmt.Errorf("%w; check live_migration_inbound_addr of %s, then run `novaplan doctor`",
 			err, to.Address)
@@ -69,8 +74,27 @@ func (a *Access) FindRoute(ctx context.Context, source, dest spec.Address) (hype
 	return route, ctx.Err()
 }
 
-// ForgetRoute makes the next FindRoute test the way again.
+// testRoute sends a probe. Only that shows the address which qemu.conf makes the destination advertise, and which its
+// certificate must name, because older hosts can't be told to expect another name.
+func (a *Access) testRoute(ctx context.Context, req hypervisor.RouteRequest, ends routeEnds) (hypervisor.Route, error) {
+	h, err := a.Host(ctx, ends.from.host.Address)
+	if err != nil {
+		return hypervisor.Route{}, err
+	}
+	route, err := h.FindRoute(ctx, req)
+	fault, proven := errors.AsType[*hypervisor.RouteError](err)
+	isMisnamed := proven && fault.Fault == hypervisor.RouteNoHandshake && route.Via != ends.to.via
+	if req.Encrypted && ends.to.err == nil && route.Via != "" && (isMisnamed || ends.to.via == "") {
+		if a.certify(ctx, ends.authority, ends.to.host, route.Via).err == nil && isMisnamed {
+			return h.FindRoute(ctx, req)
+		}
+	}
+	return route, err
+}
+
+// ForgetRoute makes the next FindRoute test the way again, and read the certificates at its ends.
 func (e *Env) ForgetRoute(from, to spec.Address) {
+	e.DoubtCertificates(from, to)
 	e.routes.mu.Lock()
 	defer e.routes.mu.Unlock()
 	delete(e.routes.routes, hostPair{from, to})
@@ -157,11 +181,10 @@ func (s sendRoutes) Find(ctx context.Context, from, to spec.Address) (hypervisor
 	if err != nil {
 		return hypervisor.SendRequest{}, err
 	}
-	settings := &s.a.Desired.Spec.Migration
-	way := RouteRequest(settings, s.a.Desired.Index.Hosts[to])
+	dest := s.a.Desired.Index.Hosts[to]
 	return hypervisor.SendRequest{
-		Dest: way.Dest, Address: route.Address, Encryption: way.Encryption,
-		BandwidthMiBps: int64(settings.BandwidthMiBps),
+		Dest: targetOf(dest), Address: route.Address, Encrypted: route.Encrypted,
+		BandwidthMiBps: int64(s.a.Desired.Spec.Migration.BandwidthMiBps),
 	}, nil
 }
 

@@ -60,6 +60,7 @@ type Host interface {
 	Ranges
 	Console
 	Claims
+	Certificates
 	Guests
 	DomainInspector
 	Boots

@@ -3,8 +3,9 @@ package hypervisor
 // MigrateRequest holds the destination and the options of a migration.
 type MigrateRequest struct {
 	Dest           Target
-	Address        string // where the data goes; "" leaves that to the destination
-	Encryption     Encryption
+	Address        string       // where the data goes; "" leaves that to the destination
+	Encrypted      bool         // QEMU sends over TLS, and each end checks the other's certificate; it rules out PostCopy
+	Via            string       // Route.Via, which the destination's certificate must name
 	Stamp          Stamp        // written into the destination's definition: the next generation
 	CopyDisks      []string     // paths whose overlay is copied; empty files for them must exist there
 	Flatten        bool         // CopyDisks are copied with their backing files, into files that have none

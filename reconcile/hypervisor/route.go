@@ -8,22 +8,12 @@ const (
 	LastMigrationPort  = 49215
 )
 
-// Encryption says whether QEMU encrypts the memory and disks that a migration copies.
-type Encryption int
-
-// The choices of encryption.
-const (
-	EncryptLikeLogin Encryption = iota // if the source logs in to the destination over TLS
-	EncryptAlways
-	EncryptNever
-)
-
 // RouteRequest describes the migrations for which a route is wanted.
 type RouteRequest struct {
-	Dest       Target
-	Address    string // the only name or IP address of the destination to try; "" leaves the choice to FindRoute
-	Encryption Encryption
-	PostCopy   bool // also test whether the destination accepts post-copy
+	Dest      Target
+	Address   string // the only name or IP address of the destination to try; "" leaves the choice to FindRoute
+	Encrypted bool   // see MigrateRequest
+	PostCopy  bool   // also test whether the destination accepts post-copy
 }
 
 // Route is the way that a migration's data takes. It is separate from the connection between the hosts' daemons.
@@ -33,7 +23,7 @@ type Route struct {
 	// Bypassed is the destination's host name, if the route uses another address because that name doesn't work.
 	Bypassed   string
 	Encrypted  bool
-	NoPostCopy bool // post-copy was requested, and the destination refuses it
+	NoPostCopy bool // post-copy was requested, and the destination refuses it or the route is encrypted
 }
 
 // RouteFault is the part of a route that doesn't work.
@@ -62,6 +52,9 @@ func (e *RouteError) Error() string {
 	}
 	return fmt.Sprintf("migration data doesn't reach %s: %v", e.Via, e.Cause)
 }
+
+// IsAboutTLS reports whether the route would work unencrypted, as far as that is known.
+func (e *RouteError) IsAboutTLS() bool { return e.Fault != RouteUnreachable }
 
 // Unwrap returns ErrRefused.
 func (e *RouteError) Unwrap() error { return ErrRefused }

@@ -4,9 +4,9 @@ import "io"
 
 // SendRequest describes the copy of a file, byte for byte.
 type SendRequest struct {
-	Dest       Target // without a URI, the copy is on the same host
-	Address    string // from FindRoute
-	Encryption Encryption
+	Dest      Target // without a URI, the copy is on the same host
+	Address   string // from FindRoute
+	Encrypted bool   // see MigrateRequest
 	// BandwidthMiBps limits the copy, and then the comparison. 0 means no limit.
 	BandwidthMiBps int64
 

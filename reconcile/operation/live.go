@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
-	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
@@ -309,7 +308,8 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 		Flatten:        r.inst.Found != nil && !r.op.OntoReplica,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
-		Address: r.route.Address, Encryption: hostwork.EncryptionOf(&limits), Pinning: r.destPinning(&moved),
+		Address: r.route.Address, Via: r.route.Via, Encrypted: r.route.Encrypted,
+		Pinning: r.destPinning(&moved),
 	}
 	if r.inst.LeavesNova(r.op.Kind) {
 		req.Name = moved.Domain

@@ -18,18 +18,21 @@ const stepNoPostCopy = "no post-copy"
 func routeStep() Step {
 	return Step{
 		Name: state.StepRoute,
-		Does: "Unless that was done recently, send a tiny probe to the destination to test its address, port, " +
-			"certificates and support for post-copy.",
+		Does: "Give both hosts the certificates that they lack. Unless that was done recently, send a tiny probe " +
+			"to the destination to test its address, port, certificates and support for post-copy.",
 		Is: func(_ context.Context, r *Runner) (bool, error) { return r.resumed, nil },
 		Do: func(ctx context.Context, r *Runner) error { return r.ensureRoute(ctx) },
 	}
 }
 
-// ensureRoute sets r.route, and warns if the route deviates from the settings.
+// ensureRoute sets r.route, and warns if the route deviates from the settings. A live migration has no second way,
+// so the hosts' certificates are read first. A later call renews them if the authority has changed meanwhile.
 func (r *Runner) ensureRoute(ctx context.Context) error {
-	if r.route != nil {
+	departures := r.env.Record.State().Departures
+	if r.route != nil && r.departures == departures {
 		return nil
 	}
+	r.env.DoubtCertificates(r.op.From, r.op.To)
 	route, err := r.access().FindRoute(ctx, r.op.From, r.op.To)
 	if err != nil {
 		return err
@@ -47,10 +50,14 @@ func (r *Runner) ensureRoute(ctx context.Context) error {
 		if err := r.commitStep(ctx, stepNoPostCopy); err != nil {
 			return err
 		}
-		r.warnOfRoute(fmt.Sprintf("%s doesn't accept post-copy, so at a timeout the guest is paused instead; "+
-			"`novaplan doctor` says how to mend that", r.hostName(r.op.To)))
+		if route.Encrypted {
+			r.warnOfRoute("an encrypted migration can't use post-copy, so at a timeout the guest is paused instead")
+		} else {
+			r.warnOfRoute(fmt.Sprintf("%s doesn't accept post-copy, so at a timeout the guest is paused instead; "+
+				"`novaplan doctor` says how to mend that", r.hostName(r.op.To)))
+		}
 	}
-	r.route = &route
+	r.route, r.departures = &route, departures
 	return nil
 }
 

@@ -54,14 +54,15 @@ type Runner struct {
 	standing     *hypervisor.Domain      // see standingDomain
 	standingAt   time.Time
 
-	observed *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
-	route    *hypervisor.Route   // the route of a live migration, once it is found
-	startErr error               // the error with which a cold migration's destination refused the start
-	snapshot *state.DiskSnapshot // the verified snapshot of the root disk
-	images   []state.DiskImage   // the verified images of a shelved instance's disks
-	cached   *state.CachedImage  // the image that was precached
-	uploaded *state.CachedImage  // the image that a create had to upload
-	backing  Image               // the backing file for a new root disk
+	observed   *hypervisor.Domain  // passed from the check of stampRequestStep to its Do
+	route      *hypervisor.Route   // the route of a live migration, once it is found
+	departures uint64              // state.State.Departures at that time
+	startErr   error               // the error with which a cold migration's destination refused the start
+	snapshot   *state.DiskSnapshot // the verified snapshot of the root disk
+	images     []state.DiskImage   // the verified images of a shelved instance's disks
+	cached     *state.CachedImage  // the image that was precached
+	uploaded   *state.CachedImage  // the image that a create had to upload
+	backing    Image               // the backing file for a new root disk
 
 	leftReplica *state.ReplicaCopy // see handOverReplica
 

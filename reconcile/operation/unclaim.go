@@ -18,7 +18,7 @@ func unclaimSteps() []Step {
 		{Name: "look", Does: "Check that the host has no domain of this cluster left.", Is: hasNoOwnDomains,
 			Do: doNothing},
 		{Name: "clear", Do: clearHost,
-			Does: "Remove the unused images, libvirt pools, filters and Ceph keys, and name what stays."},
+			Does: "Remove the unused images, libvirt pools, filters, certificates and Ceph keys, and name what stays."},
 		{Name: "release", Does: "Remove the claim, unless the host was declared gone.",
 			Do: func(ctx context.Context, r *Runner) error {
 				h, err := r.host(ctx, r.op.From)
@@ -49,6 +49,9 @@ func clearHost(ctx context.Context, r *Runner) error {
 	}
 	if err == nil {
 		err = r.clearWith(ctx, h, func(ctx context.Context) ([]string, error) { return r.env.Vacate(ctx, r.op.From) })
+	}
+	if err == nil {
+		err = r.clearWith(ctx, h, func(ctx context.Context) ([]string, error) { return nil, h.DeleteCredentials(ctx) })
 	}
 	if tidier, ok := h.(hypervisor.Tidier); ok && err == nil {
 		err = r.clearWith(ctx, h, func(ctx context.Context) ([]string, error) {

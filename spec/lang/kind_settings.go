@@ -179,7 +179,8 @@ var migrationTable = (&table[spec.Migration]{
 			withDefaultDoc(`"abort"`).withDoc("action at the timeout, or if the copy of the memory doesn't converge"),
 		enumField("native_tls", []spec.NativeTLS{spec.TLSAuto, spec.TLSAlways, spec.TLSNever}, nil,
 			func(m *spec.Migration) *spec.NativeTLS { return &m.NativeTLS }).
-			withDefaultDoc(`"auto"`).withDoc("whether QEMU encrypts migrations; auto does so to qemu+tls hosts"),
+			withDefaultDoc(`"auto"`).withDoc(
+			"whether hosts encrypt what they send to each other; auto does, except from and to qemu+tcp hosts"),
 		newField("auto_converge", "bool", setAutoConverge).
 			withDefaultDoc("true").withDoc("throttles a guest that writes to memory or disks faster than they are copied"),
 	},

@@ -150,10 +150,11 @@ func (s *simulation) options(ctx context.Context, m *member, switches hypervisor
 		Images: reconcile.Images{
 			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}, Open: unseal,
 		},
-		Seal:      sealText,
-		Switches:  switches,
-		Blocklist: s.world,
-		Backups:   s.backupFolders(),
+		Seal:       sealText,
+		HostSecret: func() ([]byte, error) { return []byte("the members share this"), nil },
+		Switches:   switches,
+		Blocklist:  s.world,
+		Backups:    s.backupFolders(),
 		Trace: func(op state.Operation, step string, when operation.TracePoint) {
 			s.noteForgottenDisks(m, op)
 			s.stallIfAmbushed(ctx, m, *op.WithGuest(), step, when)

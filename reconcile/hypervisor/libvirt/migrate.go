@@ -87,8 +87,7 @@ func (h *host) prepareMigration(
 	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest,
 ) (migrationArgs, error) {
 	args := migrationArgs{peer: peerURIOf(req.Dest)}
-	peer, err := parsePeer(args.peer)
-	if err != nil {
+	if _, err := parsePeer(args.peer); err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	live, err := h.readMigratableXML(ctx, dom, 0, req.Renames)
@@ -110,7 +109,7 @@ func (h *host) prepareMigration(
 		return args, err
 	}
 	req.Flatten = req.Flatten && !args.disks.standAlone // A flattening copy visits every block of the virtual size.
-	args.flags = migrationFlags(req, args.source, peer)
+	args.flags = migrationFlags(req, args.source)
 	persistent, err := h.readMigratableXML(ctx, dom, golibvirt.DomainXMLInactive, req.Renames)
 	if err == nil {
 		persistent, err = domainxml.NoteAdditions(persistent, h.libvirtVersion())

@@ -44,9 +44,11 @@ func mustPause(req hypervisor.MigrateRequest, source migrationSource) bool {
 // plain directory.
 //
 // Without MigrateLive, libvirt pauses the guest once its disks are copied, and resumes it on whichever host it ends up.
-func migrationFlags(
-	req hypervisor.MigrateRequest, source migrationSource, peer dial.Endpoint,
-) golibvirt.DomainMigrateFlags {
+//
+// An encrypted migration is parallel. GnuTLS changes its key after each 2^24 records, and then frees what another of
+// QEMU's threads may be reading with, which kills the guest (QEMU's issue 1937). Parallel connections are only written
+// to, and the main one then carries too little. Those of disks have a single thread.
+func migrationFlags(req hypervisor.MigrateRequest, source migrationSource) golibvirt.DomainMigrateFlags {
 	flags := golibvirt.MigratePeer2peer | golibvirt.MigratePersistDest | golibvirt.MigrateUndefineSource |
 		golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
 	if !mustPause(req, source) {
@@ -55,7 +57,9 @@ func migrationFlags(
 	if !req.NoAutoConverge {
 		flags |= golibvirt.MigrateAutoConverge
 	}
-	if req.PostCopy {
+	if req.Encrypted {
+		flags |= golibvirt.MigrateTLS | golibvirt.MigrateParallel
+	} else if req.PostCopy {
 		flags |= golibvirt.MigratePostcopy
 	}
 	if req.SynchronousWrites {
@@ -69,13 +73,12 @@ func migrationFlags(
 	} else if len(req.CopyDisks) > 0 {
 		flags |= golibvirt.MigrateNonSharedInc
 	}
-	return flags | tlsFlag(req.Encryption, peer)
+	return flags
 }
 
 // tlsFlag returns MigrateTLS or 0.
-func tlsFlag(choice hypervisor.Encryption, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
-	if choice == hypervisor.EncryptAlways ||
-		choice == hypervisor.EncryptLikeLogin && peer.Transport == dial.TransportTLS {
+func tlsFlag(encrypted bool) golibvirt.DomainMigrateFlags {
+	if encrypted {
 		return golibvirt.MigrateTLS
 	}
 	return 0
@@ -129,6 +132,10 @@ func migrationParams(req hypervisor.MigrateRequest, live, persistent string) ([]
 	}
 	if req.Address != "" {
 		params = append(params, uriParam(req.Address))
+	}
+	// In a parallel migration, libvirt 9.0 would have QEMU expect the empty name on the connections of disks.
+	if name := cmp.Or(req.Via, req.Address); req.Encrypted && name != "" {
+		params = append(params, textParam(golibvirt.MigrateParamTLSDestination, name))
 	}
 	if req.BandwidthMiBps > 0 {
 		params = append(params, golibvirt.TypedParam{

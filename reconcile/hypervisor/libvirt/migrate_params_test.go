@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 func TestMigrateFlags(t *testing.T) {
@@ -17,21 +16,19 @@ func TestMigrateFlags(t *testing.T) {
 		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection
 	cases := map[string]struct {
 		req       hypervisor.MigrateRequest
-		login     dial.Transport
 		with, not golibvirt.DomainMigrateFlags
 	}{
-		"plain": {hypervisor.MigrateRequest{}, "ssh", always,
+		"plain": {hypervisor.MigrateRequest{}, always,
 			golibvirt.MigrateUnsafe | golibvirt.MigrateNonSharedInc | golibvirt.MigrateTLS},
-		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, "ssh", always | golibvirt.MigrateUnsafe,
+		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, always | golibvirt.MigrateUnsafe,
 			golibvirt.MigrateNonSharedInc},
-		"copy": {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, "ssh", always | golibvirt.MigrateNonSharedInc,
+		"copy": {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, always | golibvirt.MigrateNonSharedInc,
 			golibvirt.MigrateUnsafe},
-		"always": {hypervisor.MigrateRequest{Encryption: hypervisor.EncryptAlways}, "ssh", golibvirt.MigrateTLS, 0},
-		"never":  {hypervisor.MigrateRequest{Encryption: hypervisor.EncryptNever}, "tls", always, golibvirt.MigrateTLS},
-		"tls":    {hypervisor.MigrateRequest{}, "tls", always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
+		"encrypted": {hypervisor.MigrateRequest{Encrypted: true, PostCopy: true},
+			always | golibvirt.MigrateTLS | golibvirt.MigrateParallel, golibvirt.MigratePostcopy},
 	}
 	for name, c := range cases {
-		got := migrationFlags(c.req, migrationSource{virtType: "kvm"}, dial.Endpoint{Transport: c.login})
+		got := migrationFlags(c.req, migrationSource{virtType: "kvm"})
 		if got&c.with != c.with || got&c.not != 0 {
 			t.Errorf("%s: flags %#x", name, got)
 		}
@@ -54,7 +51,7 @@ func TestOnlyGuestsThatCouldLoseWritesArePaused(t *testing.T) {
 		"post-copy":        {req: hypervisor.MigrateRequest{PostCopy: true}, source: old, live: true},
 	}
 	for name, c := range cases {
-		if live := migrationFlags(c.req, c.source, dial.Endpoint{})&golibvirt.MigrateLive != 0; live != c.live {
+		if live := migrationFlags(c.req, c.source)&golibvirt.MigrateLive != 0; live != c.live {
 			t.Errorf("%s: live is %t", name, live)
 		}
 	}

@@ -162,6 +162,28 @@ func (h *host) createTransientPoolAs(
 	return ref, mapPoolError(err)
 }
 
+// createOnlyPool starts a transient pool on dir itself. Only one pool can have that path, and each has another name.
+// Ending an earlier one therefore fences off the late calls that name it.
+func (h *host) createOnlyPool(
+	ctx context.Context, dir string, flags golibvirt.StoragePoolCreateFlags,
+) (golibvirt.StoragePool, error) {
+	create := func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), dir)
+		return rpc.StoragePoolCreateXML(text, flags)
+	}
+	pool, err := query(forNewPool(ctx, dir), h, create)
+	if reply.HasCode(err, golibvirt.ErrOperationFailed) {
+		if earlier, err := h.searchPool(ctx, dir); err == nil && storagexml.IsTemporary(earlier.Name) {
+			h.destroyTransientPool(ctx, earlier)
+		}
+		pool, err = query(forNewPool(ctx, dir), h, create)
+	}
+	if err == nil {
+		h.hangs.folders.Store(pool.Name, dir)
+	}
+	return pool, mapPoolError(err)
+}
+
 // cleanupTimeout bounds the removal of a temporary pool or file, which goes on after the caller's context has ended.
 const cleanupTimeout = 10 * time.Second
 

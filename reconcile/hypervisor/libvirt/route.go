@@ -23,14 +23,15 @@ func findRoute(ends routeEnds, req hypervisor.RouteRequest) (hypervisor.Route, e
 	if err != nil {
 		return hypervisor.Route{Address: req.Address}, err
 	}
-	tls := tlsFlag(req.Encryption, peer)
+	tls := tlsFlag(req.Encrypted)
 	route, err := p.testRoute(req.Address, tls)
 	if req.Address == "" && route.Via != peer.Host && !isLoopback(peer.Host) && p.isHostnameAtFault(err) {
 		route, err = p.testRoute(peer.Host, tls)
 		route.Bypassed = p.hostname
 	}
-	if err == nil && req.PostCopy {
-		_, refusal := p.offer(route.Address, tls|golibvirt.MigratePostcopy)
+	route.NoPostCopy = req.PostCopy && req.Encrypted // QEMU can't combine it with parallel connections.
+	if err == nil && req.PostCopy && !req.Encrypted {
+		_, refusal := p.offer(route.Address, golibvirt.MigratePostcopy)
 		route.NoPostCopy = errors.Is(refusal, errNotAccepted)
 	}
 	return route, err

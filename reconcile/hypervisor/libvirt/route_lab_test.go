@@ -69,7 +69,7 @@ func (w *way) moveGuest(address string) {
 	must(t, w.source.DefineDomain(ctx, def))
 	must(t, w.source.StartDomain(ctx, def.UUID))
 	must(t, w.source.Migrate(ctx, def.UUID, hypervisor.MigrateRequest{
-		Dest: w.req.Dest, Address: address, Encryption: w.req.Encryption, Stamp: def.Stamp,
+		Dest: w.req.Dest, Address: address, Encrypted: w.req.Encrypted, Stamp: def.Stamp,
 		CopyDisks: []string{def.Disks[0].Path},
 	}, nil))
 	wantRunningOnlyAt(t, def.UUID, dest, w.source)
@@ -182,12 +182,12 @@ func testDroppedPackets(w *way) {
 
 func testCertificates(w *way) {
 	w.req.Dest.PeerURI = "qemu+tls://" + w.to.Address + "/system?pkipath=/etc/libvirt/pki"
-	w.req.Address = w.to.Address
+	w.req.Address, w.req.Encrypted = w.to.Address, true
 	w.wantFault(hypervisor.RouteNoCertificate, w.to.Address)
-	w.req.Encryption = hypervisor.EncryptNever
+	w.req.Encrypted = false
 	w.moveGuest(w.to.Address)
 
-	w.req.Encryption = hypervisor.EncryptLikeLogin
+	w.req.Encrypted = true
 	for _, h := range w.lab.Hosts {
 		w.lab.Exec(h.Name, "sh", "-ec", `cd /etc/libvirt/pki; cp cacert.pem ../qemu-pki/ca-cert.pem
 			for end in server client; do for part in cert key; do cp client$part.pem ../qemu-pki/$end-$part.pem; done; done

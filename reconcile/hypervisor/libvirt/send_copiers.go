@@ -78,12 +78,10 @@ func (s *sending) startReceiver(
 	if err != nil {
 		return export, err
 	}
-	peer, err := parsePeer(peerURIOf(s.Dest))
-	if err != nil {
+	if _, err := parsePeer(peerURIOf(s.Dest)); err != nil {
 		return export, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	tls := tlsFlag(s.Encryption, peer)
-	if tls == 0 { // Only hosts that were set up for live migrations have a network that is trusted with plain disks.
+	if !s.Encrypted { // Only hosts that were set up for live migrations have a network that is trusted with plain disks.
 		if err := probeLogin(s.source, dom, peerURIOf(s.Dest)); err != nil {
 			return export, err
 		}
@@ -104,13 +102,13 @@ func (s *sending) startReceiver(
 		params = append(params, uriParam(s.Address))
 	}
 	cookie, uri, err := s.dest.rpc.DomainMigratePrepare3Params(params,
-		[]byte(offer.Document(offer.Put("nbd", "<nbd/>"))+"\x00"), uint32(golibvirt.MigrateNonSharedDisk|tls))
+		[]byte(offer.Document(offer.Put("nbd", "<nbd/>"))+"\x00"), uint32(golibvirt.MigrateNonSharedDisk|tlsFlag(s.Encrypted)))
 	if err != nil {
 		return export, err
 	}
 	answer, err := parseCookie(cookie)
 	export = domainxml.Export{
-		Host: hostOf(strings.Join(uri, "")), Port: answer.Child("nbd").Attr("port"), TLS: tls != 0,
+		Host: hostOf(strings.Join(uri, "")), Port: answer.Child("nbd").Attr("port"), TLS: s.Encrypted,
 	}
 	if err == nil && export.Port == "" {
 		err = fmt.Errorf("%w: the destination has started no NBD server", hypervisor.ErrRefused)

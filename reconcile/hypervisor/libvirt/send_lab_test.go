@@ -54,7 +54,7 @@ func (w *way) prepareSend() (req hypervisor.SendRequest, from, to string) {
 	w.shell(`qemu-io -c "write -P 7 0 16M" $0; qemu-img snapshot -c old $0; qemu-img bitmap --add $0 changes
 		truncate -s 100000001 $0`, from)
 	return hypervisor.SendRequest{
-		Dest: w.req.Dest, Address: w.req.Address, Encryption: w.req.Encryption,
+		Dest: w.req.Dest, Address: w.req.Address, Encrypted: w.req.Encrypted,
 		FromPool: pool, From: name, ToPool: pool, To: name,
 	}, from, to
 }

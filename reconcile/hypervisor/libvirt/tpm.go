@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
-	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
@@ -28,8 +26,7 @@ func tpmFile(id, version string) (dir, name string) {
 // maxTPMState is several times what swtpm stores.
 const maxTPMState = 4 << 20
 
-// withTPM calls fn with a TPM's file and its content, in a transient pool. Only one pool can have the folder's path,
-// and each has another name. Ending an earlier one therefore fences off the late calls that name it.
+// withTPM calls fn with a TPM's file and its content, in the only pool of its folder.
 func (h *host) withTPM(
 	ctx context.Context, id, version string, flags golibvirt.StoragePoolCreateFlags,
 	fn func(pool golibvirt.StoragePool, name string, content []byte) error,
@@ -38,24 +35,13 @@ func (h *host) withTPM(
 		return err
 	}
 	dir, name := tpmFile(id, version)
-	create := func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), dir)
-		return rpc.StoragePoolCreateXML(text, flags)
-	}
-	pool, err := query(forNewPool(ctx, dir), h, create)
-	if reply.HasCode(err, golibvirt.ErrOperationFailed) {
-		if earlier, err := h.searchPool(ctx, dir); err == nil && storagexml.IsTemporary(earlier.Name) {
-			h.destroyTransientPool(ctx, earlier)
-		}
-		pool, err = query(forNewPool(ctx, dir), h, create)
-	}
+	pool, err := h.createOnlyPool(ctx, dir, flags)
 	if err != nil {
-		if err = mapPoolError(err); isNotFound(err) && flags == golibvirt.StoragePoolCreateNormal {
+		if isNotFound(err) && flags == golibvirt.StoragePoolCreateNormal {
 			return nil
 		}
 		return err
 	}
-	h.hangs.folders.Store(pool.Name, dir)
 	defer h.destroyTransientPool(ctx, pool)
 	var content []byte
 	file, err := h.lookupInPool(ctx, pool, name)

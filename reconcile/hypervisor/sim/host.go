@@ -59,6 +59,9 @@ type hostState struct {
 	Links       map[string]string `json:"links,omitempty"`        // targets of symbolic links, by path
 	TPMs        map[string]string `json:"tpms,omitempty"`         // their states; see tpmKey
 
+	Credentials   hypervisor.Credentials `json:"credentials,omitzero"`
+	SiteAuthority string                 `json:"site_authority,omitempty"` // see World.SetSiteCertificates
+
 	Reservations []hypervisor.Reservation `json:"reservations,omitempty"`
 
 	Startups map[string]Startup `json:"startups,omitempty"` // see World.SetStartup

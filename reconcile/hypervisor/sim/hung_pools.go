@@ -20,7 +20,7 @@ var errStorageHung = &hypervisor.PoolError{
 // readsThroughPools are the calls without a pool for which libvirt needs its storage driver.
 var readsThroughPools = []string{
 	"ConsoleLog", "ConsoleLogSize", "StatFiles", "StartMark", "MarkBoot", "IsBootMarked", "ReadTPM", "ReadVariables",
-	"FenceVariables",
+	"FenceVariables", "ReadCredentials", "WriteCredentials", "DeleteCredentials",
 }
 
 // SetPoolHung sets whether the storage of a directory pool hangs on a host, as a hard NFS mount does without its

@@ -110,11 +110,7 @@ func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest
 	if d.job != nil {
 		return nil, fmt.Errorf("%w: it is being migrated already", hypervisor.ErrState)
 	}
-	peer := req.Dest.PeerURI
-	if peer == "" {
-		peer = req.Dest.URI
-	}
-	dest, err := t.w.reachPeer(h, peer)
+	dest, err := t.w.reachReceiver(h, req.Dest, req.Encrypted)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package sim
 import (
 	"maps"
 	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // Reinstall gives a host a new operating system. It loses its claim, domains, keys and TPMs, and keeps its files.
@@ -16,6 +18,7 @@ func (w *World) Reinstall(name string) {
 			t.logDomain(h, uuid)
 		}
 		h.Claim, h.Secrets, h.TPMs = nil, nil, nil
+		h.Credentials, h.SiteAuthority = hypervisor.Credentials{}, ""
 		t.setCondition(h, Up)
 		t.logHost(h)
 	})

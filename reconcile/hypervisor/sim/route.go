@@ -7,16 +7,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// FindRoute finds a route to every peer that is up.
+// FindRoute finds a route to every peer that is up, and has the right certificates.
 func (c *conn) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hypervisor.Route, error) {
 	route, err := call(ctx, c, "FindRoute", func(t *txn) (hypervisor.Route, error) {
-		peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
+		peer, err := t.w.reachReceiver(c.host, req.Dest, req.Encrypted)
 		if err != nil {
 			return hypervisor.Route{}, err
 		}
 		return hypervisor.Route{
-			Via: cmp.Or(req.Address, peer.name), Encrypted: req.Encryption == hypervisor.EncryptAlways,
-			NoPostCopy: req.PostCopy && peer.refusesPostCopy(),
+			Via: cmp.Or(req.Address, peer.name), Encrypted: req.Encrypted,
+			NoPostCopy: req.PostCopy && (req.Encrypted || peer.refusesPostCopy()),
 		}, nil
 	})
 	route.Address = req.Address

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ func (c *conn) SendVolume(
 	dest, isSparse := c.withoutFaults(), false
 	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
 		if !req.IsLocal() {
-			peer, err := t.w.reachPeer(c.host, cmp.Or(req.Dest.PeerURI, req.Dest.URI))
+			peer, err := t.w.reachReceiver(c.host, req.Dest, req.Encrypted)
 			if err != nil {
 				return nil, err
 			}

@@ -35,6 +35,8 @@ type Backend struct {
 	Switches  hypervisor.Switches
 	Blocklist hypervisor.Blocklist
 	Unseal    func(spec.Secret) (string, error)
+	// HostSecret is reconcile.Options.HostSecret.
+	HostSecret func() ([]byte, error)
 	// SweepSources is disk.SweepSources for the image store. It is nil for read-only and simulated backends.
 	SweepSources func(record func() state.State)
 	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
@@ -113,6 +115,7 @@ func newLibvirt(conf Config, imageDir string) *Backend {
 		Driver: libvirt.New(opts), Sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
 		Backups: conf.Backups, Close: func() error { return nil },
 		Switches: &fenceagent.Agents{}, Blocklist: fenceagent.Ceph{}, Unseal: conf.UnsealPreview,
+		HostSecret: conf.hostSecret,
 	}
 }
 
@@ -145,4 +148,22 @@ func (c Config) loadKey() (*seal.Key, error) {
 		return seal.LoadFile(c.KeyFile)
 	}
 	return seal.Load(c.ClusterID)
+}
+
+// hostSecret returns the secret from which the hosts' certificates follow. Servers derive it from the secrets key,
+// which they all have. A user gets a key for it alone, which nobody needs to save or share, unlike a secrets key.
+func (c Config) hostSecret() ([]byte, error) {
+	load, path := seal.LoadFile, c.KeyFile
+	if path == "" {
+		secretsPath, err := seal.Path(c.ClusterID)
+		if err != nil {
+			return nil, err
+		}
+		load, path = seal.LoadOrCreateFile, secretsPath+".hosts"
+	}
+	key, err := load(path)
+	if err != nil {
+		return nil, err
+	}
+	return key.Derive("hosts of " + c.ClusterID)
 }

@@ -44,8 +44,9 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	return &Backend{
 		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: source, Source: source,
 		Switches: w, Blocklist: w, Unseal: conf.UnsealPreview,
-		Backups: backup.Folders{Root: filepath.Join(conf.SimDir, "backups"), Simulated: true},
-		Images:  reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
+		HostSecret: func() ([]byte, error) { return []byte("simulated hosts have no secrets"), nil },
+		Backups:    backup.Folders{Root: filepath.Join(conf.SimDir, "backups"), Simulated: true},
+		Images:     reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: source, Cache: cache}},
 	}, nil
 }
 

@@ -155,7 +155,7 @@ func (f sealFunc) Seal(plain string) (spec.Secret, error) { return f(plain) }
 
 func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Log, opts.Sizes, opts.Backups = slog.New(slog.DiscardHandler), b.Sizes, b.Backups
-	opts.Switches, opts.Blocklist, opts.Unseal = b.Switches, b.Blocklist, b.Unseal
+	opts.Switches, opts.Blocklist, opts.Unseal, opts.HostSecret = b.Switches, b.Blocklist, b.Unseal, b.HostSecret
 	st := rec.State()
 	c := &Controller{
 		Controller: reconcile.New(rec, b.Driver, opts), Record: rec, Backend: b, pipe: client.NewPipe(),

@@ -125,7 +125,7 @@ func (s *controllerSlot) swap(next *activeController) (old *activeController) {
 func newActiveController(node *cluster.Node, b *backend.Backend, opts reconcile.Options, role role) *activeController {
 	opts.Images, opts.Sizes, opts.Contents = b.Images, b.Sizes, b.FetchDigest
 	opts.Backups, opts.Prefetch = b.Backups, b.Prefetch
-	opts.Switches, opts.Blocklist, opts.Unseal = b.Switches, b.Blocklist, b.Unseal
+	opts.Switches, opts.Blocklist, opts.Unseal, opts.HostSecret = b.Switches, b.Blocklist, b.Unseal, b.HostSecret
 	s := &activeController{
 		Controller: reconcile.New(node, b.Driver, opts), backend: b, role: role, aborted: make(chan struct{}),
 	}
