@@ -102,6 +102,7 @@ func newLab(t testing.TB, hosts int, shared bool) *lab {
 		Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
 	}
 	l.useKey(seal.NewKey())
+	l.opts.HostSecret = func() ([]byte, error) { return []byte("the same for each controller"), nil }
 	// Few tests make backups, so the folder is made when the first one needs it.
 	l.opts.Backups = backup.Folders{Root: filepath.Join(os.TempDir(), "novaplan-test-"+rand.Text()), Simulated: true}
 	t.Cleanup(func() { _ = os.RemoveAll(l.opts.Backups.Root) })

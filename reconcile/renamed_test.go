@@ -284,6 +284,7 @@ func TestFreezeAfterARenameAdvisesTheNewAddress(t *testing.T) {
 		defer l.kill()
 		defer release()
 		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
 		l.runningGuest()
 		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
 		l.setMode(1, spec.ModeDrain)

@@ -134,6 +134,7 @@ var freezes = []struct {
 	}},
 	{"torn post-copy", "complete complete", func(l *lab) {
 		l.spec.Pools[0].Shared, l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = true, time.Minute, spec.PostCopy
+		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: l.runningGuest().Address})(l)
 		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
 		l.apply()

@@ -34,6 +34,7 @@ func TestPauseReplacesRefusedPostCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
 		l.spec.Hosts[1].Capabilities = map[string]string{"post_copy": "false"}
 		l.startController()
 		l.wantInstances(2)

@@ -30,6 +30,7 @@ func TestStuckMigration(t *testing.T) {
 func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	l := newLab(t, 2, shared)
 	l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, end
+	l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
 	l.startController()
 	l.wantInstances(2)
 	l.apply()
@@ -79,6 +80,7 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
 		l.startController()
 		defer l.kill()
 		l.wantInstances(1)

@@ -21,3 +21,22 @@ func TestCheckInboundAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyPlainHostsGetPlainText(t *testing.T) {
+	const ssh, tcp, tls = "qemu+ssh://a/system", "qemu+tcp://a/system", "qemu+tls://a/system"
+	for _, c := range []struct {
+		choice         spec.NativeTLS
+		from, to, peer string
+		want           bool
+	}{
+		{"", ssh, ssh, "", true}, {spec.TLSAuto, "qemu:///system", ssh, "", true}, {"", ssh, ssh, tcp, true},
+		{"", tcp, ssh, "", false}, {"", ssh, tcp, "", false}, {"", tcp, "qemu:///system", ssh, false},
+		{"", tcp, tls, "", true}, {"", tcp, tcp, "qemu://a/system", true},
+		{spec.TLSAlways, tcp, tcp, "", true}, {spec.TLSNever, tls, tls, "", false},
+	} {
+		m := spec.Migration{NativeTLS: c.choice}
+		if m.Encrypts(&spec.Host{URI: c.from}, &spec.Host{URI: c.to, PeerURI: c.peer}) != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -39,7 +39,8 @@ func DeriveHostAuthority(secret []byte, generation uint64) (*HostAuthority, erro
 		return nil, err
 	}
 	a := &HostAuthority{secret: secret}
-	if a.Key, err = a.deriveKey("authority"); err != nil {
+	a.Key, err = a.deriveKey("authority")
+	if err != nil {
 		return nil, err
 	}
 	public, err := a.Key.PublicKey.Bytes()

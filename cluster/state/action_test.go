@@ -51,7 +51,7 @@ func TestEarlierLevelsGetNoNewActions(t *testing.T) {
 		}
 	}
 	want := map[uint32]int{LevelMain: 19, LevelLifecycle: 26, LevelContent: 1, LevelAdoption: 2, LevelIdentity: 1,
-		LevelTeams: 4, LevelRealSize: 2, LevelDrift: 8}
+		LevelTeams: 4, LevelRealSize: 2, LevelDrift: 8, LevelFailover: 1}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("a new variant needs an unreleased level; variants by level (-want +got):\n%s", diff)
 	}

@@ -26,8 +26,9 @@ func (c *checker) checkCertificates(
 	p.Detail = failure.Error()
 	var placed [2]hypervisor.Credentials
 	for i, s := range []*spec.Host{from, to} {
-		var obstacle, fix string
-		if placed[i], obstacle, fix = c.inspectCertificates(ctx, s); obstacle != "" {
+		has, obstacle, fix := c.inspectCertificates(ctx, s)
+		placed[i] = has
+		if obstacle != "" {
 			p.Detail, p.Fix = p.Detail+"; "+obstacle, p.Fix+fix+"\n"
 		}
 	}

@@ -122,7 +122,8 @@ func (a *Access) certify(ctx context.Context, by *pki.HostAuthority, host *spec.
 			return last
 		}
 	}
-	if c.via, c.err = a.placeCredentials(ctx, by, host, via); c.err == nil || c.isSites() {
+	c.via, c.err = a.placeCredentials(ctx, by, host, via)
+	if c.err == nil || c.isSites() {
 		a.certifier.known.Store(host.Address, c)
 	} else {
 		a.DoubtCertificates(host.Address)

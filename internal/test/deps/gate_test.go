@@ -40,6 +40,9 @@ var deleters = map[string][]string{
 		"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume",
 		"reconcile/hypervisor/libvirt/pools_access.go: withTestFile", // It deletes its own test files.
 		"reconcile/hypervisor/libvirt/variables.go: deleteVariables",
+		// These read the file first, and delete only certificates that novaplan has written.
+		"reconcile/hypervisor/libvirt/certificates.go: write",
+		"reconcile/hypervisor/libvirt/certificates.go: DeleteCredentials",
 	},
 	"deleteVariables": {"reconcile/hypervisor/libvirt/volumes.go: DeleteVolume"},
 	"DeleteSnapshot": {

@@ -130,7 +130,7 @@ func (f *fleet) reinstall(h labtest.Host, lost ...string) {
 	for _, dir := range []string{"qemu", "secrets", "storage"} {
 		lost = append(lost, filepath.Join(h.Config.Outside, dir))
 	}
-	for _, pattern := range lost {
+	for _, pattern := range append(lost, h.Certificates.Outside) {
 		files, _ := filepath.Glob(pattern)
 		for _, file := range files {
 			if err := os.RemoveAll(file); err != nil {

@@ -42,6 +42,7 @@ type Host struct {
 
 	MigrationAddress string // IPv4 in Lab.MigrationSubnet; empty without MigrationNet
 	Config           Dir    // /etc/libvirt; qemu.local.conf and libvirtd.local.conf count from libvirtd's next start
+	Certificates     Dir    // QEMU's; the folder is missing at first
 }
 
 // UnixURI returns the libvirt URI of the host's socket.
@@ -184,9 +185,10 @@ func parseStatus(out string) (*Lab, error) {
 		lab.Hosts = append(lab.Hosts, Host{
 			Name: h.Name, URI: h.URI, SSHName: h.Name + "." + s.Name, Socket: h.Socket, Address: h.Address,
 			Netns: h.Netns, UUID: h.UUID, MigrationAddress: h.MigrationAddress,
-			Config: Dir{Inside: "/etc/libvirt", Outside: filepath.Join(h.Folder, "etc")},
-			Local:  Dir{Inside: s.Local.Inside, Outside: h.Local},
-			Logs:   Dir{Inside: "/var/log/libvirt/qemu", Outside: filepath.Join(h.Log, "qemu")},
+			Config:       Dir{Inside: "/etc/libvirt", Outside: filepath.Join(h.Folder, "etc")},
+			Certificates: Dir{Inside: "/etc/pki/qemu", Outside: filepath.Join(h.Folder, "pki", "qemu")},
+			Local:        Dir{Inside: s.Local.Inside, Outside: h.Local},
+			Logs:         Dir{Inside: "/var/log/libvirt/qemu", Outside: filepath.Join(h.Log, "qemu")},
 		})
 	}
 	return lab, nil

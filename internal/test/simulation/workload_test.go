@@ -126,7 +126,9 @@ func (w *workload) spec() *spec.Spec {
 			{Address: "group.pair", Name: "pair", Policy: spec.Affinity, SplitWhileMoving: true},
 		},
 		Scheduler: spec.Scheduler{Ratios: spec.Ratios{CPU: 1, RAM: 1, Disk: 1}},
-		Migration: spec.Migration{OnTimeout: w.onTimeout},
+		Migration: spec.Migration{
+			OnTimeout: w.onTimeout, NativeTLS: map[spec.MigrationEnd]spec.NativeTLS{spec.PostCopy: spec.TLSNever}[w.onTimeout],
+		},
 		Quotas: []spec.Quota{{Stack: spec.AllTenants,
 			Limits: map[spec.Resource]int64{
 				spec.QuotaBackupFolders: 1, spec.QuotaMinBackupInterval: 0, spec.QuotaMaxPriority: 2,

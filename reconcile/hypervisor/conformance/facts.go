@@ -50,6 +50,7 @@ func testFacts(t *testing.T, s *suite) {
 		t.Errorf("networks %+v don't include bridge %s", networks, s.Bridge)
 	}
 	testPeers(t, s)
+	testCredentials(t, s)
 }
 
 func testLoad(t *testing.T, s *suite) {

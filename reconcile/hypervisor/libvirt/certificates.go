@@ -67,7 +67,11 @@ func (f credentialFolder) heading() string {
 
 // read returns the content of a file, which is empty if the file is missing or was never filled.
 func (f credentialFolder) read(ctx context.Context, name string) (string, error) {
-	data, err := f.h.readRange(ctx, volumeRef(f.pool, name), 0, credentialBytes+1)
+	var data []byte
+	ref, err := f.h.lookupInPool(ctx, f.pool, name) // A stream that fails would cost its connection.
+	if err == nil {
+		data, err = f.h.readRange(ctx, ref, 0, credentialBytes+1)
+	}
 	switch text := string(data); {
 	case isFileMissing(err):
 		return "", nil
