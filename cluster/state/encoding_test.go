@@ -124,7 +124,7 @@ var golden = map[string]func(*testing.T) *machine{
 	"level7-export.log": exerciseExport, "level8.log": exerciseAdoption, "level8-disks.log": exerciseDisks,
 	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance, "level11.log": exerciseTenantBounds,
 	"level12.log": exerciseRealSize, "level12-recovery.log": exerciseRecovery,
-	"level13.log": exerciseReplicas, "level14.log": exerciseFailover,
+	"level13.log": exerciseReplicas, "level14.log": exerciseFailover, "level15.log": exerciseDepartures,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated

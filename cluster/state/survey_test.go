@@ -107,3 +107,24 @@ func TestGoneHost(t *testing.T) {
 		t.Errorf("it stays as %+v", h)
 	}
 }
+
+// exerciseDepartures releases one host, and forgets another that is gone.
+func exerciseDepartures(t *testing.T) *machine {
+	m := machineWithSpec(t, fleet(3, 0))
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDefaults}})
+	for _, address := range []spec.Address{h1, h2} {
+		h, _ := m.st.Hosts.Get(string(address))
+		m.must(Command{SetInventory: &SetInventory{Host: address, Name: h.Name, Inventory: h.Inventory, Claimed: true}})
+	}
+	m.approve(fleet(1, 0), Operation{ID: "9-1", Action: Unclaim, From: h1})
+	m.must(start("9-1"))
+	m.must(finish("9-1", ""))
+	m.must(Command{Survey: &Survey{Gone: []spec.Address{h2}, By: "ops"}})
+	return m
+}
+
+func TestEachDepartureIsCountedOnce(t *testing.T) {
+	if st := exerciseDepartures(t).st; st.Departures != 2 || st.Hosts.Len() != 1 {
+		t.Errorf("%d departures, and %d hosts are left", st.Departures, st.Hosts.Len())
+	}
+}

@@ -16,10 +16,7 @@ import (
 )
 
 // correctedScripts has the scripts of the previous release that relied on a result which was wrong, with that result.
-var correctedScripts = map[string]string{
-	"pools":              "a second pool was refused while some block named none",
-	"restore_all_places": "restore -all exited with 0, although a pool that might have newer backups was empty or unmounted",
-}
+var correctedScripts = map[string]string{}
 
 // TestScriptsOfThePreviousRelease stands in for the programs that people have written against that release. Exit codes,
 // files and JSON must be as they were, and prose may change. Scripts in real time are left out, because they wait for

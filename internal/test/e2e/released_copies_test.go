@@ -55,7 +55,9 @@ instance "shelved" {
 func TestCopiesOfReleasesComeBack(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
-	for release, encrypts := range map[string]bool{"7f1e0aa": false, "8f62e9a8": true, "c779dc75": true} {
+	for release, encrypts := range map[string]bool{
+		"7f1e0aa": false, "8f62e9a8": true, "c779dc75": true, "7f2c0948": true,
+	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			program, err := tooltest.Release(release)
@@ -92,7 +94,7 @@ func TestBackupsOfReleasesArePruned(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
 	for release, encrypts := range map[string]bool{
-		"5b2f2de": false, "7f1e0aa": false, "8f62e9a8": true, "c779dc75": true,
+		"5b2f2de": false, "7f1e0aa": false, "8f62e9a8": true, "c779dc75": true, "7f2c0948": true,
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

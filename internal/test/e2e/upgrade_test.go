@@ -29,8 +29,7 @@ instance "suspect" {
 )
 
 // TestUpgradeMemberByMember takes three servers from the previous release to this one, with no other step. Each member
-// leads once it is upgraded, and the client is upgraded last. Under heavy load, a backup by c779dc75 can deadlock
-// libvirtd; see connectorGrace in package libvirt.
+// leads once it is upgraded, and the client is upgraded last.
 func TestUpgradeMemberByMember(t *testing.T) {
 	tier.Of(t, tier.All)
 	previous, err := tooltest.Release(tooltest.PreviousRelease)

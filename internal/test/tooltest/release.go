@@ -10,7 +10,7 @@ import (
 )
 
 // PreviousRelease is the commit of the latest release. CONTRIBUTING.md says how a release changes it.
-const PreviousRelease = "c779dc75"
+const PreviousRelease = "7f2c0948"
 
 // Release returns the path of the novaplan of an earlier commit. It builds that program from the git history, beside
 // the one of Binary, unless it is there already. The build takes minutes, or seconds if Go's build cache has it.

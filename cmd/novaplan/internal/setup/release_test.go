@@ -20,31 +20,7 @@ import (
 
 // sinceRelease lists what a request may have that the previous release refuses, with the reason why no user meets that
 // refusal after approving a plan, or in a command that used to work.
-var sinceRelease = map[string]string{
-	"POST /v1/download":              "only a new command uses it",
-	"DownloadRequest.address":        "only a new command uses it",
-	"DownloadRequest.disk":           "only a new command uses it",
-	"DownloadRequest.by":             "only a new command uses it",
-	"GET /v1/whatif/choices":         "only the page sends it",
-	"GET /v1/whatif/choices?address": "only the page sends it",
-	"WhatIfRequest.size":             "only the page sends it",
-	"WhatIfRequest.new":              "only the page sends it",
-	"WhatIfSize.flavor":              "only the page sends it",
-	"WhatIfSize.vcpus":               "only the page sends it",
-	"WhatIfSize.memory_mib":          "only the page sends it",
-	"WhatIfSize.disk_mib":            "only the page sends it",
-	"WhatIfNew.image":                "only the page sends it",
-	"WhatIfNew.network":              "only the page sends it",
-	"WhatIfNew.keypair":              "only the page sends it",
-	"WhatIfNew.pool":                 "only the page sends it",
-	"RestoreAll.ignore_unread":       "only a new flag sends it",
-	"Options.awaited":                "it is sent only from level 14 on",
-	"GET /v1/roll?command":           "its refusal is ignored",
-	"Options.no_compare":             "only a new flag sends it",
-	"Ask.despite_lock":               "only a new flag sends it",
-	"FenceRequest.no_autostart":      "only a new flag sends it",
-	"POST /v1/instance/password":     "only a new command uses it",
-}
+var sinceRelease = map[string]string{}
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")
 

@@ -19,7 +19,8 @@ import (
 func TestKVM(t *testing.T) {
 	tier.Of(t, tier.Manual)
 	runChecks(t, "", []check{
-		{"readme", firstFleet}, {"console", consoles}, {"nfs", squashedPool}, {"doctor", doctor}, {"nic", firstNIC},
+		{"readme", firstFleet}, {"private", privateDrain}, {"console", consoles}, {"nfs", squashedPool},
+		{"doctor", doctor}, {"nic", firstNIC},
 		{"vlan", filteredVLAN}, {"drain", liveDrain}, {"backup", backupAndRestore}, {"powercut", powerCut},
 		{"disks", changedDisks}, {"debian", debianLogin}, {"server", packagedServer}, {"served", servedChanges},
 		{"cold", coldMove}, {"display", displays},
