@@ -237,7 +237,7 @@ func TestChangeOfKeysSparesTheGuest(t *testing.T) {
 	f.ask(privateGuest, "yes | head -c 30000000 >/filler")
 	f.writeTo(privateGuest, 1, "write -P 0xd5 0 512M")
 	changes := func() int {
-		logs := "cat /var/log/libvirt/qemu/*.log"
+		logs := `find /var/log/libvirt/qemu -name "*.log" -exec cat {} +`
 		return strings.Count(lab.Exec("kvm1", "sh", "-c", logs)+lab.Exec("kvm2", "sh", "-c", logs), "the key changes")
 	}
 	before := f.ticks(privateGuest)
@@ -277,6 +277,7 @@ func TestLifeOfCertificates(t *testing.T) {
 		t.Errorf("the files were:\n%s\nand are:\n%s", placed, describe())
 	}
 	f.loseRecord()
+	f.apply()
 	thereAndBack("after a takeover")
 	spare := lab.Hosts[0]
 	if f.instance(privateGuest).HostName == spare.Name {
@@ -310,6 +311,7 @@ func TestLifeOfCertificates(t *testing.T) {
 		f.must(os.RemoveAll(h.Certificates.Outside))
 	}
 	f.sendsInPrivate("without the site's own", "kvm2", f.migrator())
+	f.run("trash", "delete", "-all", "-confirm", f.status().Fleet).ok() // It would keep the host in the fleet.
 	f.editSpec(`(?s)host "`+spare.Name+`" \{.*?\}`, "")
 	f.apply()
 	if left, _ := os.ReadDir(spare.Certificates.Outside); len(left) > 0 {
