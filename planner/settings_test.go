@@ -18,8 +18,10 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 	}{
 		"retention": {func(in *spec.Instance) { in.TrashRetention = 90 * time.Minute },
 			"trash_retention 24h -> 1h30m", false},
-		"timeout": {func(in *spec.Instance) { in.ShutdownTimeout = 5 * time.Second }, "shutdown_timeout 1m -> 5s",
-			false},
+		"timeout": {func(in *spec.Instance) { in.ShutdownTimeout = 5 * time.Second },
+			"shutdown_timeout  -> 5s", false},
+		"written timeout": {func(in *spec.Instance) { in.ShutdownTimeoutWritten = true },
+			"shutdown_timeout  -> 1m", false},
 		"lock": {func(in *spec.Instance) { in.Locked = "payday" }, "locked  -> payday", false},
 		"update": {func(in *spec.Instance) { in.Update = &spec.Update{MaxParallel: 3} },
 			"update.max_parallel 1 -> 3", false},

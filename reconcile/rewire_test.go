@@ -183,6 +183,9 @@ func TestGuestKeepsItsNIC(t *testing.T) {
 		l.apply()
 		l.checkRewiresFailed("doesn't let go of front")
 		l.setPower(spec.Stopped)
+		for i := range l.spec.Instances {
+			l.spec.Instances[i].ShutdownTimeoutWritten = true
+		}
 		l.apply()
 		l.checkPlanEmpty()
 		l.checkWired()

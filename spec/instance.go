@@ -108,6 +108,10 @@ type Instance struct {
 	// For other guests see MovesDespite.
 	IgnoreObstacles []string `json:"ignore_obstacles,omitempty"`
 
+	// ShutdownTimeoutWritten is set if the block has a shutdown_timeout that equals DefaultShutdownTimeout. Any other
+	// value is written anyway. A written one allows cutting the power.
+	ShutdownTimeoutWritten bool `json:"shutdown_timeout_written,omitempty"`
+
 	Locked          string        `json:"locked,omitempty"` // the reason; "" is unlocked
 	ShutdownTimeout time.Duration `json:"shutdown_timeout,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention,omitempty"`
@@ -204,6 +208,14 @@ const (
 	DefaultMinHealthyTime  = 10 * time.Second // of an update block
 	DefaultBackupsKept     = 7
 )
+
+// ShutdownPatience is how long a guest whose power must not be cut may take to shut down, at least.
+const ShutdownPatience = 10 * time.Minute
+
+// HasShutdownTimeout reports whether the block has a shutdown_timeout.
+func (in *Instance) HasShutdownTimeout() bool {
+	return in.ShutdownTimeoutWritten || in.ShutdownTimeout != DefaultShutdownTimeout
+}
 
 // Interruptions returns how many instances of the block or group may be interrupted at once.
 func (u *Update) Interruptions() int {

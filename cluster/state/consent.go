@@ -56,8 +56,8 @@ func hasTerms(q spec.Quota) bool {
 	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks)+len(q.VLANRanges) > 0
 }
 
-// TimeToShutDown returns how long the guest may take to shut down. The default shutdown_timeout grows to a second for
-// each GiB of memory, because a large guest has large caches to write.
+// TimeToShutDown returns how long the guest may take to release a device, or to shut down before its power is cut; see
+// State.ShutdownOf. The default grows to a second for each GiB of memory, because a large guest has large caches.
 func (in *Instance) TimeToShutDown() time.Duration {
 	if in.ShutdownTimeout != spec.DefaultShutdownTimeout {
 		return in.ShutdownTimeout
@@ -68,13 +68,20 @@ func (in *Instance) TimeToShutDown() time.Duration {
 // CapTimeout returns how long an operation may wait for a guest whose block asks for d. On a draining host, max_timeout
 // binds even a block that is older. The built-in default doesn't, so that an upgrade cuts no shutdown short.
 func (st State) CapTimeout(in *Instance, d time.Duration) time.Duration {
-	tenant, whole := in.Address.Tenant(), st.Whole()
-	if tenant == "" || st.HostMode(in.Host) != spec.ModeDrain {
-		return d
-	}
-	written := whole.QuotaOf(tenant).Over(whole.QuotaOf(spec.AllTenants))
-	if seconds, limited := written.Limit(spec.QuotaMaxTimeout); limited && !written.Allows(spec.QuotaHoldHosts) {
-		return min(d, max(spec.DefaultShutdownTimeout, time.Duration(seconds)*time.Second))
+	if limit, limited := st.drainTimeout(in); limited {
+		return min(d, limit)
 	}
 	return d
+}
+
+// drainTimeout returns the written max_timeout of a tenant's guest on a draining host.
+func (st State) drainTimeout(in *Instance) (limit time.Duration, limited bool) {
+	tenant, whole := in.Address.Tenant(), st.Whole()
+	if tenant == "" || st.HostMode(in.Host) != spec.ModeDrain {
+		return 0, false
+	}
+	written := whole.QuotaOf(tenant).Over(whole.QuotaOf(spec.AllTenants))
+	seconds, limited := written.Limit(spec.QuotaMaxTimeout)
+	limit = max(spec.DefaultShutdownTimeout, time.Duration(seconds)*time.Second)
+	return limit, limited && !written.Allows(spec.QuotaHoldHosts)
 }

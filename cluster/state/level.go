@@ -79,6 +79,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
 			level = max(level, LevelFailover)
 		}
+		if s.Instances[i].ShutdownTimeoutWritten {
+			level = max(level, LevelDefaults)
+		}
 		if s.Instances[i].MovesDespite() != nil {
 			level = max(level, LevelFailover)
 		}
@@ -104,6 +107,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Variant().Level)
+		if ops[i].CutsPower {
+			level = max(level, LevelDefaults)
+		}
 		if len(ops[i].Buses) > 0 {
 			level = max(level, LevelDrift)
 		}

@@ -50,7 +50,7 @@ func (k Kind) Returns() bool { return k == Undelete || k == Unshelve }
 
 // The kinds of reboot, as Nova has them.
 const (
-	Soft Kind = "soft" // the guest shuts down, or is cut off when it doesn't in time
+	Soft Kind = "soft" // the guest shuts down; see State.ShutdownOf
 	Hard Kind = "hard" // its power is cut
 )
 
@@ -65,6 +65,9 @@ const StepNote = "note"
 
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
+
+// StepUnverified is committed by a backup if an older one that was due for verification is unread or damaged.
+const StepUnverified = "unverified"
 
 // StepPlug is committed before a resize hot-plugs memory and vCPUs. From then on the guest may have them.
 const StepPlug = "plugging"
@@ -121,6 +124,10 @@ type Operation struct {
 	// Named is set on a migration whose destination somebody has named, so that no other is tried. It needs
 	// LevelFailover.
 	Named bool `json:"named,omitempty"`
+
+	// CutsPower is set if a client of Nova's or EC2's API has asked for the operation. Such clients expect that a guest
+	// which doesn't shut down in time loses its power. It needs LevelDefaults.
+	CutsPower bool `json:"cuts_power,omitempty"`
 
 	// Build is the resulting instance, for actions that define one, such as create, rebuild, rescue and unrescue.
 	Build *Instance `json:"build,omitempty"`

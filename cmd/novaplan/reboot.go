@@ -14,7 +14,8 @@ func newReboot(c *cli.Context) *cobra.Command {
 		ask.Hard, ask.Name = hard, firmware
 	})
 	cmd.Long = `Reboot shuts guests down and boots them again on the same disks, with freshly written libvirt
-definitions. A guest that is still running after its shutdown_timeout has its power cut.
+definitions. If a guest hasn't shut down after ten minutes, the reboot fails and leaves it running.
+Its power is cut only with -hard, or after the shutdown_timeout that its block has.
 
 If you name several guests, their update block limits how many reboot at once.` + askHelp + namesHelp
 	cmd.Example = `  novaplan reboot web-0

@@ -14,7 +14,8 @@ func newStop(c *cli.Context) *cobra.Command {
 	cmd := newOneOff(c, "stop ADDRESS...", "Shut guests down, and keep them off", func(ask *wire.Ask) {
 		ask.Record, ask.Hard, ask.Reason, ask.DespiteLock = record || hard || despiteLock, hard, reason, despiteLock
 	})
-	cmd.Long = `Stop shuts guests down. A guest that is still running after its shutdown_timeout has its power cut.
+	cmd.Long = `Stop shuts guests down. If a guest still runs after ten minutes, the stop fails and leaves it running.
+Its power is cut only with -hard, or after the shutdown_timeout that its block has.
 
 The stop is recorded if you have no folder of the guest's stack, if its files can't be evaluated, or if
 the stack follows a branch. It then shows in every plan and in status, with who and why. It outlasts

@@ -55,7 +55,7 @@ var table = []row{
 
 	{"keypair_user", 14, Setting, keepWithAll, value(func(b *block) *string { return &b.KeypairUser })},
 	{"trash_retention", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.TrashRetention })},
-	{"shutdown_timeout", 1, Setting, keepByName, value(func(b *block) *time.Duration { return &b.ShutdownTimeout })},
+	{"shutdown_timeout", 1, Setting, keepByName, shutdownTimeout()},
 	{"on_poweroff", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnPoweroff })},
 	{"on_crash", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenOff { return &b.OnCrash })},
 	{"on_io_error", 4, Setting, keepWithAll, value(func(b *block) *spec.WhenStalled { return &b.OnIOError })},
@@ -91,6 +91,23 @@ func metadata() field {
 	f.equal = (*block).SameMetadata
 	f.copy = func(to, from *block) { to.Metadata, to.AdminPass = from.Metadata, from.AdminPass }
 	return f
+}
+
+// shutdownTimeout is the field of shutdown_timeout, in which it matters whether the default is written.
+func shutdownTimeout() field {
+	f := value(func(b *block) *time.Duration { return &b.ShutdownTimeout })
+	f.equal = func(a, b *block) bool {
+		return a.ShutdownTimeout == b.ShutdownTimeout && a.ShutdownTimeoutWritten == b.ShutdownTimeoutWritten
+	}
+	f.copy = func(to, from *block) {
+		to.ShutdownTimeout, to.ShutdownTimeoutWritten = from.ShutdownTimeout, from.ShutdownTimeoutWritten
+	}
+	return f.withLines(line{"", func(b *block) any {
+		if !b.HasShutdownTimeout() {
+			return ""
+		}
+		return b.ShutdownTimeout
+	}})
 }
 
 func sameSecret(a, b spec.Secret) bool     { return slices.Equal(a.HMAC, b.HMAC) }

@@ -23,6 +23,8 @@ func TestEveryFieldHasOneRow(t *testing.T) {
 			name = "nic"
 		case spec.AdminPassKey:
 			name = "metadata"
+		case "shutdown_timeout_written":
+			name = "shutdown_timeout"
 		}
 		rows := editedRows(^Effect(0), new(spec.Instance), &in)
 		if len(rows) != 1 || rows[0].name != name {

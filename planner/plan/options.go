@@ -33,6 +33,8 @@ type Options struct {
 	NoBackup []spec.Address
 	// Asks lists one-off commands. If there are any, nothing else is decided.
 	Asks []Ask
+	// CutsPower marks a plan for a request through Nova's or EC2's API; see state.Operation.CutsPower.
+	CutsPower bool `json:"cuts_power,omitempty"`
 	// Tenant is the stack that the plan is for, or "" for the host stack. A proposed spec implies it. Addresses in the
 	// other options may leave out its prefix.
 	Tenant string

@@ -45,7 +45,7 @@ func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Opt
 	if len(batch) == 0 {
 		return nil
 	}
-	opts.AllowPartial, opts.Hold = true, holdsFor(l.Record.State(), opts.Tenant, batch)
+	opts.AllowPartial, opts.CutsPower, opts.Hold = true, true, holdsFor(l.Record.State(), opts.Tenant, batch)
 	p, err := l.Carry(ctx, opts, tagWithRequests)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ func coldSteps() []Step {
 		stayOffStep(),
 		wasOnStep(),
 		shutdownStep(isOff),
-		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		cutStep(),
 		{Name: "copy", Does: "Copy the local disks and verify the copies. Copy again if the guest has written since. " +
 			"A revert takes the disks that the destination has kept, and copies only volumes and the config drive.",
 			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
@@ -103,7 +103,7 @@ func restartIfWasOn(ctx context.Context, r *Runner) error {
 	}
 	p, err := r.power(ctx, r.op.From)
 	if err == nil && p == hypervisor.PowerRunning && r.shutdownSent {
-		if err := r.shutdown(ctx); err != nil {
+		if err := r.shutdownWithin(ctx, r.shutdownTimeout); err != nil {
 			return err
 		}
 		p, err = r.power(ctx, r.op.From)

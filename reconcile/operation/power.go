@@ -9,31 +9,51 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// shutdown presses the ACPI power button repeatedly until the guest is off or its shutdown timeout expires. A guest
-// that is still on is not an error: the next step cuts the power.
+// shutdown presses the ACPI power button repeatedly until the guest is off or out of time. A guest that is still on is
+// not an error: the next step cuts the power, or fails.
 func (r *Runner) shutdown(ctx context.Context) error {
+	return r.shutdownWithin(ctx, func() time.Duration { return r.shutdownRules().Wait })
+}
+
+// shutdownWithin is shutdown with a time limit, which may change during the wait.
+func (r *Runner) shutdownWithin(ctx context.Context, limit func() time.Duration) error {
 	r.report(planner.Progress{Step: "waiting for shutdown"})
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changed := r.watchDomain(ctx, r.inst.Host)
 	var pressed time.Time
+	asked, noted := began, false
 	for {
 		p, err := r.power(ctx, r.inst.Host)
 		if err != nil {
 			return err
 		}
-		deadline := began.Add(r.shutdownTimeout())
-		if p != hypervisor.PowerRunning || !time.Now().Before(deadline) || r.isHard() {
+		deadline := began.Add(limit())
+		// An undo can't just fail, so it gives a paused guest the time to run again.
+		mayReact := p == hypervisor.PowerRunning || p.Active() && r.undoing != nil && !r.shutdownRules().Cuts
+		if !mayReact || !time.Now().Before(deadline) || r.isHard() {
 			return nil // The guest is off, can't react to the button, or is out of time.
 		}
-		if time.Since(pressed) >= r.times.Resend {
+		if !noted && time.Since(began) > spec.DefaultShutdownTimeout && !r.shutdownRules().Cuts {
+			noted = true
+			r.report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
+				"it hasn't shut down yet, and gets %s in all; %s cuts its power",
+				phrase.Duration(limit()), advise.Command("stop -hard %s", r.address()))})
+		}
+		if time.Since(asked) >= r.times.Resend { // That reads all open operations, so it isn't done at each poll.
+			if asked = time.Now(); r.isOvertaken() {
+				return nil
+			}
+		}
+		if p == hypervisor.PowerRunning && time.Since(pressed) >= r.times.Resend {
 			press := func(h hypervisor.Host) error { return h.ShutdownDomain(ctx, r.inst.UUID) }
 			if err := r.changeDomain(ctx, r.inst.Host, press); err != nil {
 				return err
@@ -46,8 +66,18 @@ func (r *Runner) shutdown(ctx context.Context) error {
 	}
 }
 
-// shutdownTimeout returns how long the guest may take to shut down or release a device. A drain can shorten that at
-// any time.
+// shutdownRules returns how the operation treats a slow shutdown. An edit or a drain applies to a wait that has begun.
+func (r *Runner) shutdownRules() state.Shutdown {
+	st, op, in := r.env.Record.State(), r.op, *r.inst
+	op.Instance = r.addressIn(st)
+	if recorded, ok := r.instanceIn(st); ok {
+		in.ShutdownTimeout = recorded.ShutdownTimeout
+	}
+	return st.ShutdownOf(&in, &op)
+}
+
+// shutdownTimeout returns how long the guest may take to release a device, or to shut down for an operation that was
+// given up. A drain can shorten that at any time.
 func (r *Runner) shutdownTimeout() time.Duration {
 	return r.env.Record.State().CapTimeout(r.inst, r.inst.TimeToShutDown())
 }
@@ -88,10 +118,13 @@ func (r *Runner) watchDomainEvents(
 }
 
 // forceOff cuts the power of a guest that should have shut down, and notes that in the history. A hard reboot or stop
-// asks for exactly this, so it gets no note.
+// asks for exactly this, so it gets no note. If nobody has allowed the cut, forceOff fails.
 func forceOff(ctx context.Context, r *Runner) error {
-	if !r.isHard() && r.canCommit() && !r.isCommitted(state.StepForced) {
-		r.log.Warn("it didn't shut down in time: its power is cut", "shutdown_timeout", r.shutdownTimeout())
+	if may, err := r.mayCutPower(ctx); !may {
+		return err
+	}
+	if !r.isHard() && !r.isOvertaken() && r.canCommit() && !r.isCommitted(state.StepForced) {
+		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.shutdownRules().Wait)
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err
 		}

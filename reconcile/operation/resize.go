@@ -77,6 +77,9 @@ func (r *Runner) stopForUndo(ctx context.Context) error {
 	if err := r.shutdown(ctx); err != nil {
 		return err
 	}
+	if may, err := r.mayCutPower(ctx); !may {
+		return err
+	}
 	return r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
 }
 

@@ -132,7 +132,7 @@ func (r *Runner) complete(o Outcome) Outcome {
 // wrapStepError prefixes err with the step's name, unless it already begins with that word, as in "image linux: ...".
 func wrapStepError(name string, err error) error {
 	if strings.HasPrefix(err.Error(), name+" ") || errors.As(err, new(abortError)) ||
-		errors.As(err, new(unreadyError)) {
+		errors.As(err, new(unreadyError)) || errors.As(err, new(stillOnError)) {
 		return err
 	}
 	return fmt.Errorf("%s: %w", name, err)

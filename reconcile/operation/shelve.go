@@ -21,7 +21,7 @@ func shelveSteps() []Step {
 		stayOffStep(),
 		wasOnStep(),
 		shutdownStep(isOff),
-		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		cutStep(),
 		saveFirmwareStep(),
 		{Name: "copy", Does: "Copy each disk, including its backing chain, into a separate image.", Is: hasDiskImages,
 			Do: createDiskImages, Undo: retireFiles},

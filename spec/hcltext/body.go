@@ -86,6 +86,8 @@ func bodyOf(block reflect.Value) (body []item) {
 // irregularItems converts a field whose form in the language differs from that in package spec.
 func irregularItems(block reflect.Value, name string, value any) (items []item, ok bool) {
 	switch {
+	case name == "shutdown_timeout_written":
+		return []item{{name: "shutdown_timeout", value: formatValue(block.FieldByName("ShutdownTimeout"))}}, true
 	case name == "no_auto_converge":
 		return []item{{name: "auto_converge", value: "false"}}, true
 	case name == "locked" && value == "locked = true":

@@ -20,7 +20,7 @@ type Edit struct {
 // implied holds, by path, the values of attributes that aren't written. Writing such a value is no edit.
 var implied = map[string]string{
 	"fleet": "default", "stack": spec.DefaultStack, "mode": "active", "state": "running", "type": "dir",
-	"trash_retention": "24h", "shutdown_timeout": "1m", "image_retention": "24h", "macvtap_mode": "bridge",
+	"trash_retention": "24h", "image_retention": "24h", "macvtap_mode": "bridge",
 	"on_host_loss": "wait", "max_server_per_host": "1",
 	"config_drive.type": "nocloud", "config_drive.format": "vfat", "update.min_healthy_time": "10s",
 	"native_tls": "auto", "on_timeout": "abort", "auto_converge": "true", "parallel_per_host": "2",

@@ -181,7 +181,7 @@ func TestEveryArgumentIsDescribed(t *testing.T) {
 func TestEveryFieldOfAnInstanceCanBeWritten(t *testing.T) {
 	for f := range reflect.TypeFor[spec.Instance]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		_, isField := instanceTable.sch.index[name]
+		_, isField := instanceTable.sch.index[strings.TrimSuffix(name, "_written")]
 		_, isBlock := instanceTable.sch.nested[strings.Replace(name, "nics", "nic", 1)]
 		if name != "address" && name != "source" && name != spec.AdminPassKey && !isField && !isBlock {
 			t.Errorf("spec.Instance.%s needs a row named %q in instanceTable", f.Name, name)

@@ -157,8 +157,11 @@ var instanceTable = (&table[spec.Instance]{
 			withDefaultDoc("false").withDoc("refuses all changes except recovery"),
 		ignoreObstaclesField,
 		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
-			withDefaultDoc(`"60s"`).withDoc("how long to wait for a clean shutdown before cutting the power; " +
-			"the default grows to 1s for each GiB of memory"),
+			withCheck(func(_ *arg, i *spec.Instance) {
+				i.ShutdownTimeoutWritten = i.ShutdownTimeout == spec.DefaultShutdownTimeout
+			}).
+			withDefaultDoc("a stop or restart fails after 10 minutes, and the guest keeps running").
+			withDoc("cuts the power of a guest that hasn't shut down after this time"),
 		durationField("trash_retention", func(i *spec.Instance) *time.Duration { return &i.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the disks are kept after termination"),
 		enumField("on_poweroff", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnPoweroff }).

@@ -151,7 +151,7 @@ func (v *View) Command(ctx context.Context, asks ...planner.Ask) error {
 		return err
 	}
 	defer v.Refresh()
-	opts := planner.Options{Tenant: asks[0].Instance.Tenant(), Asks: asks}
+	opts := planner.Options{Tenant: asks[0].Instance.Tenant(), Asks: asks, CutsPower: true}
 	p, _, err := v.Controller.Plan(ctx, nil, opts)
 	for try := 0; err == nil && try < tries; try++ {
 		if refused := refusalOfPlan(p); refused != nil {

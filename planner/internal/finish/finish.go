@@ -38,6 +38,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		}
 		slices.SortFunc(j.Op.After, state.CompareIDs)
 		planComparison(given, p, &j.Op, j.Change)
+		planPowerCut(given, j)
 		p.Operations = append(p.Operations, j.Op)
 		if j.Change != nil {
 			j.Change.Operations = append(j.Change.Operations, j.Op.ID)

@@ -98,10 +98,6 @@ func planReboot(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask 
 	}
 	j := out.Act(inst, state.Reboot, plan.ActReboot, draft.AskReason(ask))
 	j.Op.Kind = state.Soft
-	j.Change.Details = []string{
-		fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s",
-			phrase.Duration(inst.Have.TimeToShutDown())),
-	}
 	if ask.Hard {
 		j.Op.Kind, j.Change.Details = state.Hard, []string{"hard: its power is cut"}
 	}

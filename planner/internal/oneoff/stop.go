@@ -192,8 +192,6 @@ func (s stopper) shutDown() *plan.Change {
 		ch.Details = []string{"it is off already"}
 	case s.ask.Hard:
 		j.Op.Kind, ch.Kind, ch.Details = state.Hard, state.Hard, []string{"hard: its power is cut"}
-	case power != observed.PowerRunning:
-		ch.Details = []string{fmt.Sprintf("it is %s, so its power is cut, and what it hasn't written is lost", power)}
 	}
 	if busy := s.given.State.Busy(s.inst.Address()); busy != nil {
 		if busy.Action == state.Migrate { // The record corrects this if the guest doesn't get there.

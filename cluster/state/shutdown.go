@@ -1,0 +1,36 @@
+package state
+
+import (
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Shutdown says how long an operation waits for its guest to shut down, and what it does if the guest is still on then.
+type Shutdown struct {
+	Wait time.Duration
+	Cuts bool // the power is cut; otherwise the operation fails, and the guest keeps running
+}
+
+// ShutdownOf returns how an operation treats a guest that is slow to shut down. The power is cut only where somebody
+// has said so: by the kind of operation, in the guest's block, or in its tenant's quota.
+func (st State) ShutdownOf(in *Instance, op *Operation) Shutdown {
+	s := Shutdown{Wait: in.TimeToShutDown(), Cuts: true}
+	var block *spec.Instance
+	if st.Desired != nil {
+		block = st.Desired.Index.Instances[op.Instance]
+	}
+	_, isUnready := op.Lack()
+	switch limit, limited := st.drainTimeout(in); {
+	case in.ShutdownTimeout != spec.DefaultShutdownTimeout, block != nil && block.ShutdownTimeoutWritten:
+		s.Wait = in.ShutdownTimeout
+	case op.CutsPower, op.Kind == Hard, op.Reverts, op.Action == Terminate, op.Action.ExchangesDisks():
+	case op.Action == Resize && isUnready && st.Desired.WatchOf(op.Instance).AutoRevert:
+	case limited:
+		s.Wait = limit
+	default:
+		return Shutdown{Wait: max(s.Wait, spec.ShutdownPatience)}
+	}
+	s.Wait = st.CapTimeout(in, s.Wait)
+	return s
+}
