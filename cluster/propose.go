@@ -46,15 +46,22 @@ func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) (_ []s
 	case <-p.done:
 		return p.results, p.err
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, inDoubt(ctx.Err())
 	}
+}
+
+// inDoubt returns the error for entries that are in the log, and that this or another leader may still commit.
+func inDoubt(err error) error {
+	return fmt.Errorf("%w; it is unknown whether the change was recorded", err)
 }
 
 // awaitResults waits until entries are applied. It stops at the first error.
 func (n *Node) awaitResults(futures []raft.ApplyFuture) ([]state.Result, error) {
 	results := make([]state.Result, len(futures))
 	for i, f := range futures {
-		if err := n.await(f); err != nil {
+		if err := n.await(f); errors.Is(err, raft.ErrLeadershipLost) {
+			return nil, inDoubt(n.translateRaftError(err))
+		} else if err != nil {
 			return nil, n.translateRaftError(err)
 		}
 		switch r := f.Response().(type) {

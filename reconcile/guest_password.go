@@ -40,6 +40,9 @@ func (c *Controller) SetPassword(ctx context.Context, address spec.Address, user
 		return refuse("it is %s, and only a running guest's agent can set one", d.Power)
 	}
 	switch err := h.SetPassword(ctx, in.UUID, user, password); {
+	case errors.Is(err, hypervisor.ErrAgentLate), errors.Is(err, hypervisor.ErrUnknown):
+		return fmt.Errorf("%s may or may not get the new password: %w; try to log in with it, or repeat the command",
+			address, err)
 	case errors.Is(err, hypervisor.ErrAgentSilent):
 		return refuse("%v. %s", err, operation.AdviseRescue(in, "run passwd with chroot"))
 	case errors.Is(err, hypervisor.ErrNoChpasswd):

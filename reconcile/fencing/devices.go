@@ -146,7 +146,11 @@ func (f *Fencer) setPower(ctx context.Context, h *spec.Host, d state.FenceDevice
 	if err != nil {
 		return err
 	}
-	return f.env.Switches.SetSwitch(ctx, s, on)
+	err = f.env.Switches.SetSwitch(ctx, s, on)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w, so it is unknown whether the power was switched", err)
+	}
+	return err
 }
 
 // read reports whether a device shows that the host's guests are dead, and what it showed.

@@ -18,7 +18,8 @@ type Guests interface {
 	// ConsoleLogSize returns the length of the domain's serial log, from which a Probe can read on.
 	ConsoleLogSize(ctx context.Context, uuid string) (int64, error)
 
-	// The following calls go to the guest's agent, and return ErrAgentSilent if that doesn't answer.
+	// The following calls go to the guest's agent, and return ErrAgentSilent if that doesn't answer. Those
+	// that change the guest return ErrAgentLate instead once they have been sent.
 
 	// AuthorizedKeys returns the lines of a user's authorized_keys, ErrNotFound if there is no such file, or ErrNoUser.
 	AuthorizedKeys(ctx context.Context, uuid, user string) ([]string, error)

@@ -43,6 +43,9 @@ var ErrCopyEnding = fmt.Errorf("%w: the aborted copy ends once its pool takes wr
 // ErrAgentSilent means that a guest is off, has no agent, or that its agent is silent.
 var ErrAgentSilent = errors.New("its guest agent doesn't answer")
 
+// ErrAgentLate means that a guest's agent was told to change something, and gave no answer. The host itself is well.
+var ErrAgentLate = errors.New("its guest agent got the request and hasn't answered, so the result is unknown")
+
 // ErrNoUser means that a guest's agent knows no user of a name.
 var ErrNoUser = errors.New("the guest has no such user")
 

@@ -115,10 +115,17 @@ func (c *Client) do(ctx context.Context, method, path string, in any, header htt
 // doWithBytes is do for a body that is encoded already.
 func (c *Client) doWithBytes(
 	ctx context.Context, method, path string, data []byte, header http.Header,
-) (*http.Response, error) {
+) (_ *http.Response, err error) {
 	var failed error
+	inDoubt := false
+	defer func() {
+		if err != nil && inDoubt {
+			err = withUnknownOutcome(err)
+		}
+	}()
 	for _, base := range c.endpoints.inOrder() {
 		resp, err := c.sendWithRetry(ctx, base, method, path, data, header)
+		inDoubt = inDoubt || mayHaveChanged(method, header, err)
 		switch {
 		case err == nil:
 			c.endpoints.promote(base)
@@ -138,6 +145,7 @@ func (c *Client) doWithBytes(
 func (c *Client) send(
 	ctx context.Context, base, method, path string, data []byte, header http.Header,
 ) (*http.Response, error) {
+	ctx, sent := traceSending(ctx)
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(data))
 	if err != nil {
 		return nil, err
@@ -163,7 +171,9 @@ func (c *Client) send(
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	resp, err := c.http.Do(req)
-	if err != nil {
+	if err != nil && sent.Load() {
+		return nil, &noResponseError{sentError{stripURL(err)}}
+	} else if err != nil {
 		return nil, &noResponseError{stripURL(err)}
 	}
 	return resp, nil

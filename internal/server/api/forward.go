@@ -2,9 +2,12 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
+	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
+	"sync/atomic"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
@@ -41,7 +44,10 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed <- err },
 	}
-	r = r.WithContext(r.Context())
+	var sent atomic.Bool
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
+		WroteRequest: func(info httptrace.WroteRequestInfo) { sent.Store(info.Err == nil) },
+	}))
 	r.Body = c.upload // the body is streamed, so only the leader reserves memory for it
 	proxy.ServeHTTP(w, r)
 	select {
@@ -52,6 +58,9 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 		var notLeader problem.NotLeaderError
 		if errors.As(err, &notLeader) && notLeader.LeaderKnown() {
 			return leaderDeposedError(err)
+		}
+		if sent.Load() && r.Method != http.MethodGet {
+			err = fmt.Errorf("the leader got the request, so it is unknown whether that was carried out: %w", err)
 		}
 		return problem.NoLeader(err)
 	default:

@@ -15,16 +15,31 @@ import (
 // maxAgentText limits how much of an agent's complaint an error repeats. The guest chooses that text.
 const maxAgentText = 300
 
-// askAgent makes a call that goes to a guest's agent. An agent that hangs must not hold up the host's other calls, so
-// the call takes the connection for agents.
-func (h *host) askAgent(
-	ctx context.Context, dom golibvirt.Domain, call func(*golibvirt.Libvirt, golibvirt.Domain) error,
-) error {
+// agentCall is a call that goes to a guest's agent.
+type agentCall func(*golibvirt.Libvirt, golibvirt.Domain) error
+
+// askAgent makes a call that changes nothing in the guest.
+func (h *host) askAgent(ctx context.Context, dom golibvirt.Domain, call agentCall) error {
+	ctx, cancel := context.WithTimeout(ctx, agentProbeTimeout)
+	defer cancel()
+	return h.callAgent(ctx, dom, call, hypervisor.ErrAgentSilent)
+}
+
+// orderAgent makes a call that changes the guest. libvirt has one code for an agent that is silent before a command and
+// during it, so a question goes first. The agent may still carry out a command that it hasn't answered.
+func (h *host) orderAgent(ctx context.Context, dom golibvirt.Domain, call agentCall) error {
+	if err := h.askAgent(ctx, dom, askTime); errors.Is(err, hypervisor.ErrAgentSilent) {
+		return err
+	}
+	return h.callAgent(ctx, dom, call, hypervisor.ErrAgentLate)
+}
+
+// callAgent returns unanswered if it has sent the call and got no answer from the agent. An agent that hangs must not
+// hold up the host's other calls, so the call takes the connection for agents.
+func (h *host) callAgent(ctx context.Context, dom golibvirt.Domain, call agentCall, unanswered error) error {
 	if !h.isAgentConnected(ctx, dom) {
 		return hypervisor.ErrAgentSilent
 	}
-	ctx, cancel := context.WithTimeout(ctx, agentProbeTimeout)
-	defer cancel()
 	s, err := h.addresses.side.connect(ctx, h, h.addresses.known.reset)
 	if err == nil {
 		err = s.acquire(ctx, s.slots)
@@ -40,31 +55,32 @@ func (h *host) askAgent(
 	select {
 	case err = <-answered:
 	case <-ctx.Done():
-		return hypervisor.ErrAgentSilent
+		return unanswered
 	}
 	if err != nil && (!reply.Is(err) || isAgentSilent(err) || isThawUnanswered(err)) {
-		return hypervisor.ErrAgentSilent
+		return unanswered
 	}
 	return err
 }
 
-// tellAgent is askAgent with an error for the user. secret, unless it is "", is taken out of the agent's complaint.
-func (h *host) tellAgent(
-	ctx context.Context, id, action, secret string, call func(*golibvirt.Libvirt, golibvirt.Domain) error,
-) error {
+// tellAgent is orderAgent with an error for the user. secret, unless it is "", is taken out of the agent's complaint.
+func (h *host) tellAgent(ctx context.Context, id, action, secret string, call agentCall) error {
 	dom, err := domainRef(id)
-	if err == nil {
-		err = h.askAgent(ctx, dom, call)
-	}
-	if err == nil || errors.Is(err, hypervisor.ErrAgentSilent) {
+	if err != nil {
 		return err
 	}
-	return agentError(action, secret, err)
+	return agentError(action, secret, h.orderAgent(ctx, dom, call))
 }
 
 // agentError words the complaint of an agent. It leaves out those that mislead: the one about a user ends in "Success",
 // and the one about chpasswd names passwd.
 func agentError(action, secret string, err error) error {
+	switch {
+	case err == nil, errors.Is(err, hypervisor.ErrAgentSilent):
+		return err
+	case errors.Is(err, hypervisor.ErrAgentLate):
+		return fmt.Errorf("%s: %w", action, err)
+	}
 	text, kind := err.Error(), hypervisor.ErrRefused
 	if secret != "" {
 		text = strings.ReplaceAll(text, secret, "(password)")
@@ -83,13 +99,17 @@ func agentError(action, secret string, err error) error {
 // AuthorizedKeys implements hypervisor.Guests.
 func (h *host) AuthorizedKeys(ctx context.Context, id, user string) ([]string, error) {
 	found := make(chan []string, 1) // The call may outlast its caller.
-	err := h.tellAgent(ctx, id, "read the keys of "+user, "", func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	dom, err := domainRef(id)
+	if err != nil {
+		return nil, err
+	}
+	err = h.askAgent(ctx, dom, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		lines, err := rpc.DomainAuthorizedSshKeysGet(dom, user, 0)
 		found <- lines
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, agentError("read the keys of "+user, "", err)
 	}
 	return <-found, nil
 }

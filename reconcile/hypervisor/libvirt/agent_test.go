@@ -1,8 +1,10 @@
 package libvirt
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -18,5 +20,37 @@ func TestMisleadingComplaintsOfAgentsAreLeftOut(t *testing.T) {
 		if !errors.Is(err, want) || err.Error() != "ask: "+want.Error() {
 			t.Errorf("%s: got %v, want %v", words, err, want)
 		}
+	}
+}
+
+func TestUnansweredOrderToAnAgentHasAnUnknownResult(t *testing.T) {
+	const procGetTime, procSetPassword = 337, 357
+	type handler = func(*fakeClient, packet)
+	tellTime := func(c *fakeClient, call packet) { c.reply(call, xdrInts(0, 1, 0)) }
+	giveUp := func(c *fakeClient, call packet) { c.fail(call, uint32(golibvirt.ErrAgentUnresponsive), "no") }
+	finish := func(c *fakeClient, call packet) { c.reply(call, nil) }
+	slow := func(c *fakeClient, call packet) { time.AfterFunc(20*time.Second, func() { finish(c, call) }) }
+	for name, tc := range map[string]struct {
+		question, order handler
+		want            error
+	}{
+		"slow":          {tellTime, slow, nil},
+		"hanging":       {tellTime, func(*fakeClient, packet) {}, hypervisor.ErrAgentLate},
+		"gone midway":   {tellTime, giveUp, hypervisor.ErrAgentLate},
+		"silent before": {giveUp, finish, hypervisor.ErrAgentSilent},
+	} {
+		bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+			f.handle(procGetTime, tc.question)
+			f.handle(procSetPassword, tc.order)
+			f.handle(procXMLDesc, func(c *fakeClient, call packet) {
+				c.reply(call, xdrString(`<domain><devices><channel><target name="org.qemu.guest_agent.0" `+
+					`state="connected"/></channel></devices></domain>`))
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			if err := h.SetPassword(ctx, "6f1c1d0e-0000-4000-8000-000000000001", "root", "x"); !errors.Is(err, tc.want) {
+				t.Errorf("%s: got %v, want %v", name, err, tc.want)
+			}
+		})
 	}
 }

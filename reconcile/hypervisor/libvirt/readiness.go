@@ -43,10 +43,12 @@ func (h *host) ProbeGuest(ctx context.Context, id string, p hypervisor.Probe) (s
 	return "", nil
 }
 
-// doesAgentAnswer asks for the guest's time, because a raw guest-ping would taint the domain.
 func (h *host) doesAgentAnswer(ctx context.Context, dom golibvirt.Domain) bool {
-	return h.askAgent(ctx, dom, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		_, _, err := rpc.DomainGetTime(dom, 0)
-		return err
-	}) == nil
+	return h.askAgent(ctx, dom, askTime) == nil
+}
+
+// askTime stands in for a raw guest-ping, which would taint the domain.
+func askTime(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	_, _, err := rpc.DomainGetTime(dom, 0)
+	return err
 }
