@@ -144,7 +144,8 @@ func describeFounding(f *setup.Founded) string {
 			"tokens that were revoked since.\n"
 	}
 	return text + operator.AdviseOnMove(f.Record) +
-		"\nKeep a copy of " + f.SecretsKey + " off the servers. Archives of the record need it.\n"
+		"\nThe servers save archives of the record in their data folders, unless an archive block says where.\n" +
+		"Keep a copy of " + f.SecretsKey + " off the servers. Archives of the record need it.\n"
 }
 
 // startServer starts the service and waits for it, or says how to run the server.

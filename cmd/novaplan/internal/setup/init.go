@@ -231,6 +231,7 @@ func (f *founding) member() config.Member {
 	member.RetryJoin = []string{f.opts.Address}
 	member.Shared = map[string]string{
 		"fleet": config.Quote(f.attempt.Fleet), "timeouts": config.Quote(f.draft.Text("timeouts")),
+		"archives": "true",
 	}
 	if f.attempt.Mode == state.Sim {
 		hosts, _ := filepath.Abs(cmp.Or(f.from.simDir, f.dataPath("hosts")))

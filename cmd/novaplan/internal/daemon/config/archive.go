@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -37,8 +38,18 @@ func setCount(least int64, field func(*Config) *int) func(*reader, cty.Value) er
 	}
 }
 
+// defaultSchedule returns the schedule of an archive block that has only a dir.
+func defaultSchedule(dir string) archive.Schedule {
+	return archive.Schedule{Dir: dir, Interval: time.Hour, Keep: 24, KeepDaily: 14}
+}
+
+// LocalArchives returns the schedule of a server with KeepsArchives. Its service may write to that folder.
+func (c *Config) LocalArchives() archive.Schedule {
+	return defaultSchedule(filepath.Join(c.DataDir, "archives"))
+}
+
 func (r *reader) readArchive(block *hcl.Block) {
-	a := &archive.Schedule{Interval: time.Hour, Keep: 24, KeepDaily: 14}
+	a := new(defaultSchedule(""))
 	r.c.Archive = a
 	r.readBody(block.Body, schemaOf(archiveAttributes()), archiveAttributes())
 	if a.Dir == "" {

@@ -80,6 +80,8 @@ type Config struct {
 	HostTimeouts    hypervisor.Timeouts // zero for the defaults
 	Settings        *state.Settings     // initial settings for a record that has none; nil for the defaults
 	Archive         *archive.Schedule   // nil if no archives are scheduled
+	// KeepsArchives makes the server follow LocalArchives while the fleet has no archive block.
+	KeepsArchives bool
 	// InstanceMetrics selects the instances with series of their own. Empty means InstancesDiffering.
 	InstanceMetrics string
 	// Page has public_url, console_ttl and session_lifetime. The API supplies their defaults.

@@ -22,7 +22,7 @@ import (
 var sharedAttributes = []string{
 	"fleet", "mode", "timeouts", "metrics", "instance_metrics", "upload_quota", "image_sources", "grace",
 	"look_interval", "host_timeouts", "usage_interval", "public_url", "console_frame_origins", "console_ttl",
-	"session_lifetime",
+	"session_lifetime", "archives",
 }
 
 // Shared returns the attributes that a new member takes over, as HCL.

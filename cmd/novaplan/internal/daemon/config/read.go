@@ -159,6 +159,7 @@ func serverAttributes() []attribute {
 		{"spec_dir", cty.String, setPath(func(c *Config) *string { return &c.SpecDir })},
 		{"backup_dir", cty.String, setPath(func(c *Config) *string { return &c.BackupDir })},
 		{"sim_dir", cty.String, setPath(func(c *Config) *string { return &c.SimDir })},
+		{"archives", cty.Bool, func(r *reader, v cty.Value) error { r.c.KeepsArchives = v.True(); return nil }},
 		{"secrets_key", cty.String, setPath(func(c *Config) *string { return &c.SecretsKey })},
 		{"address", cty.String, setText(func(c *Config) *string { return &c.Address })},
 		{"advertise", cty.String, setText(func(c *Config) *string { return &c.Advertise })},

@@ -22,7 +22,11 @@ func (k *Keeper) adaptSchedule(fleet archive.Schedule) archive.Schedule {
 		_ = os.Remove(path) // It is rarely there.
 	}
 	switch {
-	case fleet.Dir == "" || !k.hasCaughtUp: // The first archive must have the blocks that are about to be published.
+	case !k.hasCaughtUp: // The first archive must have the blocks that are about to be published.
+		return archive.Schedule{}
+	case fleet.Dir == "" && k.file.KeepsArchives:
+		return k.file.LocalArchives()
+	case fleet.Dir == "":
 		return archive.Schedule{}
 	case own == nil:
 		if k.archivesSince == 0 {
