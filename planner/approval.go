@@ -64,7 +64,7 @@ type Verdict struct {
 // Under AutoSafe, a change needs manual approval if it loses data or a guest notices it: termination, rebuild,
 // restart, stop, pause, evacuation, forgetting, the loss of a volume, and a move against a tenant's block. So does
 // one that weakens a protection. A change that loses edits made by hand as a side effect needs it under every policy.
-// So does a plan with the warning CodeRestored.
+// So do a change that Overcommits, and a plan with the warning CodeRestored.
 //
 // The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
 // the moves that drain or make room; otherwise no host could be emptied by editing its mode.
@@ -75,6 +75,27 @@ type Verdict struct {
 //
 // A plan with errors may still be carried out as far as it goes, unless an error blocks; see Plan.Blocked.
 func Judge(p *Plan, policy Policy) Verdict {
+	v := judgeBesidesMemory(p, policy)
+	if names := overcommitting(p); len(names) > 0 {
+		v.Auto, v.Why = false, append(v.Why,
+			phrase.List(names, 4)+" would get more memory than the host has, and no ram_allocation_ratio is written")
+	}
+	return v
+}
+
+// overcommitting lists the blocks of the changes that have Overcommits.
+func overcommitting(p *Plan) (names []string) {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; ch.Overcommits {
+			names = append(names, string(ch.Address.Block()))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// judgeBesidesMemory is Judge without regard to Change.Overcommits.
+func judgeBesidesMemory(p *Plan, policy Policy) Verdict {
 	p = withDeferred(p)
 	var reasons []string
 	if m := p.Blocked(); m != nil {

@@ -121,6 +121,7 @@ func finishPlan(
 	order.WarnOfRollouts(given, out)
 	guard.DescribeFirmware(given, out)
 	inplace.AnnounceEdits(given, hosts, out)
+	capacity.WarnOvercommit(given, hosts, future, out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)
 	out.Errors = append(out.Errors, picker.Failures()...)
 	p := finish.Plan(given, hosts, out)

@@ -11,26 +11,28 @@ import (
 )
 
 // Withheld returns the blocks that need manual approval, so that the rest of a plan can go ahead with them in
-// Options.Exclude. These are the blocks that lose, interrupt or weaken something, and those tied to them. base is the
-// applied spec, and proposed is the one that p was computed for.
+// Options.Exclude. These are the blocks that lose, interrupt, weaken or overcommit something, and those tied to them.
+// base is the applied spec, and proposed is the one that p was computed for.
 //
 // It returns nil if the whole plan must wait: it exceeds the cap, the policy approves nothing automatically, or an
 // error blocks it.
 func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address {
-	if policy.Auto != AutoSafe && policy.Auto != "" || base == nil || proposed == nil {
+	if policy.Auto == AutoNone || base == nil || proposed == nil {
 		return nil
 	}
-	if !Judge(p, Policy{Auto: AutoAll, Cap: policy.Cap}).Auto {
+	if !judgeBesidesMemory(p, Policy{Auto: AutoAll, Cap: policy.Cap}).Auto {
 		return nil
 	}
 	p = withDeferred(p)
 	var held []spec.Address
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; needsApproval(ch) {
+		if ch := &p.Changes[i]; ch.Overcommits || policy.Auto != AutoAll && needsApproval(ch) {
 			held = append(held, ch.Address)
 		}
 	}
-	held = append(held, p.Discard...)
+	if policy.Auto != AutoAll {
+		held = append(held, p.Discard...)
+	}
 	if len(held) == 0 {
 		return nil
 	}

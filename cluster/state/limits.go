@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -92,6 +93,16 @@ func (d *Desired) policy(host spec.Address) Effective {
 		return p
 	}
 	return fleetPolicy(d.Spec.Scheduler)
+}
+
+// HasRAMRatio reports whether a ram_allocation_ratio is written for a host: in its block, in one of its aggregates, or
+// in the scheduler block.
+func (d *Desired) HasRAMRatio(host spec.Address) bool {
+	h := d.host(host)
+	return h != nil && (h.Ratios.RAM != 0 || d.Spec.Scheduler.Ratios.RAM != 0 ||
+		slices.ContainsFunc(d.Spec.Aggregates, func(a spec.Aggregate) bool {
+			return a.Ratios.RAM != 0 && slices.Contains(a.Hosts, host)
+		}))
 }
 
 func (d *Desired) host(address spec.Address) *spec.Host {

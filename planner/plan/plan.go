@@ -87,6 +87,9 @@ type Change struct {
 	Irreversible string   // why no later plan can take it back, if that is so
 	Anew         bool     // it is created without the data that its address once had
 	LosesEdits   bool     `json:",omitempty"` // see DropsEdits
+	// Overcommits is set if the guest is created or grows on a host that the plan leaves beyond its real memory, and
+	// for which no ram_allocation_ratio is written.
+	Overcommits bool `json:",omitempty"`
 }
 
 // Routine reports whether the change is recurring work that the spec asks for, such as a backup, rather than a sign

@@ -67,6 +67,7 @@ type Change struct {
 	Weakens      []string   `json:"weakens,omitempty" doc:"for each protection that it weakens, the consequence"`
 	Irreversible string     `json:"irreversible,omitempty" doc:"why no later plan can take it back"`
 	Anew         bool       `json:"anew,omitempty" doc:"it is created without the data that its address once had"`
+	Overcommits  bool       `json:"overcommits,omitempty" doc:"it takes memory that its host lacks; no ratio is written"`
 
 	Facts *Facts `json:"facts,omitempty" doc:"what the details say, for programs"` // read it with KnownFacts
 }
@@ -186,6 +187,8 @@ type Operation struct {
 	Forced   bool     `json:"forced,omitempty"` // a guest's power was cut, because it didn't shut down in time
 
 	ByHand bool `json:"by_hand,omitempty" doc:"it was cancelled on purpose, so nothing retries it"`
+
+	Unverified bool `json:"unverified,omitempty" doc:"an older backup that was due for it is unread or damaged"`
 }
 
 // PlanHost is a host that was considered for the plan. Hosts are listed in spec order.

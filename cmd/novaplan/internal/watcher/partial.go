@@ -121,7 +121,7 @@ func toPlannerPlan(p *wire.Plan) planner.Plan {
 			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
 		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
-		change.From, change.Anew = spec.Address(c.From), c.Anew
+		change.From, change.Anew, change.Overcommits = spec.Address(c.From), c.Anew, c.Overcommits
 		for _, a := range c.Attributes {
 			change.Attributes = append(change.Attributes, plans.AttributeChange(a))
 		}

@@ -80,6 +80,7 @@ func FromChange(c *planner.Change) wire.Change {
 		From: string(c.From), To: string(c.To), Reason: wire.Reason(c.Reason),
 		Details: c.Details, Interrupts: c.Interrupts, Bytes: c.Bytes, Operations: c.Operations,
 		Placement: FromPlacement(c.Placement), Weakens: c.Weakens, Irreversible: c.Irreversible, Anew: c.Anew,
+		Overcommits: c.Overcommits,
 	}
 	if !reflect.ValueOf(&c.Facts).Elem().IsZero() {
 		w.Facts = new(wire.Facts(c.Facts))
