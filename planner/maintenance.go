@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/capacity"
 	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/finish"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -121,6 +122,7 @@ func finishPlan(
 	order.WarnOfRollouts(given, out)
 	guard.DescribeFirmware(given, out)
 	inplace.AnnounceEdits(given, hosts, out)
+	edits.WarnLeftOut(given, hosts, out)
 	capacity.WarnOvercommit(given, hosts, future, out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)
 	out.Errors = append(out.Errors, picker.Failures()...)

@@ -25,6 +25,9 @@ func newApply(c *cli.Context) *cobra.Command {
 out. Given a file from novaplan plan -out, it carries out exactly that plan without asking, or refuses
 if the plan has gone stale.
 
+Without -target and -exclude, apply also fails if it has to leave out work that is due: a backup, a
+verification, the round of a replica, or a change on a host that doesn't answer. It does the rest first.
+
 Press Ctrl-C once to start no more operations and let the running ones finish. Press it again to abort
 those too; if a server or novaplan watch runs them, they continue without you. The next apply finishes
 or undoes whatever was interrupted.

@@ -72,10 +72,12 @@ func hasNothingToVerify(_ context.Context, r *Runner) (bool, error) {
 }
 
 // verifyInTurn waits like an upload, because it may read for hours. The new backup is complete, so the operation
-// succeeds even if this ends early, and a later one goes on.
+// succeeds even if this ends early, and a later one goes on. It commits StepUnverified unless all were found sound.
 func verifyInTurn(ctx context.Context, r *Runner) error {
+	var due []*state.Backup
 	err := r.awaitTurn(ctx, true)
 	if made := r.madeBackup(); err == nil && made != nil {
+		due = r.tender().DueForVerifying(made)
 		err = r.tender().VerifyInTurn(ctx, made)
 	}
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
@@ -83,8 +85,16 @@ func verifyInTurn(ctx context.Context, r *Runner) error {
 	}
 	if err != nil && !isAnyOf(err, errSuperseded, ErrAborted) {
 		r.warn("older backups weren't verified: " + err.Error())
+	} else if !slices.ContainsFunc(due, r.isUnsound) {
+		return nil
 	}
-	return nil
+	return r.commitFact(ctx, state.StepUnverified)
+}
+
+// isUnsound reports whether the record now has a backup as damaged or unreadable.
+func (r *Runner) isUnsound(b *state.Backup) bool {
+	now, ok := r.env.Record.State().Backups.Get(b.ID)
+	return ok && (now.Damage != "" || now.Unreadable != "")
 }
 
 // copyBackups fails the operation unless the new backup can be restored from the bucket. The backup stays, and its own

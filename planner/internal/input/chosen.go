@@ -17,6 +17,14 @@ func (g *Given) IsLimited() bool {
 	return len(o.Target)+len(o.Exclude) > 0 && !o.EditsOnly && len(o.Asks) == 0
 }
 
+// AnswersForAllWork reports whether somebody has asked for all that the stack's spec wants, so that the plan has to
+// name the work that it leaves out.
+func (g *Given) AnswersForAllWork() bool {
+	o := &g.Options
+	return len(o.Target)+len(o.Exclude)+len(o.Asks)+len(o.Hold) == 0 && !o.Unasked && !o.IsWhatIf() &&
+		o.Roll == nil && o.Rebalance == nil && o.RestoreAll == nil && !g.IsEvacuation()
+}
+
 // Chooses reports whether an address is targeted and not excluded, under its current or former name. In a plan without
 // targets, all are targeted.
 func (g *Given) Chooses(a spec.Address) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -27,6 +28,7 @@ type backup struct {
 	full      bool         // see spreadFullCopies
 	reachable bool         // the instance is where its disk can be copied
 	jobs      []*draft.Job // the other jobs of the instance
+	obstacle  string       // why it can't be made, or ""
 }
 
 // Backups plans the backups that are due, if their windows are open. A backup runs after the other
@@ -44,9 +46,12 @@ func Backups(
 		return
 	}
 	tt := newTimetable(given.State)
-	due := append(dueBackups(given, out, tt, kept), (&volumeCopier{given, holds, hosts, volumes, out}).dueBackups(tt)...)
+	due := dueBackups(given, holds, hosts, out, tt, kept)
+	due = append(due, (&volumeCopier{given, holds, hosts, volumes, out}).dueBackups(tt)...)
 	storing := given.State.StoringBackups()
 	due = slices.DeleteFunc(due, func(b *backup) bool { return storing[b.Address] })
+	warnLeftOut(given, out, due)
+	due = slices.DeleteFunc(due, func(b *backup) bool { return b.obstacle != "" })
 	if sortByUrgency(due); given.Options.Unasked {
 		due = selectStartable(given, due)
 	}
@@ -109,8 +114,34 @@ func warnBandwidth(given *input.Given, out *draft.Draft) {
 	}
 }
 
-// dueBackups returns the backups that are due and can be made, in spec order.
-func dueBackups(given *input.Given, out *draft.Draft, tt *timetable, kept []*fleet.Instance) []*backup {
+// warnLeftOut adds one warning for each obstacle to backups that are due.
+func warnLeftOut(given *input.Given, out *draft.Draft, due []*backup) {
+	if !given.AnswersForAllWork() {
+		return
+	}
+	var firsts []*backup
+	subjects := map[string][]spec.Address{}
+	for _, b := range due {
+		if b.obstacle == "" {
+			continue
+		}
+		if subjects[b.obstacle] == nil {
+			firsts = append(firsts, b)
+		}
+		subjects[b.obstacle] = append(subjects[b.obstacle], b.Address)
+	}
+	for _, b := range firsts {
+		out.Warn(plan.Message{Code: plan.CodeLeftOut, Address: b.Address, Source: b.want.Source,
+			Summary: fmt.Sprintf("the %s of %s is due, and is left out: %s",
+				b.want.Backup.Noun(), phrase.Addresses(subjects[b.obstacle]), b.obstacle)})
+	}
+}
+
+// dueBackups returns the backups that are due, in spec order. It leaves those to a later plan that only other work on
+// their instance keeps from being made.
+func dueBackups(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft, tt *timetable, kept []*fleet.Instance,
+) []*backup {
 	var due []*backup
 	of := map[spec.Address]*backup{}
 	for i := range given.Spec.Instances {
@@ -125,13 +156,14 @@ func dueBackups(given *input.Given, out *draft.Draft, tt *timetable, kept []*fle
 		if have == nil {
 			continue
 		}
+		obstacle := ""
 		if o := have.Lacks(state.CanSnapshot); o != nil {
 			out.WarnUnreached(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s gets no %ss, it %s", in.Address, in.Backup.Noun(), o)})
-			continue
+			obstacle = fmt.Sprintf("it %s", o)
 		}
 		if turn := tt.turnOf(in.Address, in.Backup, have.UUID, have.CreatedAt); !turn.Next(given.Now).After(given.Now) {
-			b := &backup{Turn: turn, want: in, have: have, host: have.Host}
+			b := &backup{Turn: turn, want: in, have: have, host: have.Host, obstacle: obstacle}
 			of[in.Address], due = b, append(due, b)
 		}
 	}
@@ -148,7 +180,21 @@ func dueBackups(given *input.Given, out *draft.Draft, tt *timetable, kept []*fle
 			b.jobs = append(b.jobs, j)
 		}
 	}
-	return slices.DeleteFunc(due, func(b *backup) bool { return !b.isPossible() })
+	return slices.DeleteFunc(due, func(b *backup) bool {
+		if b.isPossible() {
+			return false
+		}
+		have, placed := given.State.Instances.Get(string(b.Address))
+		if !placed || len(b.jobs) > 0 { // The disks of a shelved instance don't change.
+			return true
+		}
+		b.obstacle = "it is rescued"
+		if !b.reachable {
+			inst := &fleet.Instance{Have: have, Want: b.want, Host: hosts.Get(have.Host)}
+			b.obstacle = "it " + guard.DescribeUndecidable(given, holds, out, inst)
+		}
+		return false
+	})
 }
 
 // isPossible reports whether there is a disk to copy when the rest of the plan is done.

@@ -47,7 +47,7 @@ func (c *volumeCopier) backUpOne(want *spec.Volume, reason state.Reason) error {
 	return nil
 }
 
-// dueBackups returns the backups of volumes that are due and can be made.
+// dueBackups returns the backups of volumes that are due.
 func (c *volumeCopier) dueBackups(tt *timetable) (due []*backup) {
 	for i := range c.given.Spec.Volumes {
 		want := &c.given.Spec.Volumes[i]
@@ -60,10 +60,14 @@ func (c *volumeCopier) dueBackups(tt *timetable) (due []*backup) {
 		if turn.Next(c.given.Now).After(c.given.Now) || c.isChanged(v) {
 			continue
 		}
-		if _, host, err := c.locate(v.Address); err == nil && c.given.State.HostMode(host) != spec.ModeFenced {
-			b := &backup{Turn: turn, want: want.BackupSubject(), have: v.AsInstance(), volume: v, host: host}
-			b.have.Host, due = host, append(due, b)
+		_, host, err := c.locate(v.Address)
+		b := &backup{Turn: turn, want: want.BackupSubject(), have: v.AsInstance(), volume: v, host: host}
+		if err != nil {
+			b.obstacle = err.Error()
+		} else if c.given.State.HostMode(host) == spec.ModeFenced {
+			b.obstacle = c.given.HostName(host) + " is fenced"
 		}
+		b.have.Host, due = host, append(due, b)
 	}
 	return due
 }

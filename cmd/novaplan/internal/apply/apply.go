@@ -79,6 +79,7 @@ type applier struct {
 	approved   bool             // the controller has accepted a plan
 	unanswered bool             // it is unknown whether it has accepted the last one
 	ended      time.Time        // when the operations had ended
+	leftOut    []string         // the due work that was planned or begun, but not done
 }
 
 // maxAttempts limits how often a stale plan is replaced and shown again.

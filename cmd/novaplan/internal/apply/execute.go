@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
@@ -13,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // execute approves the plan and follows it to its end. Meanwhile Ctrl-C does not end the process but goes to an
@@ -39,6 +42,10 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 				if e.Type == wire.EventApproved {
 					a.approved = true
 					approved <- struct{}{}
+				}
+				if o := e.Operation; e.Type == wire.EventFinished && o != nil && o.Unverified {
+					a.leftOut = append(a.leftOut,
+						"older backups of "+cmp.Or(o.Volume, o.Instance)+" failed verification")
 				}
 				if e.Result != nil {
 					e.Result.LeftOut = a.p.Plan.LeftOut
@@ -84,8 +91,12 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 		if err := local.Housekeeping(ctx); err != nil {
 			a.c.Warnf("clearing up: %v", err)
 		}
-		if err := local.UpdateReplicas(interruptible, a.c.Notef); err != nil {
+		behind, err := local.UpdateReplicas(interruptible, a.c.Notef)
+		if err != nil {
 			a.c.Warnf("%v", err)
+		}
+		if behind || err != nil {
+			a.leftOut = append(a.leftOut, "not every replica was updated")
 		}
 	}
 	if !a.opts.JSON {
@@ -102,7 +113,26 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 	case len(r.Result.Failed)+len(r.Result.Left) > 0 || a.p.Plan.Blocked():
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	return nil
+	return a.checkNothingLeftOut()
+}
+
+// checkNothingLeftOut fails if a command for the whole stack has left out work that was due. Cron sees only the exit
+// status.
+func (a *applier) checkNothingLeftOut() error {
+	o := &a.p.Request.Options
+	if a.command != "apply" && a.command != "destroy" || len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 {
+		return nil
+	}
+	var left []string
+	for _, m := range a.p.Plan.Warnings {
+		if m.Code == plan.CodeLeftOut {
+			left = append(left, m.Summary)
+		}
+	}
+	if left = slices.Concat(left, a.leftOut); len(left) == 0 {
+		return nil
+	}
+	return &wire.Error{Code: wire.CodeFailed, Message: "work that is due was not done", Detail: left}
 }
 
 // hintRevert prints how to restore root disks that were just replaced, since this is when users notice missing data.

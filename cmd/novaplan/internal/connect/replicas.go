@@ -10,11 +10,17 @@ import (
 )
 
 // UpdateReplicas runs the rounds of replicas that are due, as a server does by itself, and tells of their progress.
-func (c *Controller) UpdateReplicas(ctx context.Context, notef func(format string, args ...any)) error {
+// behind is set if one of them has to wait, unless its guest is down with a fenced host and so writes nothing.
+func (c *Controller) UpdateReplicas(
+	ctx context.Context, notef func(format string, args ...any),
+) (behind bool, err error) {
 	var updated []spec.Address
-	err := c.RunDueRounds(ctx, func(guest spec.Address, s planner.RoundStatus) {
+	err = c.RunDueRounds(ctx, func(guest spec.Address, s planner.RoundStatus) {
 		switch {
 		case s.Began.IsZero() && s.Waits != "":
+			st := c.Record.State()
+			in, ok := st.Instances.Get(string(guest))
+			behind = behind || ok && st.HostMode(in.Host) != spec.ModeFenced
 			notef("The replica of %s is behind: %s.", guest, s.Waits)
 		case s.Began.IsZero():
 			updated = append(updated, guest)
@@ -29,7 +35,7 @@ func (c *Controller) UpdateReplicas(ctx context.Context, notef func(format strin
 			phrase.Plural(len(updated), "replica", "replicas"), phrase.Addresses(updated))
 	}
 	if ctx.Err() != nil && err != nil {
-		return errors.New("the rounds of replicas were interrupted; the next apply begins them again")
+		return true, errors.New("the rounds of replicas were interrupted; the next apply begins them again")
 	}
-	return err
+	return behind, err
 }

@@ -18,6 +18,8 @@ func FromOperation(o *state.Operation) wire.Operation {
 		Name:   o.Variant().Name,
 		Error:  spec.WithoutLogins(o.Error),
 		Forced: slices.Contains(o.Steps, state.StepForced), ByHand: o.WasCancelledByHand(),
+
+		Unverified: slices.Contains(o.Steps, state.StepUnverified),
 	}
 	if o.Volume != nil {
 		w.Volume = string(o.Volume.Address)
