@@ -15,10 +15,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// WarnLeftOut warns of the changes that the spec asks for and the plan lacks, because their host is out of reach. It
-// compares the spec with the record, since the domains there can't be read.
+// WarnLeftOut warns of the changes that the spec asks for and the plan lacks, because their host is out of reach or
+// their guest is frozen. It compares the spec with the record, since the domains can't be read or trusted.
 func WarnLeftOut(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
-	if !given.AnswersForAllWork() || !slices.ContainsFunc(hosts.All, isOutOfReach) {
+	if !given.AnswersForAllWork() {
 		return
 	}
 	hasJob := map[spec.Address]bool{}
@@ -37,6 +37,9 @@ func WarnLeftOut(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	for _, in := range given.State.Instances.All() {
 		if h := hosts.Get(in.Host); isOutOfReach(h) && (h.Mode() == spec.ModeDrain || awaitsChange(given, in)) {
 			add(in.Host, in.Address)
+		} else if in.Phase == state.Frozen && given.Owns(in.Address) && !hasJob[in.Address] && awaitsChange(given, in) {
+			out.Warn(plan.Message{Code: plan.CodeLeftOut, Address: in.Address,
+				Summary: fmt.Sprintf("what the spec asks of %s is left out, because it is frozen", in.Address)})
 		}
 	}
 	for _, v := range given.State.Volumes.All() {
