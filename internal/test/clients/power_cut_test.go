@@ -14,17 +14,16 @@ import (
 func TestClientsRequestCutsThePower(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
-	c := cloudtest.Shared(t)
+	c := cloudtest.Start(t, cloudtest.Fleet)
 	u := c.NewAdmin(t, "deaf")
-	ends := map[string]string{}
-	for action, end := range map[string]string{
-		`{"os-stop": null}`: "SHUTOFF", `{"reboot": {"type": "SOFT"}}`: "ACTIVE",
-	} {
-		id := bootServer(t, u, "")
-		c.OnHosts(t, "deaf "+u.Do(t, 200, "GET"+serversAPI+id, "").Text("server", "OS-EXT-SRV-ATTR:host")+" "+id)
-		u.Do(t, 202, "POST"+serversAPI+id+"/action", action)
-		ends[id] = end
+	stopped, rebooted := bootServer(t, u, ""), bootServer(t, u, "")
+	deafen := func(id string) string {
+		return "deaf " + u.Do(t, 200, "GET"+serversAPI+id, "").Text("server", "OS-EXT-SRV-ATTR:host") + " " + id
 	}
+	c.RestartWithFaults(t, deafen(stopped)+"; "+deafen(rebooted))
+	u.Do(t, 202, "POST"+serversAPI+stopped+"/action", `{"os-stop": null}`)
+	u.Do(t, 202, "POST"+serversAPI+rebooted+"/action", `{"reboot": {"type": "SOFT"}}`)
+	ends := map[string]string{stopped: "SHUTOFF", rebooted: "ACTIVE"}
 	for id, end := range ends {
 		if err := tooltest.Retry(time.Second, 5*time.Minute, func() error {
 			r := u.Do(t, 200, "GET"+serversAPI+id, "")
