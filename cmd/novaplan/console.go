@@ -37,8 +37,8 @@ latest output. To leave, press Ctrl-], or type ~. at the start of a line. Only o
 connected at a time.
 
 For the graphical display, use -vnc, or -spice if the instance has display = "spice". Console then
-listens on a local port until Ctrl-C, and you point your viewer at that port. After a live migration,
-connect the viewer again.
+listens on a local port until Ctrl-C, and prints that port and a new password for your viewer. After a
+live migration, connect the viewer again.
 
 With -web it prints a link that opens the console in a browser. This needs a server. The link works
 once, by default within ten minutes, and gives access to that console alone for up to two hours. An

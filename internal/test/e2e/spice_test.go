@@ -18,7 +18,7 @@ import (
 )
 
 // TestSPICE reads a guest's screen with spice-gtk's clients, before and after a live migration, through one proxy.
-// It uses SSH, because libvirt would redirect viewers only to a port. TestWeb has SPICE on a socket.
+// It uses SSH, and TestWeb has SPICE over TCP.
 func TestSPICE(t *testing.T) {
 	tier.Of(t, tier.All)
 	t.Parallel()
@@ -35,11 +35,20 @@ func TestSPICE(t *testing.T) {
 	proxy := f.begin("console", "-spice", "-vv", file, onLocal)
 	proxy.line()
 	text, err := os.ReadFile(file)
-	where := regexp.MustCompile(`type=(.*)\nhost=(.*)\nport=(.*)\n`).FindStringSubmatch(string(text))
+	where := regexp.MustCompile(`type=(.*)\nhost=(.*)\nport=(.*)\npassword=(.*)\n`).FindStringSubmatch(string(text))
 	if where == nil {
 		t.Fatalf("the viewer's file is %q: %v\n%s", text, err, proxy.stderr.String())
 	}
 	uri := where[1] + "://" + where[2] + ":" + where[3]
+	stranger := spiceClient(t, "spicy-screenshot", "--uri", uri, "-o", file+".ppm")
+	if err := start(stranger); err != nil {
+		t.Fatal(err)
+	}
+	_ = stranger.Wait() // Its exit code is 0 either way.
+	if _, err := os.Stat(file + ".ppm"); err == nil {
+		t.Error("a viewer without the password got the screen")
+	}
+	uri += "?password=" + where[4]
 	wantPicture(t, uri)
 
 	awaitHangUp := watchSPICE(t, uri)

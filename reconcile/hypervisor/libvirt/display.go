@@ -11,10 +11,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// OpenDisplay implements hypervisor.Console. Displays have no login, so they never listen on a network. One on the
-// host's loopback is reached directly or through an ssh forward, and one on a unix socket through libvirt.
+// OpenDisplay implements hypervisor.Console. Displays have no login, so they listen on unix sockets, which are reached
+// through libvirt. An adopted or patched one, or one that an earlier release has started, may be on the host's
+// loopback. That is reached directly or through an ssh forward.
 func (h *host) OpenDisplay(
 	ctx context.Context, id string, protocol hypervisor.DisplayProtocol, rw io.ReadWriter,
 ) error {
@@ -70,12 +72,39 @@ func reachesLoopback(e dial.Endpoint) bool {
 	return e.Transport == dial.TransportUnix || e.Transport == dial.TransportSSH
 }
 
-// withReachableDisplays returns a domain's XML for the host at e. An adopted guest's displays are its owner's choice.
-func withReachableDisplays(text string, stamp hypervisor.Stamp, e dial.Endpoint) (string, error) {
-	if stamp.Adopted || reachesLoopback(e) {
+// withPrivateDisplays returns a domain's XML with displays that other users of its host can't reach. An adopted guest's
+// displays are its owner's choice.
+func withPrivateDisplays(text string, stamp hypervisor.Stamp) (string, error) {
+	if stamp.Adopted {
 		return text, nil
 	}
 	return domainxml.MoveDisplaysToSockets(text)
+}
+
+// closeDisplayPorts moves the displays in the definition of a guest that novaplan built to sockets, if an earlier
+// release has left them on the loopback. A definition that libvirt refuses stays as it is, so that the guest starts.
+func (h *host) closeDisplayPorts(ctx context.Context, id string) error {
+	dom, err := domainRef(id)
+	if err != nil {
+		return err
+	}
+	before, err := h.readDefinition(ctx, dom)
+	if err != nil || !domainxml.ParseDump(before).IsBuilt() {
+		return err
+	}
+	text, err := domainxml.MoveDisplaysToSockets(before)
+	if err != nil || text == before {
+		return err
+	}
+	if text, err = domainxml.FollowChange(before, text, false); err != nil {
+		return err
+	}
+	defer h.forgetDomain(dom)
+	if err = h.defineXML(ctx, text); reply.Is(err) {
+		h.opts.Logger.Warn("the display stays open to the host's users", "domain", id, "error", err)
+		return nil
+	}
+	return err
 }
 
 // splice copies both ways until one end is done, and closes conn.

@@ -44,6 +44,11 @@ func wantDisplay(t *testing.T, name, uri string) {
 	wantVNC(t, host, def)
 }
 
+// toLoopback is a script that defines the displays of the domain $0 as earlier releases have.
+const toLoopback = `virsh dumpxml "$0" |
+	sed "s|<listen type='socket'/>|<listen type='address' address='127.0.0.1'/>|; s|<graphics |&autoport='yes' |" |
+	virsh define /dev/stdin`
+
 // TestDisplayOverTCP begins with a guest whose displays are on the loopback, as earlier releases have started them.
 func TestDisplayOverTCP(t *testing.T) {
 	tier.Of(t, tier.All)
@@ -52,8 +57,8 @@ func TestDisplayOverTCP(t *testing.T) {
 	a, b := openHost(t, "kvm1", kvm1.URI), openHost(t, "kvm2", kvm2.URI)
 	def := smallDefinition(t, b)
 	def.SPICE = true
-	must(t, openHost(t, "kvm1", kvm1.UnixURI()).DefineDomain(ctx, def))
-	must(t, a.StartDomain(ctx, def.UUID))
+	must(t, a.DefineDomain(ctx, def))
+	lab.Exec("kvm1", "sh", "-ec", toLoopback+`; virsh start "$0"`, def.Name)
 	ports := func(host string) []string { // on which the guest's QEMU listens
 		return strings.Fields(lab.Exec(host, "sh", "-c",
 			`ss -Hltnp | grep "pid=$(cat /run/libvirt/qemu/$0.pid)," | awk '{print $4}' | sort`, def.Name))
@@ -81,6 +86,13 @@ func TestDisplayOverTCP(t *testing.T) {
 	wantVNC(t, b, def)
 	if now := ports("kvm2"); len(now) > 0 {
 		t.Errorf("after its migration it listens on %v", now)
+	}
+	must(t, b.DestroyDomain(ctx, def.UUID))
+	lab.Exec("kvm2", "sh", "-ec", toLoopback, def.Name)
+	must(t, b.StartDomain(ctx, def.UUID))
+	wantVNC(t, b, def)
+	if now := ports("kvm2"); len(now) > 0 {
+		t.Errorf("after its next start it listens on %v", now)
 	}
 	if list := lab.Virsh("kvm2", "list", "--all"); strings.Contains(list, "np-display") {
 		t.Errorf("a connector is left:\n%s", list)

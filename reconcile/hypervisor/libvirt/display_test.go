@@ -7,7 +7,6 @@ import (
 	"testing/iotest"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 func TestOnlyViewersWriteToADisplaySocket(t *testing.T) {
@@ -42,8 +41,7 @@ func TestWhichDisplaysMoveToSockets(t *testing.T) {
 	} {
 		text := `<domain><devices><graphics type="vnc" passwd="kept" ` + c.attrs + `><listen type="address" address="` +
 			c.address + `"/></graphics></devices></domain>`
-		got, err := withReachableDisplays(text, hypervisor.Stamp{Adopted: c.adopted},
-			dial.Endpoint{Transport: dial.TransportTLS})
+		got, err := withPrivateDisplays(text, hypervisor.Stamp{Adopted: c.adopted})
 		moved := strings.Contains(got, "socket") && strings.Contains(got, "kept") && !strings.Contains(got, "port")
 		if err != nil || c.moves && !moved || !c.moves && got != text {
 			t.Errorf("%s became %s: %v", text, got, err)

@@ -116,7 +116,7 @@ func (h *host) definitionXML(
 		text, err = domainxml.Amend(before, def)
 	default:
 		if text, err = amendDocument(def); err == nil {
-			text, err = defineAfterNova(text, def, h.endpoint)
+			text, err = defineAfterNova(text, def)
 		}
 	}
 	if err == nil && def.Stamp.Adopted {
@@ -129,7 +129,7 @@ func (h *host) definitionXML(
 		text, err = domainxml.Place(text, def)
 	}
 	if err == nil {
-		text, err = withReachableDisplays(text, def.Stamp, h.endpoint)
+		text, err = withPrivateDisplays(text, def.Stamp)
 	}
 	if err != nil {
 		return "", h.failAs(action, hypervisor.ErrRefused, "%v", err)

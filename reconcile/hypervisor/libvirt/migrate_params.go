@@ -149,11 +149,11 @@ func migrationParams(req hypervisor.MigrateRequest, live, persistent string) ([]
 // destinationXML returns a definition as the destination gets it.
 func destinationXML(req hypervisor.MigrateRequest, before string) (string, error) {
 	text, err := domainxml.RenameMedia(before, req.Media)
-	if dest, uriErr := dial.ParseURI(req.Dest.URI); err == nil && uriErr == nil {
-		text, err = withReachableDisplays(text, req.Stamp, dest)
-		if err == nil && req.Name != "" {
-			text, err = leaveNova(text, req.Name, req.Stamp.Instance, req.NICs, dest)
-		}
+	if err == nil {
+		text, err = withPrivateDisplays(text, req.Stamp)
+	}
+	if err == nil && req.Name != "" {
+		text, err = leaveNova(text, req.Name, req.Stamp.Instance, req.NICs)
 	}
 	if err == nil && req.Pinning != nil {
 		text, err = domainxml.Repin(text, *req.Pinning)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// OpenDisplay echoes its input, for VNC after a server's greeting. A SPICE client speaks first, and the echo of its
+// OpenDisplay echoes its input, for VNC after a server's handshake. A SPICE client speaks first, and the echo of its
 // link message begins as a server's reply does. OpenDisplay may leave a goroutine blocked in rw.Read.
 func (c *conn) OpenDisplay(
 	ctx context.Context, uuid string, protocol hypervisor.DisplayProtocol, rw io.ReadWriter,
@@ -20,18 +21,43 @@ func (c *conn) OpenDisplay(
 		return err
 	}
 	if protocol == hypervisor.VNC {
-		if _, err := io.WriteString(rw, "RFB 003.008\n"); err != nil {
+		if _, err := io.WriteString(rw, vncVersion); err != nil {
 			return fmt.Errorf("%s: OpenDisplay: %w", c.name, err)
 		}
 	}
 	ended := make(chan struct{})
-	go func() { _, _ = io.Copy(writerOnly{rw}, readerOnly{rw}); close(ended) }()
+	go func() {
+		defer close(ended)
+		if protocol != hypervisor.VNC || admitVNCViewer(rw) == nil {
+			_, _ = io.Copy(writerOnly{rw}, readerOnly{rw})
+		}
+	}()
 	select {
 	case <-ended:
 	case <-gone:
 	case <-ctx.Done():
 	}
 	return ctx.Err()
+}
+
+const vncVersion = "RFB 003.008\n"
+
+// admitVNCViewer continues the handshake of a server that has no password. It echoes input that is no VNC viewer's.
+func admitVNCViewer(rw io.ReadWriter) error {
+	version := make([]byte, len(vncVersion))
+	n, err := rw.Read(version)
+	if err != nil || string(version[:n]) != vncVersion {
+		_, writeErr := rw.Write(version[:n])
+		return cmp.Or(err, writeErr)
+	}
+	if _, err := rw.Write([]byte{1, 1}); err != nil { // One security type, which is "none".
+		return err
+	}
+	if _, err := io.ReadFull(rw, version[:1]); err != nil {
+		return err
+	}
+	_, err = rw.Write(make([]byte, 4))
+	return err
 }
 
 // watchDisplay checks that a guest serves the protocol, and returns a channel that is closed when it stops or leaves.

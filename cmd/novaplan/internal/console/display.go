@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -26,7 +28,16 @@ type Proxy struct {
 	ViewerFile string // the path of a .vv file that exists while the proxy runs; "" for none
 }
 
-// Serve listens on a local port and proxies each connection to the display, until ctx ends.
+// passwordLength is the most that VNC allows.
+const passwordLength = 8
+
+// loginTimeout leaves a person the time to type the password.
+const loginTimeout = 5 * time.Minute
+
+var errWrongPassword = errors.New("a viewer has given a wrong password")
+
+// Serve listens on a local port until ctx ends, and proxies each connection to the display. Every user of this machine
+// reaches that port, so viewers must give a password that is made for this run.
 func (p Proxy) Serve(ctx context.Context, c *cli.Context) error {
 	others, err := p.probe(ctx)
 	if err != nil { // Fail before the user starts a viewer.
@@ -38,14 +49,14 @@ func (p Proxy) Serve(ctx context.Context, c *cli.Context) error {
 	}
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	defer listener.Close()
-	addr := listener.Addr().(*net.TCPAddr)
+	addr, password := listener.Addr().(*net.TCPAddr), strings.ToLower(rand.Text()[:passwordLength])
 	if p.ViewerFile != "" {
-		if err := p.writeViewerFile(addr); err != nil {
+		if err := p.writeViewerFile(addr, password); err != nil {
 			return err
 		}
 		defer os.Remove(p.ViewerFile)
 	}
-	p.announce(c, addr, others)
+	p.announce(c, addr, password, others)
 	var viewers sync.WaitGroup
 	defer viewers.Wait()
 	for {
@@ -57,17 +68,18 @@ func (p Proxy) Serve(ctx context.Context, c *cli.Context) error {
 			return fmt.Errorf("console: %w", err)
 		}
 		viewers.Go(func() {
-			if err := proxyViewer(ctx, viewer, p.Dial); err != nil {
+			if err := p.proxyViewer(ctx, viewer, password); err != nil {
 				c.PrintError(err)
 			}
 		})
 	}
 }
 
-// announce prints the address for viewers, and advice.
-func (p Proxy) announce(c *cli.Context, addr *net.TCPAddr, others string) {
+// announce prints the address and the password for viewers, and advice.
+func (p Proxy) announce(c *cli.Context, addr *net.TCPAddr, password, others string) {
 	fmt.Fprintln(c.Out, p.Protocol.scheme+addr.String())
 	c.Notef("A %s viewer that connects there sees the display of %s. Ctrl-C ends it.", p.Protocol.name, p.Address)
+	c.Notef("Its password: %s", password)
 	if p.ViewerFile != "" {
 		c.Notef("Open %s with remote-viewer.", p.ViewerFile)
 	}
@@ -75,7 +87,7 @@ func (p Proxy) announce(c *cli.Context, addr *net.TCPAddr, others string) {
 		c.Notef("%s has it open too. %s", others, p.Protocol.sharing)
 	}
 	if !addr.IP.IsLoopback() {
-		c.Warnf("-listen %s: anyone who reaches that port can use the display, without a password", p.Listen)
+		c.Warnf("-listen %s: the screen and the keys that you type cross the network unencrypted", p.Listen)
 	}
 }
 
@@ -103,15 +115,22 @@ func (p Proxy) probe(ctx context.Context) (others string, err error) {
 	return "", errors.New(render.Printable(text))
 }
 
-// proxyViewer copies data between one viewer and the display.
-func proxyViewer(ctx context.Context, viewer net.Conn, open Dialer) error {
+// proxyViewer copies data between one viewer and the display, once the viewer has logged in.
+func (p Proxy) proxyViewer(ctx context.Context, viewer net.Conn, password string) error {
 	defer viewer.Close()
-	stream, _, err := open(ctx)
+	stream, _, err := p.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { viewer.Close(); stream.Close() })()
+	tooLate := time.AfterFunc(loginTimeout, func() { viewer.Close(); stream.Close() })
+	err = p.Protocol.logIn(viewer, stream, password)
+	if !tooLate.Stop() || ctx.Err() != nil || errors.Is(err, io.EOF) { // Viewers hang up to ask for the password.
+		return nil
+	} else if err != nil {
+		return err
+	}
 	done := make(chan struct{}, 2)
 	go func() { _, _ = io.Copy(stream, viewer); done <- struct{}{} }()
 	go func() { _, _ = io.Copy(viewer, stream); done <- struct{}{} }()

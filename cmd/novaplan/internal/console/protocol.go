@@ -1,5 +1,7 @@
 package console
 
+import "io"
+
 // Protocol describes a display protocol as far as a proxy needs to know it.
 type Protocol struct {
 	name    string
@@ -7,12 +9,14 @@ type Protocol struct {
 	magic   string // the beginning of a server's answer
 	scheme  string // the prefix that viewers expect before host and port
 	sharing string // advice for a display that others have open
+	// logIn leads a viewer through the protocol's handshake with a display, and fails unless the viewer has a password.
+	logIn func(viewer, display io.ReadWriter, password string) error
 }
 
 // VNC returns the protocol that every guest serves.
 func VNC() Protocol {
 	return Protocol{
-		name: "VNC", magic: "RFB ",
+		name: "VNC", magic: "RFB ", logIn: logInVNC,
 		sharing: "Connect as a shared viewer (vncviewer -Shared), or the display hangs up on them.",
 	}
 }
@@ -20,7 +24,7 @@ func VNC() Protocol {
 // SPICE returns the protocol of guests that ask for it. Its viewers make one connection for each channel.
 func SPICE() Protocol {
 	return Protocol{
-		name: "SPICE", hello: spiceLink, magic: "REDQ", scheme: "spice://",
+		name: "SPICE", hello: spiceLink, magic: "REDQ", scheme: "spice://", logIn: logInSPICE,
 		sharing: "SPICE serves one viewer at a time: yours disconnects any other SPICE viewer.",
 	}
 }

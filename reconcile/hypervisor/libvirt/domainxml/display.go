@@ -12,7 +12,7 @@ import (
 
 const loopback = "127.0.0.1"
 
-// loopbackGraphics returns a display server that can be reached only from the host itself.
+// loopbackGraphics returns a display server as XML patches find it. MoveDisplaysToSockets follows those.
 func loopbackGraphics(kind string) graphics {
 	return graphics{Type: kind, AutoPort: "yes", Listen: graphicsListen{Type: "address", Address: loopback}}
 }
