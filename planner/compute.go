@@ -168,6 +168,7 @@ func orderJobs(
 func reviewNetworksAndPools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	edits.Networks(given, out)
 	port.WarnForbidden(given, out)
+	port.WarnUnenforced(given, hosts, out)
 	edits.Pools(given, hosts, out)
 	edits.NewPools(given, out)
 }
@@ -184,6 +185,7 @@ func reviewTies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	diff.WarnOfProtections(given, out)
 	diff.RefuseAutostart(given, out)
 	guard.RefuseDevices(given, hosts, out)
+	guard.ReportExposures(given, hosts, out)
 }
 
 // reviewImages adds the lines about their blocks, and the messages about guests that don't match them.

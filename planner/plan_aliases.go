@@ -298,6 +298,8 @@ const (
 	CodePausedRuns        = plan.CodePausedRuns
 	CodeWhichNIC          = plan.CodeWhichNIC
 	CodeFilter            = plan.CodeFilter
+	CodeExposed           = plan.CodeExposed
+	CodeUnenforced        = plan.CodeUnenforced
 	CodeMTU               = plan.CodeMTU
 	CodeMacvtap           = plan.CodeMacvtap
 	CodeWindows           = plan.CodeWindows

@@ -19,6 +19,9 @@ func (c *Controller) startSizeLookups(
 	seen := map[spec.Address]planner.ImageSeen{}
 	if c.opts.Sizes != nil && !opts.Destroy {
 		for _, image := range imagesToUpload(c.rec.State(), c.wholeWith(desired)) {
+			if image.LacksVerification() { // The plan may refuse it, and then nothing should have asked for it.
+				continue
+			}
 			asking.Go(func() {
 				size, err := c.opts.Sizes.SizeOf(ctx, *image)
 				if err != nil {

@@ -42,6 +42,7 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
 	needsTopology, cpus := observe.NeedsTopology(record, desired), observe.RecordedCPUs(record, desired)
+	reliances := observe.ReliancesOf(record, desired)
 	if desired.TenantName() != "" {
 		c.simulateNetworks(desired)
 		desired = nil
@@ -49,6 +50,7 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
 	request.Hosts, request.Topology = c.hostsToObserve(st, desired), needsTopology
+	request.Reliances = reliances
 	if why == forFollowUp {
 		request.FactsAge = followUpAge
 	}
@@ -129,6 +131,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
 		Ceph: &c.cephMeter, MeasureCeph: c.measureCephPool, Specs: []*spec.Spec{st.Whole(), desired},
 		Judge: c.hosts.Guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
+		Reliances: observe.ReliancesOf(st, nil),
 	}
 }
 

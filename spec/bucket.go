@@ -23,6 +23,8 @@ type Bucket struct {
 	Addressing Addressing `json:"addressing,omitempty"` // "" chooses by the endpoint
 	// TrustChecksums lets the service's own checksums stand in for reading each upload back.
 	TrustChecksums bool `json:"trust_checksums,omitempty"`
+	// Unencrypted is encrypt_with = false: the backups whose block names no BackupKey may go there as they are.
+	Unencrypted bool `json:"unencrypted,omitempty"`
 }
 
 // Addressing says where a request names its bucket.

@@ -15,6 +15,8 @@ type Device struct {
 	USB    string `json:"usb,omitempty"`    // vendor:product, in lower case
 	Disk   string `json:"disk,omitempty"`   // a clean path below /dev
 	Folder string `json:"folder,omitempty"` // a clean, absolute path
+	// AllowSetuid accepts a folder in which the guest can make programs and device files that work on the host.
+	AllowSetuid bool `json:"allow_setuid,omitempty"`
 }
 
 // Source returns what the device is called on its host.

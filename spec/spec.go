@@ -154,6 +154,8 @@ type Pool struct {
 	Generation int `json:"generation,omitempty"`
 	// Ceph is set for a PoolRBD.
 	Ceph *Ceph `json:"ceph,omitempty"`
+	// AllowWorldReadable accepts a share on which every user of a host can read and write the disks.
+	AllowWorldReadable bool `json:"allow_world_readable,omitempty"`
 }
 
 // The cache modes of a pool.
@@ -204,6 +206,8 @@ type Image struct {
 	// Precache is nil if the image is copied to a host only when an instance is built from it there.
 	Precache *Precache `json:"precache,omitempty"`
 	Sharing  Sharing   `json:"sharing,omitempty"`
+	// Unverified is checksum = false: the image may come over plain HTTP, although nothing verifies it.
+	Unverified bool `json:"unverified,omitempty"`
 }
 
 // Network is a network to which NICs connect. Exactly one of Bridge, PhysicalNetwork, LibvirtNetwork and Macvtap is

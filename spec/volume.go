@@ -16,7 +16,7 @@ type Volume struct {
 	Lifecycle      Lifecycle     `json:"lifecycle,omitzero"`
 	// Image fills the volume when it is created; "" leaves it empty.
 	Image Address `json:"image,omitempty"`
-	// Location is the block's source, a file or URL that fills the volume instead. It and the next six fields are those
+	// Location is the block's source, a file or URL that fills the volume instead. It and the next seven fields are those
 	// of an Image; see File.
 	Location    string `json:"file,omitempty"`
 	SecretURL   Secret `json:"secret_url,omitzero"`
@@ -25,6 +25,7 @@ type Volume struct {
 	Checksum    string `json:"checksum,omitempty"`
 	Format      string `json:"format,omitempty"`
 	Compression string `json:"compression,omitempty"`
+	Unverified  bool   `json:"unverified,omitempty"`
 	// Disk selects a disk of an appliance by its number, file name or ID; "" is the boot disk.
 	Disk string `json:"disk,omitempty"`
 	// Snapshot and SourceVolume fill the volume instead of Image. Disk selects a disk of a snapshot that has several.

@@ -16,13 +16,14 @@ func (v *Volume) File() Image {
 	return Image{
 		Address: v.Address, Name: v.Name, Source: v.Source, Location: v.Location, SecretURL: v.SecretURL,
 		Written: v.Written, Digest: v.Digest, Checksum: v.Checksum, Format: v.Format, Compression: v.Compression,
+		Unverified: v.Unverified,
 	}
 }
 
 // SetFile makes an image the volume's source. The zero Image removes it.
 func (v *Volume) SetFile(i Image) {
 	v.Location, v.SecretURL, v.Written, v.Digest = i.Location, i.SecretURL, i.Written, i.Digest
-	v.Checksum, v.Format, v.Compression = i.Checksum, i.Format, i.Compression
+	v.Checksum, v.Format, v.Compression, v.Unverified = i.Checksum, i.Format, i.Compression, i.Unverified
 }
 
 // DescribesFile reports whether the volume's block has a source, or what is left of one whose line was removed.

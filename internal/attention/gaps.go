@@ -27,7 +27,7 @@ func (f *finder) addGaps() {
 	})
 	staying := map[spec.Address][]drift.Gap{}
 	for _, g := range gaps {
-		if g.Drains != "" {
+		if g.Drains != "" && !isRisk(g) {
 			staying[g.Drains] = append(staying[g.Drains], g)
 		}
 	}
@@ -37,13 +37,19 @@ func (f *finder) addGaps() {
 		}
 	}
 	for _, g := range gaps {
-		if g.Drains == "" && !f.addReason(g) && !slices.ContainsFunc(listed[g.Address], coversGap(g)) {
+		if isRisk(g) || g.Drains == "" && !f.addReason(g) && !slices.ContainsFunc(listed[g.Address], coversGap(g)) {
 			f.addGap(cmp.Or(g.Address, "fleet"), describeGap(g), g)
 		}
 		if g.Drains != "" && g.Address.Tenant() != "" && g.Class == drift.Refused { // It can't see the host's item.
 			f.add(keyOf(Unreached, g.Address, ""), describeGap(g), advisePlan).Audience = TenantOnly
 		}
 	}
+}
+
+// isRisk reports whether a gap is a missing protection. That may last long, so it has an item of its own, which neither
+// hides its subject's other troubles nor is hidden by them.
+func isRisk(g drift.Gap) bool {
+	return g.Code == planner.CodeExposed || g.Code == planner.CodeUnenforced
 }
 
 // leaveGapsUndecided keeps an item from ending merely because its work is tried again, or its host is silent.
@@ -130,7 +136,11 @@ func (f *finder) addDrain(host spec.Address, staying []drift.Gap) {
 }
 
 func (f *finder) addGap(subject spec.Address, problem string, g drift.Gap) {
-	item := f.add(keyOf(Unreached, subject, ""), problem, adviseOnGap(g))
+	var part string
+	if isRisk(g) {
+		part = g.Code
+	}
+	item := f.add(keyOf(Unreached, subject, part), problem, adviseOnGap(g))
 	if g.Class != drift.Undone || g.Tries.Withdrawn {
 		return
 	}

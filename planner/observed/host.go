@@ -94,6 +94,8 @@ type Host struct {
 	LacksCPU map[string]string
 	// Idle lists the pools that are not started or whose storage may be missing, in order of path.
 	Idle []IdlePool
+	// Safeguards says where the host would leave guests, or itself, unprotected. It is never recorded.
+	Safeguards Safeguards
 	// QEMUUser is the number of the user that guests run as, or "" if it is unknown.
 	QEMUUser string
 	// Images lists the complete images in the pools of a claimed host.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner/compat"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,13 +24,23 @@ func network() Filter {
 		if r.Filtered && f.Hosts[i].NoFilters {
 			return "port security needs libvirt's nwfilter driver, which is missing"
 		}
-		return ""
+		return f.Hosts[i].WouldIgnore(r.Reliances)
 	}
 	return Filter{
 		Name: "network", Static: true,
 		Passes: func(f *Fleet, r *Request, i int) bool { return missing(f, r, i) == "" },
 		Why:    missing,
 	}
+}
+
+// WouldIgnore describes a security group or VLAN that the host wouldn't enforce, or returns "".
+func (h *Host) WouldIgnore(reliances []observed.Reliance) string {
+	for _, b := range h.Bypasses {
+		if b.Defeats(reliances, h.Mappings) {
+			return fmt.Sprintf("%s; to mend the host: %s", b, b.Fix())
+		}
+	}
+	return ""
 }
 
 // Lacks describes why NICs cannot be plugged into a network on the host, or returns "" if they can.

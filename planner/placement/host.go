@@ -3,6 +3,7 @@ package placement
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,6 +34,8 @@ type Host struct {
 	UnlistedBridges bool // it may have any bridge, whatever Bridges says
 	NoNetworks      bool // it lacks libvirt's network driver
 	NoFilters       bool // it lacks libvirt's nwfilter driver
+
+	Bypasses []observed.Bypass
 
 	Limits       state.Effective // its capacity and allocation ratios
 	FailedBuilds int

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,6 +30,9 @@ type Request struct {
 	Moves    bool   // it exists and is leaving its host
 	SPICE    bool   // it needs a QEMU that has SPICE
 	Built    *Built // nil if it is new or every host can run it; equal values share one pointer
+
+	// Reliances are what a host must enforce for its NICs. They may be left out if all hosts enforce everything.
+	Reliances []observed.Reliance
 
 	Existing bool  // its disks exist; see state.Room.Existing
 	InPlace  bool  // its disks stay where they are, in a shared pool, and need no room
@@ -97,6 +101,7 @@ type facts struct {
 	data     string
 	replica  string
 	spares   bool
+	relies   string
 }
 
 // hostNeeds are the features that a host either has or lacks.
@@ -123,6 +128,9 @@ func (r *Request) facts() facts {
 			b.WriteByte(0)
 		}
 		f.networks = b.String()
+	}
+	for _, n := range r.Reliances {
+		f.relies += fmt.Sprintf("%q %t %t ", n.Network.Address, n.Groups, n.Tag)
 	}
 	if len(r.Barred) > 0 {
 		f.barred = r.Instance

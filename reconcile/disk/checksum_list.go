@@ -87,7 +87,7 @@ func (s *Store) fetchChecksumList(ctx context.Context, address string) (string, 
 	if err != nil {
 		return "", err
 	}
-	resp, err := s.opts.Client.Do(req)
+	resp, err := s.keepingTLS("Write the checksum itself").opts.Client.Do(req)
 	if err != nil {
 		return "", transientError{requestError(ctx, err)}
 	}

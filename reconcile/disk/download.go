@@ -143,7 +143,7 @@ type transientError struct{ error }
 func (t transientError) Unwrap() error { return t.error }
 
 func isTransient(err error) bool {
-	return errors.As(err, new(transientError)) && !errors.Is(err, ErrSource)
+	return errors.As(err, new(transientError)) && !errors.Is(err, ErrSource) && !errors.Is(err, errPlainRedirect)
 }
 
 // downloadRange requests the content from the offset have onwards, and appends it to partial.

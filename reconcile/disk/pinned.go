@@ -52,6 +52,9 @@ func (s *Store) downloadAndPin(ctx context.Context, image spec.Image, progress P
 		return "", err
 	}
 	defer done()
+	if !image.Unverified {
+		s = s.keepingTLS("Write its checksum, or checksum = false")
+	}
 	if digest = s.pinnedDigest(image); digest != "" { // another process was quicker
 		return digest, nil
 	}

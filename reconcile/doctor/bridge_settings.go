@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"path"
-	"slices"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
-	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,7 +27,7 @@ func (c *checker) checkBridgeSettings(ctx context.Context, s *spec.Host, libvirt
 	if c.isForeign(s) {
 		return nil // It takes a test domain, and the host is another cluster's.
 	}
-	bridges := bridgesWithVLANs(c.Spec, s)
+	bridges := observe.ReliancesOf(state.State{}, c.Spec).TaggedBridges(s)
 	if len(bridges) > 0 && libvirt < 11_000_000 {
 		checks = append(checks, newCheck(s, "VLAN tags", planner.CheckWarning, placement.NoTagsOnBridges, ""))
 	}
@@ -80,33 +80,3 @@ func bridgeSettings(fleet *spec.Spec, bridges []string) (all []kernelSetting) {
 	}
 	return all
 }
-
-// bridgesWithVLANs returns the host's Linux bridges on which a network has VLANs, or a quota grants them.
-func bridgesWithVLANs(fleet *spec.Spec, host *spec.Host) (bridges []string) {
-	tagged := map[spec.Address]bool{} // Older NICs have tags on networks that don't say so.
-	for i := range fleet.Instances {
-		for _, nic := range fleet.Instances[i].NICs {
-			if nic.VLAN != 0 {
-				tagged[nic.Network] = true
-			}
-		}
-	}
-	for i := range fleet.Networks {
-		n := &fleet.Networks[i]
-		kind, bridge, _ := operation.NetworkSource(n, host)
-		if kind == hypervisor.NetworkBridge && (hasVLANs(n) || tagged[n.Address]) {
-			bridges = append(bridges, bridge)
-		}
-	}
-	for _, q := range fleet.Quotas {
-		for _, r := range q.VLANRanges {
-			if bridge, ok := host.BridgeMappings[r.PhysicalNetwork]; ok {
-				bridges = append(bridges, bridge)
-			}
-		}
-	}
-	slices.Sort(bridges)
-	return slices.Compact(bridges)
-}
-
-func hasVLANs(n *spec.Network) bool { return n.SegmentationID != 0 || n.VLANFiltering }

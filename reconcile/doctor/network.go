@@ -74,7 +74,7 @@ func checkLapse(s *spec.Host, name string, lapse observed.Lapse) planner.Check {
 
 // vlanNote says what checkBridgeSettings leaves out.
 func vlanNote(n *spec.Network) string {
-	if n.LibvirtNetwork == "" || !hasVLANs(n) {
+	if n.LibvirtNetwork == "" || !n.HasVLANs() {
 		return ""
 	}
 	return "; VLANs need vlan_filtering on its bridge, which doctor doesn't check"

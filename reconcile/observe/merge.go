@@ -69,6 +69,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 			before.Listed, before.Images
 		with.Idle, with.SharedBytes, with.Unlistable = before.Idle, before.SharedBytes, before.Unlistable
 		with.Absent, with.Altered, with.LapsingPools = before.Absent, before.Altered, before.LapsingPools
+		with.Safeguards.OpenPools = before.Safeguards.OpenPools
 		return &with
 	}
 	for pool, absent := range before.Absent {

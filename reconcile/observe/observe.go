@@ -56,6 +56,8 @@ type Observer struct {
 
 	// Specs have the networks whose devices are looked for. Each may be nil.
 	Specs []*spec.Spec
+	// Reliances says which safeguards of the hosts are read.
+	Reliances Reliances
 	// Adoptions selects the domains to inspect.
 	Adoptions Adoptions
 	// Judge may be nil.
@@ -209,6 +211,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		readLoad(hypervisor.WithMaxAge(ctx, ob.FactsAge), conn, o)
 		ob.readTaps(ctx, v, domains)
 		ob.readBoot(ctx, v)
+		ob.readSafeguards(ctx, v)
 	}
 	return v
 }

@@ -198,6 +198,22 @@ func refField[T any](name, kind string, at func(*T) *spec.Address) field[T] {
 	})
 }
 
+// orFalse lets a field be false instead of a value. reset clears the field, and notes which of the two is written.
+func (f field[T]) orFalse(reset func(dst *T, isFalse bool)) field[T] {
+	readValue := f.set
+	f.set = func(a *arg, dst *T) {
+		v, ok := a.evaluate()
+		if !ok {
+			return
+		}
+		isFalse := v.RawEquals(cty.False)
+		if reset(dst, isFalse); !isFalse {
+			readValue(a, dst)
+		}
+	}
+	return f
+}
+
 // secretField reads a text that may be sensitive.
 func secretField[T any](name string, at func(*T) *spec.Secret) field[T] {
 	return newField(name, "string, may be sensitive", func(a *arg, dst *T) {

@@ -24,6 +24,8 @@ var deviceTable = newBodyTable("device block",
 	textField("folder", func(d *spec.Device) *string { return &d.Folder }).
 		withDoc("a folder, which the guest mounts by virtiofs").
 		withCheck(func(a *arg, d *spec.Device) { d.Folder, _ = a.hostPath(d.Folder) }),
+	boolField("allow_setuid", func(d *spec.Device) *bool { return &d.AllowSetuid }).withDefaultDoc("false").
+		withDoc("accepts a folder that isn't mounted `nosuid`, through which the guest's root can take over the host"),
 )
 
 var deviceBlock = nestBlock(blockInfo{name: "device", labelled: true,
@@ -75,6 +77,8 @@ func addDevice(a *arg, i *spec.Instance, label string, d spec.Device) {
 	case a.broken:
 	case d.Source() == "" || d.Source() != d.USB+d.Disk+d.Folder:
 		fail("Invalid device block", "A device block has one of usb, disk and folder. Write a block for each device.")
+	case d.AllowSetuid && d.Folder == "":
+		fail("Invalid device block", "allow_setuid is about a folder. Remove it from this block.")
 	case !isWord(d.Name) || len(d.Name) > maxDeviceName:
 		fail("Invalid device name", fmt.Sprintf("%q can't name a device: up to %d letters, digits, - and _ can.",
 			d.Name, maxDeviceName))

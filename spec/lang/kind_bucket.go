@@ -72,7 +72,8 @@ var bucketTable = (&table[spec.Bucket]{
 		secretField("secret_key", func(b *spec.Bucket) *spec.Secret { return &b.SecretKey }).
 			mandatory().withDoc("its secret"),
 		refField("encrypt_with", "backup_key", func(b *spec.Bucket) *spec.Address { return &b.Key }).
-			withDoc("the key for backups and copies here whose backup block names none"),
+			orFalse(func(b *spec.Bucket, isFalse bool) { b.Key, b.Unencrypted = "", isFalse }).
+			withDoc("the key for backups and copies here whose backup block names none; false stores those unencrypted"),
 		sharedField(func(b *spec.Bucket) *spec.Sharing { return &b.Sharing }),
 	},
 	newValue:    func(b *block) spec.Bucket { return spec.Bucket{Source: b.source()} },

@@ -65,8 +65,10 @@ var imageTable = (&table[spec.Image]{
 			withCheck((*arg).readImageSource),
 		urlField("checksum", func(i *spec.Image) *string { return &i.Checksum }).
 			withDefaultDoc("the content that is found first").
-			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
-			withCheck((*arg).readChecksum),
+			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS; " +
+				"false accepts an http source without one").
+			withCheck((*arg).readChecksum).
+			orFalse(func(i *spec.Image, isFalse bool) { i.Checksum, i.Unverified = "", isFalse }),
 		enumField("format", slices.Concat(diskFormats, []string{spec.FormatISO}), nil,
 			func(i *spec.Image) *string { return &i.Format }).
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format"),

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
-	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -89,16 +88,7 @@ var backupFields = []field[backupBlock]{
 
 // refOrFalse is refField for an inherited reference, which false takes back.
 func refOrFalse(name, kind string, at func(*backupBlock) *spec.Address) field[backupBlock] {
-	f := refField(name, kind, at)
-	readReference := f.set
-	f.set = func(a *arg, b *backupBlock) {
-		if v, ok := a.evaluate(); ok && v.RawEquals(cty.False) {
-			*at(b) = ""
-		} else if ok {
-			readReference(a, b)
-		}
-	}
-	return f
+	return refField(name, kind, at).orFalse(func(b *backupBlock, _ bool) { *at(b) = "" })
 }
 
 func checkTimeOfDay(a *arg, b *backupBlock) {

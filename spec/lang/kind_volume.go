@@ -31,7 +31,8 @@ var volumeTable = (&table[spec.Volume]{
 			withDoc("a file or URL, as for an image, that fills the new volume and isn't needed afterwards").
 			withCheck(onVolumeFile((*arg).readImageSource)),
 		urlField("checksum", func(v *spec.Volume) *string { return &v.Checksum }).
-			withDoc("of `source`, as for an image").withCheck(onVolumeFile((*arg).readChecksum)),
+			withDoc("of `source`, as for an image").withCheck(onVolumeFile((*arg).readChecksum)).
+			orFalse(func(v *spec.Volume, isFalse bool) { v.Checksum, v.Unverified = "", isFalse }),
 		enumField("format", diskFormats, nil, func(v *spec.Volume) *string { return &v.Format }).
 			withDefaultDoc(`by the file's name, else "qcow2"`).withDoc("file format of `source`"),
 		enumField("compression", compressions, nil, func(v *spec.Volume) *string { return &v.Compression }).

@@ -265,6 +265,9 @@ func (v *View) ImportImage(ctx context.Context, id, source string) error {
 	if spec.WithoutLogins(u.String()) != u.String() {
 		return Errorf(Invalid, "A URL with a login can't be imported. Upload the file.")
 	}
+	if spec.IsPlainURL(source) {
+		return Errorf(Invalid, "Nothing would verify an image that comes over http. Use https, or upload the file.")
+	}
 	return v.editImage(ctx, id, func(image *Image, p *state.Put) error {
 		if err := checkQueued(image, ImageQueued); err != nil {
 			return err

@@ -114,7 +114,8 @@ func (m *month) getsDevices() {
 	m.lab.Exec("kvm1", "sh", "-ec", `mkdir "$0"; cp -a /dev/disk "$0"`, // It is to be there after a boot too.
 		filepath.Join(m.lab.Host("kvm1").Socket, "../../udev"))
 	m.lab.Exec("kvm1", "sh", "-ec", `mkdir -p "$0"; echo film >"$0/film"`, hostFolder)
-	m.add(fmt.Sprintf("device \"data\" { disk = %q }\ndevice \"media\" { folder = %q }", lunPath, hostFolder+"-typo"))
+	m.add(fmt.Sprintf("device \"data\" { disk = %q }\ndevice \"media\" {\nfolder = %q\nallow_setuid = true\n}",
+		lunPath, hostFolder+"-typo"))
 	if r := m.run("apply", "-auto-approve"); r.code == 0 || !strings.Contains(r.stdout+r.stderr, "lacks the folder") {
 		m.t.Fatalf("a folder that isn't there: %+v", r)
 	}

@@ -34,6 +34,8 @@ func TestPoolsAsTheyAre(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	f.run("plan").exits(1).says("every user of kvm1 can read and change its disks", "allow_world_readable")
+	f.edit("hosts.np.hcl", `pool "shared" {`, `pool "shared" {`+"\nallow_world_readable = true")
 	f.run("plan").says("read-only", "remount,rw", "may not look into it", "anonuid")
 	if p := f.plan(); len(p.Unplaced) != 1 {
 		t.Errorf("the instance is planned into a read-only pool: %+v", p.Changes)

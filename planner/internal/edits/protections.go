@@ -85,6 +85,9 @@ func (p *protections) weakenedBy(b specdiff.Block) weakenings {
 		w.note(was.Checksum != "" && is.Checksum == "" && spec.IsURL(is.Location), "checksum",
 			"its download is no longer verified")
 		w.note(losesTLS(was.Location, is.Location) && is.Checksum == "", "source", "it is downloaded without TLS")
+	case *spec.Pool:
+		w.note(!b.Old.(*spec.Pool).AllowWorldReadable && is.AllowWorldReadable, "allow_world_readable",
+			"every user of a host may be able to read its disks")
 	case *spec.Bucket:
 		was := b.Old.(*spec.Bucket)
 		w.note(was.Key != "" && is.Key == "", "encrypt_with", "backups may go there unencrypted")

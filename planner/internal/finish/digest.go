@@ -288,6 +288,7 @@ func (w *hasher) setup(s *state.Setup) {
 	w.flag("smbios "+s.SMBIOSUUID, s.SMBIOSUUID != "")
 	for _, d := range s.Devices {
 		w.strings([]string{"device", d.Name, d.String()})
+		w.flag("allow_setuid", d.AllowSetuid)
 	}
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {

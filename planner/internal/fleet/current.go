@@ -75,7 +75,7 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 	}
 	if h.Observed != nil {
 		p.LacksCPU, p.Barred = h.Observed.LacksCPU, unusablePools(h.Observed)
-		p.Devices = h.Observed.Devices
+		p.Devices, p.Bypasses = h.Observed.Devices, h.Observed.Safeguards.Bypasses
 	}
 	if h.Recorded != nil {
 		p.FailedBuilds = h.Recorded.FailedBuilds

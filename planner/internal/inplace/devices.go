@@ -12,13 +12,20 @@ import (
 
 // deviceChanges lists the devices that go and come.
 func deviceChanges(have, want []spec.Device) (diffs []plan.AttributeChange) {
+	isBesidesConsent := func(all []spec.Device, d spec.Device) bool {
+		d.AllowSetuid = !d.AllowSetuid
+		return slices.Contains(all, d)
+	}
 	for _, d := range have {
-		if !slices.Contains(want, d) {
+		if isBesidesConsent(want, d) {
+			diffs = append(diffs, plan.AttributeChange{Name: "device." + d.Name + ".allow_setuid",
+				Old: fmt.Sprint(d.AllowSetuid), New: fmt.Sprint(!d.AllowSetuid)})
+		} else if !slices.Contains(want, d) {
 			diffs = append(diffs, plan.AttributeChange{Name: "device." + d.Name, Old: d.Source(), New: "none"})
 		}
 	}
 	for _, d := range want {
-		if !slices.Contains(have, d) {
+		if !slices.Contains(have, d) && !isBesidesConsent(have, d) {
 			diffs = append(diffs, plan.AttributeChange{Name: "device." + d.Name, Old: "none", New: d.Source()})
 		}
 	}

@@ -132,6 +132,7 @@ func (u *Updater) refuseUnfitHost(inst *fleet.Instance) bool {
 	if q.Tagged && !h.TagsOnBridges() {
 		lack = cmp.Or(lack, placement.NoTagsOnBridges)
 	}
+	lack = cmp.Or(lack, h.WouldIgnore(port.NewReliances(u.given, inst.Want, inst.Have)))
 	if lack == "" {
 		return false
 	}

@@ -95,8 +95,8 @@ func refuseAllow(given *input.Given, out *draft.Draft, in *spec.Instance, n spec
 	return true
 }
 
-// refuseTag refuses a new VLAN tag on a Linux bridge until the network states that the hosts are set up for it, which
-// only doctor reads. It warns of a tag that the guest has.
+// refuseTag refuses a new VLAN tag on a Linux bridge until the network states that the hosts are set up for it. No host
+// shows whether its uplink carries the VLAN. It warns of a tag that the guest has.
 func refuseTag(given *input.Given, out *draft.Draft, in *spec.Instance, n spec.NIC, network *spec.Network) bool {
 	tag := n.VLAN
 	if network.Address.Tenant() == "" { // For a tenant's network, network_vlan_ranges is that statement.
@@ -106,7 +106,7 @@ func refuseTag(given *input.Given, out *draft.Draft, in *spec.Instance, n spec.N
 		return false
 	}
 	m := plan.Message{Code: plan.CodeFilter, Address: in.Address, Source: in.Source,
-		Summary: fmt.Sprintf("vlan %d of %s needs two settings on every host, which plans don't check",
+		Summary: fmt.Sprintf("vlan %d of %s needs two settings on every host, and the VLAN on its uplink",
 			tag, in.Address),
 		Detail: []string{
 			"Without the first, a Linux bridge ignores the tag. Without the second, security groups are bypassed.",

@@ -79,6 +79,7 @@ func (p *placer) foresee(want *spec.Instance, have *state.Instance) *guest {
 	g.request = p.picker.MoveRequest(&fleet.Instance{Have: g.will, Want: want})
 	// A pin would leave no host, and only a plan that moves the guest asks which hosts refuse it.
 	g.request.Host, g.request.Barred = "", nil
+	g.request.Reliances = nil // A replica has no traffic, and must not leave its host because of a setting.
 	return g
 }
 

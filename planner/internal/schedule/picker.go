@@ -32,6 +32,7 @@ type Picker struct {
 	decisionWork int
 	softMembers  map[spec.Address]*placement.Request // the members of soft groups for which a host was chosen
 	hasDevices   bool
+	hasBypasses  bool
 }
 
 // NewPicker returns a picker that follows every later change of future and volumes.
@@ -42,6 +43,7 @@ func NewPicker(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, 
 		templates: map[requestKey]*placement.Request{}, machines: map[placement.Built]*placement.Built{},
 		budget: placement.NewBudget(planWork), decisions: map[spec.Address]*state.Decision{},
 		hasDevices:  slices.ContainsFunc(hosts.All, offersDevices),
+		hasBypasses: slices.ContainsFunc(future.Hosts, func(h *placement.Host) bool { return len(h.Bypasses) > 0 }),
 		softMembers: map[spec.Address]*placement.Request{},
 	}
 }
@@ -108,6 +110,9 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 	}
 	q := pk.Request(want)
 	q.Size, q.Demand = op.Size, demandOf(op)
+	if !op.Kind.FromDead() {
+		q.Reliances = pk.reliances(want)
+	}
 	have, recorded := pk.given.State.Instances.Get(string(op.Instance))
 	if recorded {
 		q.Pool, q.Filtered = have.Pool, port.IsFiltered(have) || port.WantsFilters(pk.given, want, have)

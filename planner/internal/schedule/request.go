@@ -77,7 +77,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 // CreateRequest returns the request of a new instance. Only such an instance takes its machine type from its image.
 func (pk *Picker) CreateRequest(in *spec.Instance) *placement.Request {
 	q := pk.Request(in)
-	q.Machine = propertiesOf(q.Image)["hw_machine_type"]
+	q.Machine, q.Reliances = propertiesOf(q.Image)["hw_machine_type"], pk.reliances(in)
 	if properties := propertiesOf(q.Image); properties[spec.PropertyTPMVersion] != "" { // It may replace one without.
 		q.Hardware = compat.WantedHardware(in, q.Flavor, properties, in.NICs)
 	}
@@ -180,6 +180,7 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if inst.MoveAsk != nil { // A requested migration must leave the current host.
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}
 	}
+	pk.askForEnforcement(q, inst)
 	return q
 }
 

@@ -118,6 +118,7 @@ type host struct {
 	networks   cached[hypervisor.NetworkSurvey]
 	devices    cached[[]hardware.Device]
 	bootID     cached[string]
+	safeguards sync.Map // the caches of readSafeguard, by question
 	load       cached[hypervisor.Load]
 	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
 	stats      statsReader

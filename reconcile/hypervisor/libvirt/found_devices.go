@@ -43,11 +43,16 @@ func (h *host) sampleDevice(ctx context.Context, device string) (string, error) 
 }
 
 // peekDevice reads a device's beginning as the disk of a probe that never runs, like readKernelFile.
-func peekDevice(rpc *golibvirt.Libvirt, device string) (head []byte, err error) {
-	dom, definition := fileProbe(device)
+func peekDevice(rpc *golibvirt.Libvirt, device string) ([]byte, error) {
+	return peekFile(rpc, device, headBytes)
+}
+
+// peekFile is peekDevice for a given number of bytes.
+func peekFile(rpc *golibvirt.Libvirt, file string, size uint32) (head []byte, err error) {
+	dom, definition := fileProbe(file)
 	for range 3 { // Another reader may remove the probe.
 		if _, err = rpc.DomainDefineXMLFlags(definition, 0); err == nil {
-			head, err = rpc.DomainBlockPeek(dom, device, 0, headBytes, 0)
+			head, err = rpc.DomainBlockPeek(dom, file, 0, size, 0)
 			_ = rpc.DomainUndefineFlags(dom, 0) // The next call removes one that is left.
 		}
 		if !reply.HasCode(err, golibvirt.ErrNoDomain) {

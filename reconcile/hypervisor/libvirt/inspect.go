@@ -87,15 +87,6 @@ func (h *host) ReadClock(ctx context.Context) (hypervisor.ClockReading, error) {
 	}, nil
 }
 
-// ReadKernelSetting implements hypervisor.Inspector.
-func (h *host) ReadKernelSetting(ctx context.Context, file string) (string, error) {
-	text, err := h.readKernelFile(ctx, file)
-	if isFileMissing(err) {
-		return "", hypervisor.ErrNotFound
-	}
-	return text, err
-}
-
 // ReadLabel implements hypervisor.Inspector.
 func (h *host) ReadLabel(ctx context.Context, dir string) (string, error) {
 	action := "read the label of " + dir

@@ -27,8 +27,8 @@ func (m *Mode) UnmarshalText(text []byte) error {
 	return err
 }
 
-// nogroup is the group that an NFS server gives to root unless the export names another.
-const nogroup = 65534
+// nobody and nogroup are what an NFS server makes of root, unless the export names others.
+const nobody, nogroup = 65534, 65534
 
 // SquashedPermissions returns the narrowest permissions with which both libvirt and QEMU can use a new file on storage
 // that squashes root, or nil if libvirt can create no file there. anonymous holds the owners of a file that root has
@@ -79,6 +79,16 @@ func (p *Permissions) letsWrite(uid, gid int64) bool {
 // Exposes reports whether every user of the host can open a file of the pool that has these permissions.
 func (p Pool) Exposes(file *Permissions) bool {
 	return file != nil && file.Mode&0o006 != 0 && p.Folder != nil && p.Folder.Mode&0o001 != 0
+}
+
+// MayExpose reports whether the pool, if its storage squashes root, gives QEMU its files only as it gives them to every
+// user: by their mode, or by squashing all users. Only a new file would show whether it squashes root.
+func (p Pool) MayExpose(qemu *hypervisor.User) bool {
+	if qemu == nil || qemu.UID == 0 || !p.Folder.letsWrite(nobody, nogroup) {
+		return false
+	}
+	file := SquashedPermissions(p, &Permissions{Owner: nobody, Group: nogroup}, qemu)
+	return p.Exposes(file) || file.Mode == 0o600 && file.Owner != int64(qemu.UID)
 }
 
 // IsRootsAlone reports whether only root may create files in the pool.

@@ -25,7 +25,6 @@ func TestCheckVolume(t *testing.T) {
 
 func TestSquashedPermissions(t *testing.T) {
 	type p = Permissions
-	const nobody = 65534
 	qemu, anon := &hypervisor.User{UID: 107, GID: 36}, &p{0o600, nobody, nobody}
 	for name, tc := range map[string]struct {
 		kind      string
@@ -52,6 +51,29 @@ func TestSquashedPermissions(t *testing.T) {
 		got := SquashedPermissions(pool, tc.anonymous, tc.qemu)
 		if !cmp.Equal(got, tc.want) || pool.Exposes(got) != tc.exposed {
 			t.Errorf("%s: got %+v, exposed %v; want %+v", name, got, pool.Exposes(got), tc.want)
+		}
+	}
+}
+
+func TestMayExpose(t *testing.T) {
+	type p = Permissions
+	qemu := &hypervisor.User{UID: 107, GID: 36}
+	for name, tc := range map[string]struct {
+		kind   string
+		folder p
+		qemu   *hypervisor.User
+		want   bool
+	}{
+		"open to all":      {"dir", p{0o777, 0, 0}, qemu, true},
+		"all_squash":       {"dir", p{0o755, nobody, nogroup}, qemu, true},
+		"QEMU is root":     {"dir", p{0o777, 0, 0}, &hypervisor.User{}, false},
+		"closed to others": {"dir", p{0o770, nobody, 36}, qemu, false},
+		"QEMU's":           {"dir", p{0o750, 107, 36}, qemu, false},
+		"root's":           {"dir", p{0o755, 0, 0}, qemu, false},
+		"netfs, open":      {"netfs", p{0o777, 0, 0}, qemu, false},
+	} {
+		if got := (Pool{Type: tc.kind, Folder: &tc.folder}).MayExpose(tc.qemu); got != tc.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }
