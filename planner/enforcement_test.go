@@ -29,19 +29,22 @@ func TestNoNewGuestReliesOnABypassedSetting(t *testing.T) {
 		s.Hosts[0].Capabilities = map[string]string{"libvirt_version": "11.3.0"}
 	}
 	open := func(s *spec.Spec) { s.Instances[0].SecurityGroups = nil }
+	untagging := func(bridge string) observed.Bypass {
+		return observed.Bypass{Setting: observed.VLANFiltering, Bridge: bridge}
+	}
 	for name, c := range map[string]struct {
 		bypass  observed.Bypass
 		changes []func(*spec.Spec)
 		relies  bool
 	}{
-		"group":          {noIPTables, nil, true},
-		"no group":       {noIPTables, []func(*spec.Spec){open}, false},
-		"bridge's own":   {observed.Bypass{Setting: observed.CallIPTables, Except: []string{"br0"}}, nil, false},
-		"tag":            {observed.Bypass{Setting: observed.VLANFiltering, Bridge: "br0"}, []func(*spec.Spec){tagged}, true},
-		"no tag":         {observed.Bypass{Setting: observed.VLANFiltering, Bridge: "br0"}, nil, false},
-		"other bridge":   {observed.Bypass{Setting: observed.VLANFiltering, Bridge: "b"}, []func(*spec.Spec){tagged}, false},
-		"tag and group":  {observed.Bypass{Setting: observed.FilterTagged}, []func(*spec.Spec){tagged}, true},
-		"tag, but group": {observed.Bypass{Setting: observed.FilterTagged}, []func(*spec.Spec){tagged, open}, false},
+		"group":         {noIPTables, nil, true},
+		"no group":      {noIPTables, []func(*spec.Spec){open}, false},
+		"bridge's own":  {observed.Bypass{Setting: observed.CallIPTables, Except: []string{"br0"}}, nil, false},
+		"tag":           {untagging("br0"), []func(*spec.Spec){tagged}, true},
+		"no tag":        {untagging("br0"), nil, false},
+		"other bridge":  {untagging("br1"), []func(*spec.Spec){tagged}, false},
+		"tag and group": {observed.Bypass{Setting: observed.FilterTagged}, []func(*spec.Spec){tagged}, true},
+		"tag, no group": {observed.Bypass{Setting: observed.FilterTagged}, []func(*spec.Spec){tagged, open}, false},
 	} {
 		s := closedFleet(1, 1)
 		for _, change := range c.changes {

@@ -77,7 +77,8 @@ func TestOnlyNewExposuresAreRefused(t *testing.T) {
 		applied := func(s *spec.Spec) *testFleet { // The approval ignores errors, as an earlier release had none.
 			w, lax := newTestFleet(t, s), observed.LaxFolder{Mount: "/", Lacks: "nosuid"}
 			w.obs.Hosts["host.h1"].Safeguards = observed.Safeguards{
-				OpenPools: []string{"/nas", "/nas2"}, Folders: map[string]observed.LaxFolder{"/srv/a": lax, "/srv/b": lax},
+				OpenPools: []string{"/nas", "/nas2"},
+				Folders:   map[string]observed.LaxFolder{"/srv/a": lax, "/srv/b": lax},
 			}
 			w.approve(s, Options{})
 			return w

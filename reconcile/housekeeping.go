@@ -53,6 +53,8 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		{Name: "dhcp-check", About: "reads back DHCP in libvirt networks", Round: c.checkReservations,
 			After: after("survey"), Advice: hosts},
 		{Name: "pci-addresses", About: "records the addresses of devices", Round: notePCI, After: after("survey")},
+		{Name: "display-ports", About: "moves older guests' displays to sockets", Round: c.upkeep.CloseDisplayPorts,
+			After: after("survey"), Advice: hosts},
 		{Name: "site-returns", About: "notes guests that are back after an outage", Round: noteReturns,
 			After: after("survey")},
 		{Name: "pool-identities", About: "marks shared directories", Round: c.markers.Identify, After: after("survey"),

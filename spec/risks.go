@@ -2,25 +2,26 @@ package spec
 
 import (
 	"net/netip"
-	"net/url"
 	"slices"
+	"strings"
 )
 
 // IsLoopbackURL reports whether a URL stays on the machine that opens it.
-func IsLoopbackURL(text string) bool {
-	u, err := url.Parse(text)
-	if err != nil {
-		return false
+func IsLoopbackURL(url string) bool {
+	_, host, _ := strings.Cut(url, "://")
+	if end := strings.IndexAny(host, "/?#"); end >= 0 {
+		host = host[:end]
 	}
-	ip, _ := netip.ParseAddr(u.Hostname())
-	return ip.IsLoopback() || u.Hostname() == "localhost"
+	host = host[strings.LastIndexByte(host, '@')+1:]
+	if port := strings.LastIndexByte(host, ':'); port > strings.LastIndexByte(host, ']') {
+		host = host[:port]
+	}
+	ip, _ := netip.ParseAddr(strings.Trim(host, "[]"))
+	return ip.IsLoopback() || strings.EqualFold(host, "localhost")
 }
 
 // IsPlainURL reports whether others on the network can alter what comes from a URL.
-func IsPlainURL(text string) bool {
-	u, err := url.Parse(text)
-	return err == nil && u.Scheme == "http" && !IsLoopbackURL(text)
-}
+func IsPlainURL(url string) bool { return strings.HasPrefix(url, "http://") && !IsLoopbackURL(url) }
 
 // LacksVerification reports whether others on the network could replace the image, although its block doesn't accept
 // that. A checksum list that they can replace too verifies nothing.

@@ -16,8 +16,8 @@ type Volume struct {
 	Lifecycle      Lifecycle     `json:"lifecycle,omitzero"`
 	// Image fills the volume when it is created; "" leaves it empty.
 	Image Address `json:"image,omitempty"`
-	// Location is the block's source, a file or URL that fills the volume instead. It and the next seven fields are those
-	// of an Image; see File.
+	// Location is the block's source, a file or URL that fills the volume instead. It and the next seven fields are
+	// those of an Image; see File.
 	Location    string `json:"file,omitempty"`
 	SecretURL   Secret `json:"secret_url,omitzero"`
 	Written     string `json:"written,omitempty"`

@@ -49,6 +49,7 @@ type Domain struct {
 
 	Edits        []HandEdit // what others have changed in a guest that novaplan built
 	EditsGuessed bool       // there may be more, because an earlier version defined it
+	DisplayPort  bool       // an earlier version has defined its display on a port of the host
 
 	// These fields come from the stamp. They are zero if the domain is not novaplan's.
 	Cluster    string

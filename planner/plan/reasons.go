@@ -166,7 +166,7 @@ const (
 	CodePausedRuns      = "paused-runs"       // a paused guest runs for an instant
 	CodeWhichNIC        = "which-nic"         // one of several equal NICs is to be removed
 	CodeFilter          = "filter"            // a traffic filter is refused, too large, or may not hold
-	CodeExposed         = "exposed"           // a bucket, image, share or folder has a risk that its block doesn't accept
+	CodeExposed         = "exposed"           // a bucket, image, share or folder has an unaccepted risk
 	CodeUnenforced      = "unenforced"        // a host wouldn't enforce security groups or VLANs
 	CodeMTU             = "mtu"               // a guest's MTU isn't that of its bridge
 	CodeMacvtap         = "macvtap"           // AppArmor may take a guest's macvtap from it

@@ -18,7 +18,8 @@ func (d *downgrader) RoundTrip(r *http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: http.StatusFound, Header: to, Body: http.NoBody}, nil
 	}
 	d.plainRequests++
-	return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: io.NopCloser(bytes.NewReader(testImage()))}, nil
+	body := io.NopCloser(bytes.NewReader(testImage()))
+	return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: body}, nil
 }
 
 func TestRedirectsToPlainHTTP(t *testing.T) {
@@ -28,7 +29,7 @@ func TestRedirectsToPlainHTTP(t *testing.T) {
 		want  error
 	}{
 		"unasked":       {spec.Image{Location: source}, errPlainRedirect},
-		"of the list":   {spec.Image{Address: "volume.v", Location: source, Checksum: source + ".sums"}, errPlainRedirect},
+		"of the list":   {spec.Image{Address: "volume.v", Location: source, Checksum: source + "s"}, errPlainRedirect},
 		"with checksum": {spec.Image{Location: source, Checksum: sha256Of(testImage())}, nil},
 		"seen before":   {spec.Image{Location: source, Digest: sha256Of(testImage())}, nil},
 		"accepted":      {spec.Image{Location: source, Unverified: true}, nil},

@@ -19,6 +19,14 @@ type SafeguardReader interface {
 	MayExposeFiles(ctx context.Context, pool Pool) (bool, error)
 }
 
+// DisplayPortCloser is implemented by hosts on which an earlier release may have defined displays on the loopback,
+// where every user reaches them.
+type DisplayPortCloser interface {
+	// CloseDisplayPorts moves such displays to sockets from the domain's next start. StartDomain does so too,
+	// for a domain that was read with DisplayPort.
+	CloseDisplayPorts(ctx context.Context, uuid string) error
+}
+
 // Mount is a mounted file system.
 type Mount struct {
 	Path, Type string

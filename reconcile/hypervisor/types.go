@@ -158,6 +158,8 @@ type Domain struct {
 	// earlier version defined it.
 	Edits        []HandEdit `json:"edits,omitempty"`
 	EditsGuessed bool       `json:"edits_guessed,omitempty"`
+	// DisplayPort is set if its next start needs a DisplayPortCloser first.
+	DisplayPort bool `json:"display_port,omitempty"`
 	// Taps are those of an active domain that a TapChecker can judge.
 	Taps []Tap `json:"taps,omitempty"`
 }

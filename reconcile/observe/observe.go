@@ -310,7 +310,7 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 		CPUChoice: d.CPUChoice, HT: planner.HT(d.HT),
 		SPICE: d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted, HasFirmware: d.NVRAM != "" || !d.TPM.IsZero(),
 	}
-	p.PCI, p.MostVolumes, p.Unanswered = d.PCI, d.MostVolumes, d.Unanswered
+	p.PCI, p.MostVolumes, p.Unanswered, p.DisplayPort = d.PCI, d.MostVolumes, d.Unanswered, d.DisplayPort
 	if d.Binding != nil {
 		p.CPUSet = d.Binding.CPUs
 	}

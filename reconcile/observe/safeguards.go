@@ -47,7 +47,8 @@ func ReliancesOf(st state.State, desired *spec.Spec) Reliances {
 	for _, s := range specs {
 		for i := range s.Networks {
 			if n := &s.Networks[i]; n.Unfiltered() == "" && n.LibvirtNetwork == "" {
-				r.bridges = append(r.bridges, linuxBridge{n.Bridge, n.PhysicalNetwork, n.HasVLANs() || tagged[n.Address]})
+				hasTags := n.HasVLANs() || tagged[n.Address]
+				r.bridges = append(r.bridges, linuxBridge{n.Bridge, n.PhysicalNetwork, hasTags})
 			}
 		}
 		for _, q := range s.Quotas {
@@ -170,7 +171,8 @@ func (ob Observer) findBypasses(ctx context.Context, v *visit, s *bridgeSettings
 			continue
 		}
 		b := observed.Bypass{Setting: names[0]}
-		for _, bridge := range present(ob.Reliances.bridgesOf(v.block, func(linuxBridge) bool { return value == "0" })) {
+		isLoaded := func(linuxBridge) bool { return value == "0" } // Without br_netfilter no bridge filters.
+		for _, bridge := range present(ob.Reliances.bridgesOf(v.block, isLoaded)) {
 			if s.read(ctx, devices, bridge, "bridge", names[1]) == "1" {
 				b.Except = append(b.Except, bridge)
 			}

@@ -73,7 +73,7 @@ var bucketTable = (&table[spec.Bucket]{
 			mandatory().withDoc("its secret"),
 		refField("encrypt_with", "backup_key", func(b *spec.Bucket) *spec.Address { return &b.Key }).
 			orFalse(func(b *spec.Bucket, isFalse bool) { b.Key, b.Unencrypted = "", isFalse }).
-			withDoc("the key for backups and copies here whose backup block names none; false stores those unencrypted"),
+			withDoc("the key for backups and copies here whose backup block names none; false: they are unencrypted"),
 		sharedField(func(b *spec.Bucket) *spec.Sharing { return &b.Sharing }),
 	},
 	newValue:    func(b *block) spec.Bucket { return spec.Bucket{Source: b.source()} },

@@ -26,7 +26,7 @@ var poolTable = (&table[spec.Pool]{
 			withDoc("raise it when a shared directory [has moved or was restored](../hosts/storage.md#the-identity-of-a-share)"),
 		boolField("allow_world_readable", func(p *spec.Pool) *bool { return &p.AllowWorldReadable }).
 			withDefaultDoc("false").
-			withDoc("accepts [a share](../hosts/storage.md#share-a-pool-over-nfs) whose disks are open to all users of a host"),
+			withDoc("accepts [a share](../hosts/storage.md#share-a-pool-over-nfs) that is open to all users of a host"),
 		enumField("cache", []string{spec.CacheNone, spec.CacheWriteback}, nil,
 			func(p *spec.Pool) *string { return &p.Cache }).
 			withDefaultDoc(`"none" if shared, else "writeback"`).

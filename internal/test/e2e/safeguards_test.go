@@ -44,3 +44,22 @@ func TestSafeguardsOfHosts(t *testing.T) {
 	f.apply().says("allow_setuid")
 	f.run("status").neverSays("can plant")
 }
+
+// TestOlderDisplayMovesToASocket: the next start may be the host's own, so an apply changes the definition before.
+func TestOlderDisplayMovesToASocket(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	f := newCounterFleet(t, 1, alone)
+	f.apply()
+	domain := strings.TrimSpace(f.lab.Virsh("kvm1", "list", "--name"))
+	f.lab.Exec("kvm1", "sh", "-ec", `virsh dumpxml --inactive "$0" | grep -v npbase |
+		sed "s|<listen type='socket'/>|<listen type='address' address='127.0.0.1'/>|; s|<graphics |&autoport='yes' |" |
+		virsh define /dev/stdin; virsh destroy "$0"; virsh start "$0"`, domain)
+	f.display(onLocal)
+	f.write("more.np.hcl", `security_group "any_edit" {}`)
+	f.apply()
+	if text := f.lab.Virsh("kvm1", "dumpxml", "--inactive", domain); strings.Contains(text, "127.0.0.1") {
+		t.Errorf("its next start would open a port:\n%s", text)
+	}
+	f.settled()
+}

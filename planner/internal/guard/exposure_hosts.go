@@ -56,7 +56,8 @@ func (e exposures) checkShare(dir string, hosts []*fleet.Host) {
 		"read and change its disks", dir, phrase.List(names, phrase.MaxNames))
 	m.Detail = []string{
 		fmt.Sprintf("On its server, export it with anonuid=%[1]s and without all_squash, and give it to that user: "+
-			"`chown -R %[1]s FOLDER && chmod -R o= FOLDER`. If the pool is shared and in use, raise its generation.", hosts[0].Observed.QEMUUser),
+			"`chown -R %[1]s FOLDER && chmod -R o= FOLDER`. If the pool is shared and in use, raise its generation.",
+			hosts[0].Observed.QEMUUser),
 		accept,
 	}
 	e.report(isNew, m)

@@ -31,7 +31,8 @@ func NewReliances(given *input.Given, in *spec.Instance, have *state.Instance) (
 			continue
 		}
 		r := observed.Reliance{Network: n, Tag: placement.NeedsBridgeTags(nic.VLAN, n)}
-		r.Groups = len(in.SecurityGroups) > 0 && (nic.PortSecurity != spec.PortSecurityOff || isGuestOn(in, nic.Network))
+		isFiltered := nic.PortSecurity != spec.PortSecurityOff || isGuestOn(in, nic.Network)
+		r.Groups = isFiltered && len(in.SecurityGroups) > 0
 		if r.Groups || r.Tag {
 			all = append(all, r)
 		}
@@ -59,7 +60,8 @@ func WarnUnenforced(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 		}
 		m := plan.Message{Code: plan.CodeUnenforced, Address: h.Address(), Source: h.Spec.Source}
 		if seen.Unread != "" && len(all) > 0 {
-			m.Summary = fmt.Sprintf("it is unknown whether %s enforces security groups and VLANs: %s", h.Name(), seen.Unread)
+			m.Summary = fmt.Sprintf("it is unknown whether %s enforces security groups and VLANs: %s",
+				h.Name(), seen.Unread)
 			m.Detail = []string{"`novaplan doctor` shows how to read its settings by hand."}
 			out.Warn(m)
 		}
@@ -88,7 +90,8 @@ func allReliances(given *input.Given) []observed.Reliance {
 func adviseOnBypass(given *input.Given, h *fleet.Host, b observed.Bypass) []string {
 	var exposed []spec.Address
 	for _, have := range given.InstancesOn(h.Address()) {
-		if in := given.Index.Instances[have.Address]; in != nil && b.Defeats(Reliances(given, in), h.Spec.BridgeMappings) {
+		in := given.Index.Instances[have.Address]
+		if in != nil && b.Defeats(Reliances(given, in), h.Spec.BridgeMappings) {
 			exposed = append(exposed, in.Address)
 		}
 	}

@@ -19,7 +19,8 @@ func (pk *Picker) reliances(in *spec.Instance) []observed.Reliance {
 // askForEnforcement keeps a guest that moves off the hosts that wouldn't enforce its security groups or VLANs. If no
 // other host takes it, a guest that is down, or unprotected already, may go to such a host, which then needs attention.
 func (pk *Picker) askForEnforcement(q *placement.Request, inst *fleet.Instance) {
-	if q.Reliances = pk.reliances(inst.Want); q.Reliances == nil {
+	q.Reliances = pk.reliances(inst.Want)
+	if q.Reliances == nil {
 		return
 	}
 	from := pk.future.Find(inst.Have.Host)

@@ -8,10 +8,11 @@ import (
 	"io"
 	"net"
 
+	golibvirt "github.com/digitalocean/go-libvirt"
+
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // OpenDisplay implements hypervisor.Console. Displays have no login, so they listen on unix sockets, which are reached
@@ -81,30 +82,57 @@ func withPrivateDisplays(text string, stamp hypervisor.Stamp) (string, error) {
 	return domainxml.MoveDisplaysToSockets(text)
 }
 
-// closeDisplayPorts moves the displays in the definition of a guest that novaplan built to sockets, if an earlier
-// release has left them on the loopback. A definition that libvirt refuses stays as it is, so that the guest starts.
-func (h *host) closeDisplayPorts(ctx context.Context, id string) error {
+// noteDisplayPort sets Domain.DisplayPort from a persistent definition, and remembers it for the domain's next start.
+func (h *host) noteDisplayPort(domain *hypervisor.Domain, definition domainxml.Dump) {
+	domain.DisplayPort = definition.HasDisplayPort()
+	if domain.DisplayPort {
+		h.displayPorts.Store(domain.UUID, true)
+	}
+}
+
+// closeKnownDisplayPorts costs no call unless the domain was seen with a port. A failure doesn't hold up the start.
+func (h *host) closeKnownDisplayPorts(ctx context.Context, id string) {
+	if _, known := h.displayPorts.LoadAndDelete(id); !known {
+		return
+	}
+	if err := h.CloseDisplayPorts(ctx, id); err != nil {
+		h.opts.Logger.Warn("the display may stay open to the host's users", "domain", id, "error", err)
+	}
+}
+
+// CloseDisplayPorts implements hypervisor.DisplayPortCloser. It changes the displays alone, so even a late call can't
+// bring back an old definition.
+func (h *host) CloseDisplayPorts(ctx context.Context, id string) error {
+	action := "close the display ports of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return err
+		return h.failRead(action, err)
 	}
 	before, err := h.readDefinition(ctx, dom)
-	if err != nil || !domainxml.ParseDump(before).IsBuilt() {
-		return err
+	if err != nil || !domainxml.ParseDump(before).HasDisplayPort() {
+		return h.failRead(action, err)
 	}
 	text, err := domainxml.MoveDisplaysToSockets(before)
-	if err != nil || text == before {
-		return err
+	if err == nil {
+		text, err = domainxml.FollowChange(before, text, false)
 	}
-	if text, err = domainxml.FollowChange(before, text, false); err != nil {
-		return err
+	if err != nil {
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	defer h.forgetDomain(dom)
-	if err = h.defineXML(ctx, text); reply.Is(err) {
-		h.opts.Logger.Warn("the display stays open to the host's users", "domain", id, "error", err)
+	after := domainxml.ParseDump(text)
+	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		for _, display := range after.Displays() {
+			if err := rpc.DomainUpdateDeviceFlags(dom, display, golibvirt.DomainDeviceModifyConfig); err != nil {
+				return err
+			}
+		}
 		return nil
+	})
+	if baseline := after.Baseline(); err == nil && baseline.Facts != nil {
+		err = h.setBaseline(ctx, dom, golibvirt.OptString{baseline.XML()}, golibvirt.DomainAffectConfig)
 	}
-	return err
+	return h.failChange(action, err)
 }
 
 // splice copies both ways until one end is done, and closes conn.

@@ -89,6 +89,9 @@ func TestDisplayOverTCP(t *testing.T) {
 	}
 	must(t, b.DestroyDomain(ctx, def.UUID))
 	lab.Exec("kvm2", "sh", "-ec", toLoopback, def.Name)
+	if d, err := b.GetDomain(ctx, def.UUID); err != nil || !d.DisplayPort {
+		t.Errorf("its port isn't reported: %v", err)
+	}
 	must(t, b.StartDomain(ctx, def.UUID))
 	wantVNC(t, b, def)
 	if now := ports("kvm2"); len(now) > 0 {

@@ -165,6 +165,7 @@ func (h *host) describeDomain(
 			golibvirt.DomainShutoffReason(state.reason) == golibvirt.DomainShutoffUnknown
 		if !decoded.Live { // It may have started after its state was read.
 			domain.Edits, domain.EditsGuessed = dump.Edits(h.libvirtVersion()), dump.IsGuessed()
+			h.noteDisplayPort(domain, dump)
 		}
 		return domain, nil
 	}
@@ -231,6 +232,7 @@ func (h *host) describeNext(
 	domain.Binding = domain.Binding.WithNext(decoded.Binding)
 	saved := dump.Edits(h.libvirtVersion())
 	domain.Edits, domain.EditsGuessed = append(saved, live.LiveEdits(dump, saved)...), dump.IsGuessed()
+	h.noteDisplayPort(domain, dump)
 	if waiting, _ := dump.PCI(); domain.PCI != nil {
 		domain.PCI = domain.PCI.Plus(waiting)
 	}

@@ -119,11 +119,13 @@ type host struct {
 	devices    cached[[]hardware.Device]
 	bootID     cached[string]
 	safeguards sync.Map // the caches of readSafeguard, by question
-	load       cached[hypervisor.Load]
-	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
-	stats      statsReader
-	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
-	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
+
+	displayPorts sync.Map // the UUIDs of the domains that were seen with a display on the loopback
+	load         cached[hypervisor.Load]
+	claim        atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
+	stats        statsReader
+	bindingsMu   sync.Mutex                       // held while deleting stale filter bindings
+	platform     atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
 	leaseWatches *sync.Map // the driver's
 

@@ -85,9 +85,7 @@ func (h *host) StartDomain(ctx context.Context, id string) error {
 	if err := h.renewLogins(ctx, id); err != nil {
 		return h.failRead("start domain "+id, err)
 	}
-	if err := h.closeDisplayPorts(ctx, id); err != nil {
-		return h.failRead("start domain "+id, err)
-	}
+	h.closeKnownDisplayPorts(ctx, id)
 	var isSaved int32
 	err := h.changeDomainPatiently(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)

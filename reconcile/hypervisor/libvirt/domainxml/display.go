@@ -47,19 +47,37 @@ func MoveDisplaysToSockets(text string) (string, error) {
 	}
 	var edits []xmlpatch.Splice
 	for _, g := range root.Child("devices").All("graphics") {
-		listens := g.All("listen")
-		if len(listens) != 1 || listens[0].Attr("address") != loopback || g.Attr("autoport") != "yes" ||
-			g.Has("channel") || slices.ContainsFunc([]string{"websocket", "defaultMode"}, func(name string) bool {
-			return g.Attr(name) != ""
-		}) {
-			continue
+		if isOnLoopback(g) {
+			edits = append(edits,
+				g.ReplaceAttrs([]string{"type", "port", "tlsPort", "autoport", "listen"}, "type", g.Attr("type")),
+				g.Child("listen").Replace(`<listen type="socket"/>`))
 		}
-		edits = append(edits,
-			g.ReplaceAttrs([]string{"type", "port", "tlsPort", "autoport", "listen"}, "type", g.Attr("type")),
-			listens[0].Replace(`<listen type="socket"/>`))
 	}
 	return root.Document(edits...), nil
 }
+
+// isOnLoopback reports whether a display server listens as loopbackGraphics has left it.
+func isOnLoopback(g *xmlpatch.Element) bool {
+	listens := g.All("listen")
+	return len(listens) == 1 && listens[0].Attr("address") == loopback && g.Attr("autoport") == "yes" &&
+		!g.Has("channel") && g.Attr("websocket") == "" && g.Attr("defaultMode") == ""
+}
+
+// HasDisplayPort reports whether novaplan has built the domain with a display that MoveDisplaysToSockets would move.
+func (d Dump) HasDisplayPort() bool {
+	return d.isBuilt && slices.ContainsFunc(d.root.Child("devices").All("graphics"), isOnLoopback)
+}
+
+// Displays returns the XML of the domain's display servers.
+func (d Dump) Displays() (all []string) {
+	for _, g := range d.root.Child("devices").All("graphics") {
+		all = append(all, g.XML())
+	}
+	return all
+}
+
+// Baseline returns the baseline in the domain's metadata. Its Facts are nil if there is none.
+func (d Dump) Baseline() Baseline { return d.baseline }
 
 // ConnectorChannel is the name of the channel in ConnectorXML.
 const ConnectorChannel = "display"
