@@ -256,6 +256,7 @@ func TestBadImages(t *testing.T) {
 	u.Do(t, 413, "PUT"+raw+"/file", "text", append(asImageFile, "X-OpenStack-Image-Size", "60000000000")...)
 	u.Do(t, 400, "PUT"+raw+"/file", "text", append(asImageFile, "X-OpenStack-Image-Size", "5")...)
 	u.Do(t, 400, "POST"+raw+"/import", `{"method": {"name": "web-download", "uri": "/images/a"}}`)
+	u.Do(t, 400, "POST"+raw+"/import", `{"method": {"name": "web-download", "uri": "http://images.invalid/a"}}`)
 	u.Do(t, 400, "POST"+raw+"/import", `{"method": {"name": "web-download", "uri": "`+u.URL+`"}}`) // loopback
 	u.Do(t, 204, "GET"+raw+"/file", "")
 	u.Do(t, 400, "POST /compute/v2.1/servers", bodyOfServerFrom(t, u, raw))
