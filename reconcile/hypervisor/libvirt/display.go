@@ -8,13 +8,16 @@ import (
 	"io"
 	"net"
 
+	golibvirt "github.com/digitalocean/go-libvirt"
+
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// OpenDisplay implements hypervisor.Console. Displays have no login, so they never listen on a network. One on the
-// host's loopback is reached directly or through an ssh forward, and one on a unix socket through libvirt.
+// OpenDisplay implements hypervisor.Console. Displays have no login, so they listen on unix sockets, which are reached
+// through libvirt. An adopted or patched one, or one that an earlier release has started, may be on the host's
+// loopback. That is reached directly or through an ssh forward.
 func (h *host) OpenDisplay(
 	ctx context.Context, id string, protocol hypervisor.DisplayProtocol, rw io.ReadWriter,
 ) error {
@@ -70,12 +73,66 @@ func reachesLoopback(e dial.Endpoint) bool {
 	return e.Transport == dial.TransportUnix || e.Transport == dial.TransportSSH
 }
 
-// withReachableDisplays returns a domain's XML for the host at e. An adopted guest's displays are its owner's choice.
-func withReachableDisplays(text string, stamp hypervisor.Stamp, e dial.Endpoint) (string, error) {
-	if stamp.Adopted || reachesLoopback(e) {
+// withPrivateDisplays returns a domain's XML with displays that other users of its host can't reach. An adopted guest's
+// displays are its owner's choice.
+func withPrivateDisplays(text string, stamp hypervisor.Stamp) (string, error) {
+	if stamp.Adopted {
 		return text, nil
 	}
 	return domainxml.MoveDisplaysToSockets(text)
+}
+
+// noteDisplayPort sets Domain.DisplayPort from a persistent definition, and remembers it for the domain's next start.
+func (h *host) noteDisplayPort(domain *hypervisor.Domain, definition domainxml.Dump) {
+	domain.DisplayPort = definition.HasDisplayPort()
+	if domain.DisplayPort {
+		h.displayPorts.Store(domain.UUID, true)
+	}
+}
+
+// closeKnownDisplayPorts costs no call unless the domain was seen with a port. A failure doesn't hold up the start.
+func (h *host) closeKnownDisplayPorts(ctx context.Context, id string) {
+	if _, known := h.displayPorts.LoadAndDelete(id); !known {
+		return
+	}
+	if err := h.CloseDisplayPorts(ctx, id); err != nil {
+		h.opts.Logger.Warn("the display may stay open to the host's users", "domain", id, "error", err)
+	}
+}
+
+// CloseDisplayPorts implements hypervisor.DisplayPortCloser. It changes the displays alone, so even a late call can't
+// bring back an old definition.
+func (h *host) CloseDisplayPorts(ctx context.Context, id string) error {
+	action := "close the display ports of domain " + id
+	dom, err := domainRef(id)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	before, err := h.readDefinition(ctx, dom)
+	if err != nil || !domainxml.ParseDump(before).HasDisplayPort() {
+		return h.failRead(action, err)
+	}
+	text, err := domainxml.MoveDisplaysToSockets(before)
+	if err == nil {
+		text, err = domainxml.FollowChange(before, text, false)
+	}
+	if err != nil {
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	}
+	defer h.forgetDomain(dom)
+	after := domainxml.ParseDump(text)
+	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+		for _, display := range after.Displays() {
+			if err := rpc.DomainUpdateDeviceFlags(dom, display, golibvirt.DomainDeviceModifyConfig); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if baseline := after.Baseline(); err == nil && baseline.Facts != nil {
+		err = h.setBaseline(ctx, dom, golibvirt.OptString{baseline.XML()}, golibvirt.DomainAffectConfig)
+	}
+	return h.failChange(action, err)
 }
 
 // splice copies both ways until one end is done, and closes conn.

@@ -118,11 +118,14 @@ type host struct {
 	networks   cached[hypervisor.NetworkSurvey]
 	devices    cached[[]hardware.Device]
 	bootID     cached[string]
-	load       cached[hypervisor.Load]
-	claim      atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
-	stats      statsReader
-	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
-	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
+	safeguards sync.Map // the caches of readSafeguard, by question
+
+	displayPorts sync.Map // the UUIDs of the domains that were seen with a display on the loopback
+	load         cached[hypervisor.Load]
+	claim        atomic.Pointer[golibvirt.Secret] // the secret that held the claim last
+	stats        statsReader
+	bindingsMu   sync.Mutex                       // held while deleting stale filter bindings
+	platform     atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
 	leaseWatches *sync.Map // the driver's
 
