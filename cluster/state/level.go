@@ -68,6 +68,9 @@ const (
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	level := levelOfFeatures(s, ops)
+	if s.AcceptsRisks() {
+		level = LevelDefaults
+	}
 	for i := range s.Instances {
 		level = max(level, attribute.Level(&s.Instances[i]))
 		if s.Instances[i].ConfigDrive.Type == spec.Ignition || s.Instances[i].Update.Reverts() {

@@ -90,6 +90,10 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 		return []item{{name: "shutdown_timeout", value: formatValue(block.FieldByName("ShutdownTimeout"))}}, true
 	case name == "no_auto_converge":
 		return []item{{name: "auto_converge", value: "false"}}, true
+	case name == "unencrypted":
+		return []item{{name: "encrypt_with", value: "false"}}, true
+	case name == "unverified":
+		return []item{{name: "checksum", value: "false"}}, true
 	case name == "locked" && value == "locked = true":
 		return []item{{name: name, value: "true"}}, true
 	case name == "path" && block.Type() == reflect.TypeFor[spec.Pool]():
