@@ -56,7 +56,8 @@ func TestOnlyNewExposuresAreRefused(t *testing.T) {
 		}},
 		"volume": {func(s *spec.Spec) {
 			s.Volumes = []spec.Volume{{Address: "volume.v", Size: 1024, Location: "http://a.invalid/v", Format: "raw"}}
-		}, []change{func(s *spec.Spec) { s.Volumes[0].Unverified = true }}, nil},
+		}, []change{func(s *spec.Spec) { s.Volumes[0].Unverified = true }},
+			[]change{func(s *spec.Spec) { s.Volumes[0].Address = "volume.other" }}},
 		"share": {func(s *spec.Spec) {
 			s.Pools = append(s.Pools, spec.Pool{Address: "pool.nas", Type: spec.PoolDir, Path: "/nas"})
 		}, []change{func(s *spec.Spec) { s.Pools[1].AllowWorldReadable = true }},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -72,15 +73,22 @@ func (e routeEnds) complete(route hypervisor.Route, req hypervisor.RouteRequest)
 	return route
 }
 
-// explain adds to a fault of TLS why the hosts lack the fleet's certificates, and the ways out.
+// explain turns a fault of TLS into its likely cause, and the ways out.
 func (e routeEnds) explain(fault error) error {
+	var causes []string
 	for _, end := range []certification{e.from, e.to} {
-		if end.err != nil {
-			fault = fmt.Errorf("%w; %v", fault, end.err)
+		if end.isSites() {
+			causes = append(causes, end.host.Name+" has the site's own certificates in "+hypervisor.CertificateFolder)
+		} else if end.err != nil {
+			causes = append(causes, end.err.Error())
 		}
 	}
-	return fmt.Errorf("%w; `novaplan doctor` says how to mend that; to send guests' memory and disks unencrypted, "+
-		`write native_tls = "never" in the migration block`, fault)
+	problem := "the data can't be encrypted"
+	if len(causes) > 0 {
+		problem += ", and " + strings.Join(causes, ", and ")
+	}
+	return fmt.Errorf("%s (%w); all hosts need certificates from one authority, and `novaplan doctor` says how to get "+
+		`there; native_tls = "never" in the migration block would send guests' memory and disks readably`, problem, fault)
 }
 
 // DoubtCertificates makes the next FindRoute read the certificates of some hosts again.

@@ -48,7 +48,7 @@ func (e *RouteError) Error() string {
 	case RouteNoCertificate:
 		return fmt.Sprintf("the destination's QEMU has no usable certificates: %v", e.Cause)
 	case RouteNoHandshake:
-		return fmt.Sprintf("migration data reaches %s, but not with TLS: %v", e.Via, e.Cause)
+		return fmt.Sprintf("the TLS handshake with %s fails: %v", e.Via, e.Cause)
 	}
 	return fmt.Sprintf("migration data doesn't reach %s: %v", e.Via, e.Cause)
 }

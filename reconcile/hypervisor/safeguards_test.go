@@ -31,3 +31,12 @@ func TestMountsReachingAFolder(t *testing.T) {
 		}
 	}
 }
+
+func FuzzParseMounts(f *testing.F) {
+	f.Add("/dev/a / ext4 rw 0 0\nb /srv/a\\040b nfs4 rw,nosuid 0 0\n", "/srv/a b/c")
+	f.Fuzz(func(t *testing.T, text, folder string) {
+		if len(hypervisor.ParseMounts(text).Reaching(folder)) == 0 {
+			t.Error("no mount has the folder")
+		}
+	})
+}

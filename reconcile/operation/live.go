@@ -246,6 +246,9 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	if err != nil {
 		r.env.ForgetRoute(r.op.From, r.op.To)
 	}
+	if r.isAborted() && errors.Is(err, hypervisor.ErrRefused) { // The peer's hangup may replace libvirt's own error.
+		return fmt.Errorf("%w (%v)", ErrAborted, err)
+	}
 	if req.SynchronousWrites && (errors.Is(err, hypervisor.ErrUnsupported) || errors.Is(err, hypervisor.ErrRefused)) {
 		return fmt.Errorf("%w; and then: %v", before, err)
 	}

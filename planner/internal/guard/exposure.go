@@ -111,7 +111,14 @@ func (e exposures) checkBuckets() {
 
 // checkSources checks the images, and the sources of the volumes that are yet to be filled.
 func (e exposures) checkSources() {
-	var applied map[[2]string]bool // by stack and URL
+	// A stack's images share the download of a URL. Each volume has its own.
+	download := func(file spec.Image) [2]string {
+		if file.Address.Kind() == "volume" {
+			return [2]string{string(file.Address), file.Location}
+		}
+		return [2]string{file.Address.Tenant(), file.Location}
+	}
+	var applied map[[2]string]bool
 	for _, file := range e.given.Spec.Files() {
 		if !file.LacksVerification() {
 			continue
@@ -124,7 +131,7 @@ func (e exposures) checkSources() {
 			applied = map[[2]string]bool{}
 			for _, was := range e.base.Files() {
 				if was.LacksVerification() {
-					applied[[2]string{was.Address.Tenant(), was.Location}] = true
+					applied[download(*was)] = true
 				}
 			}
 		}
@@ -136,6 +143,6 @@ func (e exposures) checkSources() {
 		if content := file.Content(); content != "" {
 			m.Detail = append(m.Detail, fmt.Sprintf("The content that was found there has checksum = %q.", content))
 		}
-		e.report(!applied[[2]string{file.Address.Tenant(), file.Location}], m)
+		e.report(!applied[download(*file)], m)
 	}
 }

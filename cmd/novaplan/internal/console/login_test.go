@@ -112,3 +112,24 @@ func TestSPICELogin(t *testing.T) {
 		}
 	}
 }
+
+// FuzzLogins checks that no viewer gets in without the password, whatever it says to a display that has no login.
+func FuzzLogins(f *testing.F) {
+	key, _ := rsa.GenerateKey(rand.Reader, spiceKeyBits)
+	public, _ := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	f.Add("RFB 003.008\n\x02" + strings.Repeat("a", 16))
+	f.Add(spiceMessage(make([]byte, spiceViewerCounts), words(1, 0, 18, 0b11)) + string(words(1)) + strings.Repeat("a", 128))
+	f.Fuzz(func(t *testing.T, viewer string) {
+		offer := "\x00\x00\x00\x01"
+		if strings.HasPrefix(viewer, "RFB 003.007\n") || strings.HasPrefix(viewer, "RFB 003.008\n") {
+			offer = "\x01\x01\x00\x00\x00\x00"
+		}
+		if logInVNC(saying(viewer, nil), saying("RFB 003.008\n"+offer, nil), password) == nil {
+			t.Error("VNC admits it")
+		}
+		display := saying(spiceMessage(words(0), public, words(1, 0, 178, 0b11)), nil)
+		if logInSPICE(saying(viewer, nil), display, password) == nil {
+			t.Error("SPICE admits it")
+		}
+	})
+}
