@@ -101,6 +101,9 @@ func withRenumberedHosts(st state.State, proposed *spec.Spec, o Options) state.S
 // canonicalize returns the proposal in canonical spelling. Pool paths keep the spelling of the record, which names
 // files by them.
 func canonicalize(st state.State, proposed *spec.Spec) *spec.Spec {
+	if st.Level < state.LevelDefaults {
+		proposed = proposed.WithoutWrittenDefaults()
+	}
 	s := proposed.Canonical()
 	for i := range s.Pools {
 		if path := st.PoolPath(s.Pools[i].Path); path != s.Pools[i].Path {

@@ -11,6 +11,9 @@ import (
 
 // compatibleSpec returns s in a form that all members can read. Older members halt on fields that they don't know.
 func compatibleSpec(st state.State, s *spec.Spec) *spec.Spec {
+	if st.Level < state.LevelDefaults {
+		s = s.WithoutWrittenDefaults()
+	}
 	if st.Level < state.LevelRealSize {
 		s = s.WithoutReviewData()
 	}

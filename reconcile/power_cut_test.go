@@ -153,3 +153,32 @@ func TestQuotaCutsThePowerOfATenantsGuestInADrain(t *testing.T) {
 		}
 	})
 }
+
+// While servers are being upgraded, the files that were applied before must still apply, or be submitted.
+func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, true)
+		l.startController()
+		atLevel(scenario{setup: func(*lab) {}}, state.LevelFailover).setup(l)
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		l.spec.Instances[0].ShutdownTimeoutWritten = true
+		l.checkPlanEmpty()
+		l.apply()
+		wanted := l.copySpec()
+		_, err := l.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{
+			Spec: &wanted, Base: l.plan().Base, Digest: l.plan().Digest, By: "test",
+		}})
+		l.must(err)
+		isRecorded := func() bool { return l.rec.State().Whole().Instances[0].ShutdownTimeoutWritten }
+		if isRecorded() {
+			t.Error("older members get a field that they don't know")
+		}
+		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDefaults}})
+		if l.apply(); !isRecorded() {
+			t.Error("the timeout isn't recorded at its level")
+		}
+	})
+}

@@ -217,6 +217,20 @@ func (in *Instance) HasShutdownTimeout() bool {
 	return in.ShutdownTimeoutWritten || in.ShutdownTimeout != DefaultShutdownTimeout
 }
 
+// WithoutWrittenDefaults returns s without Instance.ShutdownTimeoutWritten, for a record whose level lacks that. The
+// loader sets it for a block that earlier versions took as well. It doesn't modify s.
+func (s *Spec) WithoutWrittenDefaults() *Spec {
+	if !slices.ContainsFunc(s.Instances, func(in Instance) bool { return in.ShutdownTimeoutWritten }) {
+		return s
+	}
+	plain := *s
+	plain.Instances = slices.Clone(s.Instances)
+	for i := range plain.Instances {
+		plain.Instances[i].ShutdownTimeoutWritten = false
+	}
+	return &plain
+}
+
 // Interruptions returns how many instances of the block or group may be interrupted at once.
 func (u *Update) Interruptions() int {
 	if u == nil || u.MaxParallel < 1 {

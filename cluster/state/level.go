@@ -82,9 +82,6 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
 			level = max(level, LevelFailover)
 		}
-		if s.Instances[i].ShutdownTimeoutWritten {
-			level = max(level, LevelDefaults)
-		}
 		if s.Instances[i].MovesDespite() != nil {
 			level = max(level, LevelFailover)
 		}

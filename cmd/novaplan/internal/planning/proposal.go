@@ -184,6 +184,9 @@ func (p *Proposal) inlinePasswords() {
 func (p *Proposal) encode() error {
 	s := p.Spec
 	// An older server would reject unknown fields.
+	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelDefaults {
+		s = s.WithoutWrittenDefaults()
+	}
 	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelRealSize {
 		s = s.WithoutReviewData()
 	}
