@@ -154,6 +154,28 @@ func TestQuotaCutsThePowerOfATenantsGuestInADrain(t *testing.T) {
 	})
 }
 
+func TestHardStopEndsAnUndoThatItsGuestHoldsUp(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withSlowGuest(t, 0, func(l *lab) {
+		l.spec.Instances[0].Update = &spec.Update{MinHealthyTime: time.Hour}
+		l.grow()
+		l.approve()
+		time.Sleep(2 * time.Minute)
+		l.world.SetIgnoresShutdown("kvm1", "", true)
+		l.world.SetIgnoresShutdown("kvm2", "", true)
+		l.cancelOpen()
+		time.Sleep(15 * time.Minute)
+		if op := l.lastOperation(state.Resize); op.Phase.Final() || l.runningTotal() != 1 {
+			l.t.Fatalf("want the undo waiting for a running guest\n%s", l.dump())
+		}
+		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, 5*time.Minute)
+		if !l.lastOperation(state.Resize).Phase.Final() || l.runningTotal() != 0 {
+			l.t.Errorf("the advised stop hasn't helped\n%s", l.dump())
+		}
+		l.checkInvariants()
+	})
+}
+
 // While servers are being upgraded, the files that were applied before must still apply, or be submitted.
 func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
 	tier.Of(t, tier.CI)
