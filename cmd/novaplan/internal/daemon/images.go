@@ -49,7 +49,10 @@ func (s *server) uploadedImageDir() string { return filepath.Join(s.conf.DataDir
 func (s *server) privatePaths() []string {
 	paths := []string{
 		s.path, s.conf.SecretsKey, s.conf.SecretsKey + ".dropped", filepath.Join(s.conf.DataDir, "raft"),
-		setup.OwnSSHDir(), os.Getenv("CREDENTIALS_DIRECTORY"),
+		setup.OwnSSHDir(), os.Getenv("CREDENTIALS_DIRECTORY"), s.conf.LocalArchives().Dir,
+	}
+	if s.conf.Archive != nil {
+		paths = append(paths, s.conf.Archive.Dir)
 	}
 	if s.conf.TLS != nil {
 		paths = append(paths, s.conf.TLS.Key)
