@@ -292,9 +292,16 @@ func TestPlanSaysThatPausedGuestRuns(t *testing.T) {
 func TestPlanSaysThatOldQEMUPausesEmulatedGuests(t *testing.T) {
 	for _, c := range []struct {
 		virtType, qemu string
+		migration      spec.Migration
 		want           bool
-	}{{"qemu", "7002022", true}, {"qemu", "10000013", false}, {"kvm", "7002022", false}} {
+	}{
+		{"qemu", "7002022", spec.Migration{}, true}, {"qemu", "10000013", spec.Migration{}, false},
+		{"kvm", "7002022", spec.Migration{}, false},
+		{"qemu", "7002022", spec.Migration{OnTimeout: spec.PostCopy}, true},
+		{"qemu", "7002022", spec.Migration{OnTimeout: spec.PostCopy, NativeTLS: spec.TLSNever}, false},
+	} {
 		s := fleetSpec(2, inst("one", "small"))
+		s.Migration = c.migration
 		w := newTestFleet(t, s)
 		for _, o := range w.obs.Hosts {
 			o.Inventory.VirtTypes = []string{c.virtType}
@@ -303,7 +310,7 @@ func TestPlanSaysThatOldQEMUPausesEmulatedGuests(t *testing.T) {
 		w.converge(s)
 		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
 		if got := p.Changes[len(p.Changes)-1].Details[0]; strings.Contains(got, "paused") != c.want {
-			t.Errorf("%s on %s: %q", c.virtType, c.qemu, got)
+			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }

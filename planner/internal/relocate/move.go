@@ -296,7 +296,7 @@ func (r *relocator) describeMove(m *move) string {
 			detail += " with its disks in " + pool.Dir()
 		}
 	}
-	if m.kind == state.Live && r.isPausedForCopy(m.inst) {
+	if m.kind == state.Live && r.isPausedForCopy(m) {
 		detail += ", paused while its memory is copied"
 	}
 	return detail

@@ -1,6 +1,7 @@
 package relocate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,11 +46,12 @@ func WarnPaused(out *draft.Draft, found *diff.Result) {
 }
 
 // isPausedForCopy reports whether the driver pauses a guest during its live migration, as it does with emulated guests
-// on a QEMU that could lose their writes; see hypervisor.LosesWrites.
-func (r *relocator) isPausedForCopy(inst *fleet.Instance) bool {
+// on a QEMU that could lose their writes; see hypervisor.LosesWrites. An encrypted migration has no post-copy.
+func (r *relocator) isPausedForCopy(m *move) bool {
 	const keepsWritesSince = 9_000_000
-	settings := &r.given.Spec.Migration
-	if inst.Have.VirtType != "qemu" || settings.MaxDowntimeMs > 0 || settings.OnTimeout == spec.PostCopy {
+	inst, to, settings := m.inst, r.hosts.All[m.to].Spec, &r.given.Spec.Migration
+	isPostCopy := settings.OnTimeout == spec.PostCopy && !settings.Encrypts(cmp.Or(inst.Host.Spec, to), to)
+	if inst.Have.VirtType != "qemu" || settings.MaxDowntimeMs > 0 || isPostCopy {
 		return false
 	}
 	qemu, known := compat.ParseVersion(inst.Host.Observed.Inventory.Capabilities["hypervisor_version"])
