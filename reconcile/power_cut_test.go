@@ -153,3 +153,54 @@ func TestQuotaCutsThePowerOfATenantsGuestInADrain(t *testing.T) {
 		}
 	})
 }
+
+func TestHardStopEndsAnUndoThatItsGuestHoldsUp(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withSlowGuest(t, 0, func(l *lab) {
+		l.spec.Instances[0].Update = &spec.Update{MinHealthyTime: time.Hour}
+		l.grow()
+		l.approve()
+		time.Sleep(2 * time.Minute)
+		l.world.SetIgnoresShutdown("kvm1", "", true)
+		l.world.SetIgnoresShutdown("kvm2", "", true)
+		l.cancelOpen()
+		time.Sleep(15 * time.Minute)
+		if op := l.lastOperation(state.Resize); op.Phase.Final() || l.runningTotal() != 1 {
+			l.t.Fatalf("want the undo waiting for a running guest\n%s", l.dump())
+		}
+		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, 5*time.Minute)
+		if !l.lastOperation(state.Resize).Phase.Final() || l.runningTotal() != 0 {
+			l.t.Errorf("the advised stop hasn't helped\n%s", l.dump())
+		}
+		l.checkInvariants()
+	})
+}
+
+// While servers are being upgraded, the files that were applied before must still apply, or be submitted.
+func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, true)
+		l.startController()
+		atLevel(scenario{setup: func(*lab) {}}, state.LevelFailover).setup(l)
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		l.spec.Instances[0].ShutdownTimeoutWritten = true
+		l.checkPlanEmpty()
+		l.apply()
+		wanted := l.copySpec()
+		_, err := l.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{
+			Spec: &wanted, Base: l.plan().Base, Digest: l.plan().Digest, By: "test",
+		}})
+		l.must(err)
+		isRecorded := func() bool { return l.rec.State().Whole().Instances[0].ShutdownTimeoutWritten }
+		if isRecorded() {
+			t.Error("older members get a field that they don't know")
+		}
+		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDefaults}})
+		if l.apply(); !isRecorded() {
+			t.Error("the timeout isn't recorded at its level")
+		}
+	})
+}
