@@ -139,6 +139,19 @@ func protectedSpec() *spec.Spec {
 	return s
 }
 
+func TestAllowingSetuidWeakens(t *testing.T) {
+	with := func(allow bool) *spec.Spec {
+		s := fleetSpec(1, inst("web", "small"))
+		s.Instances[0].Devices = []spec.Device{{Name: "d", Folder: "/srv/a", AllowSetuid: allow}}
+		return s
+	}
+	w := newTestFleet(t, with(false))
+	w.converge(with(false))
+	if why := Judge(w.plan(with(true), Options{}), Policy{}).Why; !strings.Contains(strings.Join(why, " "), "weakened") {
+		t.Errorf("it waits for %q", why)
+	}
+}
+
 func TestOnlyWeakeningWaitsForApproval(t *testing.T) {
 	for name, weaken := range map[string]func(*spec.Spec){
 		"prevent_destroy": func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = false },

@@ -51,7 +51,7 @@ func (c *checker) checkVirtualisation(
 // checkLostWrites warns of settings that keep emulated guests running in a migration from a QEMU that can corrupt them.
 func checkLostWrites(s *spec.Host, info hypervisor.HostInfo, m *spec.Migration) []planner.Check {
 	if len(info.VirtTypes) == 0 || !hypervisor.LosesWrites(info.VirtTypes[0], info.HypervisorVersion) ||
-		m.MaxDowntimeMs == 0 && m.OnTimeout != spec.PostCopy {
+		m.MaxDowntimeMs == 0 && (m.OnTimeout != spec.PostCopy || m.Encrypts(s, s)) {
 		return nil
 	}
 	return []planner.Check{newCheck(s, "emulated migration", planner.CheckWarning,

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSettingsThatRiskLostWritesAreReported(t *testing.T) {
-	emulated, postCopy := []string{"qemu"}, spec.Migration{OnTimeout: spec.PostCopy}
+	emulated, postCopy := []string{"qemu"}, spec.Migration{OnTimeout: spec.PostCopy, NativeTLS: spec.TLSNever}
 	cases := map[string]struct {
 		virtTypes []string
 		qemu      int

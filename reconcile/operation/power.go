@@ -45,8 +45,9 @@ func (r *Runner) shutdownWithin(ctx context.Context, limit func() time.Duration)
 		if !noted && time.Since(began) > spec.DefaultShutdownTimeout && !r.shutdownRules().Cuts {
 			noted = true
 			r.report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
-				"it hasn't shut down yet, and gets %s in all; %s cuts its power",
-				phrase.Duration(limit()), advise.Command("stop -hard %s", r.address()))})
+				"it hasn't shut down yet, and gets %s in all; to cut its power, run %s and then %s",
+				phrase.Duration(limit()), advise.Command("cancel %s", r.op.ID),
+				advise.Command("stop -hard %s", r.address()))})
 		}
 		if time.Since(asked) >= r.times.Resend { // That reads all open operations, so it isn't done at each poll.
 			if asked = time.Now(); r.isOvertaken() {

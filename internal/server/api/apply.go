@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -78,7 +79,9 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		limit = 1
 	}
 	if !h.applies.Begin(time.Now(), limit) {
-		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running"}
+		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running", Detail: []string{fmt.Sprintf(
+			"It is novaplan %s, process %d. Wait for it, or end its work with `novaplan cancel`.",
+			h.Identity.Command, h.Identity.PID)}}
 	}
 	streams := strings.Contains(req.Accept, sseContentType)
 	handed := false // true once the response body is responsible for ending the apply

@@ -67,6 +67,9 @@ func (p *protections) weakenedBy(b specdiff.Block) weakenings {
 		was := b.Old.(*spec.Instance)
 		w.note(p.separating[was.Group] && is.Group != was.Group, "group", together)
 		w.compareInstances(was, is)
+		w.note(slices.ContainsFunc(is.Devices, func(d spec.Device) bool {
+			return d.AllowSetuid && !slices.Contains(was.Devices, d)
+		}), "device", "the guest may be able to take over its host")
 	case *spec.Volume:
 		was := b.Old.(*spec.Volume)
 		w.note(was.Lifecycle.PreventDestroy && !is.Lifecycle.PreventDestroy, "lifecycle", destroyable)
