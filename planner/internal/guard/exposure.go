@@ -131,7 +131,7 @@ func (e exposures) checkSources() {
 			applied = map[[2]string]bool{}
 			for _, was := range e.base.Files() {
 				if was.LacksVerification() {
-					applied[download(*was)] = true
+					applied[download(was)] = true
 				}
 			}
 		}
@@ -143,6 +143,6 @@ func (e exposures) checkSources() {
 		if content := file.Content(); content != "" {
 			m.Detail = append(m.Detail, fmt.Sprintf("The content that was found there has checksum = %q.", content))
 		}
-		e.report(!applied[download(*file)], m)
+		e.report(!applied[download(file)], m)
 	}
 }
