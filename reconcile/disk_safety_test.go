@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -214,5 +215,22 @@ func TestUndoStartsNoGuestOnAFormerDisk(t *testing.T) {
 		l.setPower(spec.Running)
 		l.apply()
 		l.checkGuestSees(in.Address, want)
+	})
+}
+
+// A host that was dead keeps the definition that a guest had before its disks changed.
+func TestOldDefinitionOfATerminatedGuestIsNotAdopted(t *testing.T) {
+	tier.Of(t, tier.CI)
+	inLab(t, func(t *testing.T, l *lab) {
+		withAdoptedOverlay(spec.Stopped)(l)
+		l.apply()
+		l.spec.Instances[0].Pool = "pool.vms"
+		l.apply()
+		block := l.spec.Instances
+		l.spec.Instances = nil
+		l.apply()
+		l.must(l.world.OpenDirect("kvm1").DefineDomain(t.Context(), stranger(1)))
+		l.spec.Instances = block
+		l.checkRefused(l.plan(), "terminated with other disks")
 	})
 }
