@@ -52,6 +52,9 @@ func (j *Judge) judgeCustody() {
 			if mustStay && !j.event.IsDisaster {
 				j.failf(Custody, "%s is in no file any more", j.describe(data))
 			}
+			if !mustStay && data == j.head(t.disk) && j.recorded[t.disk] == nil {
+				j.forgotten[t.disk] = true
+			}
 		case mustStay && !w.isKnown && !t.isAstray && j.isSettled(t.disk.Owner()):
 			t.isAstray = true
 			j.failf(Custody, "%s is neither in a disk nor in the trash", j.describe(data))

@@ -94,8 +94,8 @@ type Judge struct {
 	destroyed map[Place]Time    // when a disaster has taken each file
 	recorded  map[DiskID][]Disk // the disks of all holdings
 	entries   map[DiskID]entry
-	// forgotten has the disks that had been given up when an old record came back. No host can tell it of their last
-	// writes, so they go on with the version that it names.
+	// forgotten has the disks that had been given up when an old record came back, or that have had their time in the
+	// trash. No host can tell the record of their last writes, so they go on with the version that it names.
 	forgotten map[DiskID]bool
 	// beforeStart has what each disk had when its guest was last started by hand. If a disaster takes all writes since,
 	// no host can tell of them.

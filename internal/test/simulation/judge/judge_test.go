@@ -302,6 +302,9 @@ func TestTrueRecord(t *testing.T) {
 	withOld := func() *story { return newStory().copy("a", "old").write() }
 	restored := withOld().replace("old").copy("old", "b").start("b").power(Off).record("b").trash("a", retention)
 	verdicts{
+		"an older copy of a guest is adopted while the trash has its disk": {
+			newStory().copy("a", "old").write().terminate(retention).record("old"), wrong,
+		},
 		"a copy":                     {newStory().crash().begin(Consent{}).copy("a", "b").record("b").end(Succeeded), ""},
 		"a copy that is too early":   {withOld().crash().begin(Consent{}).record("old").end(Succeeded), wrong},
 		"the same after a failure":   {withOld().crash().begin(Consent{}).record("old").end(Failed), wrong},
@@ -410,6 +413,9 @@ func TestFalseAlarms(t *testing.T) {
 		"the trash has named the file of a guest that was given back": {
 			newStory().crash().begin(Consent{GivesBack: true}).record().end(Succeeded).trash("a", retention).
 				hold(Holding{Name: "trash", IsGone: true}).power(Gone), "",
+		},
+		"an older copy of a guest is adopted after its time in the trash": {
+			newStory().copy("a", "old").write().terminate(retention).wait(2 * retention).delete("a").record("old"), "",
 		},
 		"an old record brings a terminated guest back on an older disk": {
 			newStory().copy("a", "old").write().terminate(retention).restoreOldRecord("old").start("old"), "",
