@@ -104,9 +104,9 @@ func (f *fleet) migrator(flags ...string) func() {
 	return func() { f.run(append([]string{"migrate", "-auto-approve", privateGuest}, flags...)...).ok() }
 }
 
-// TestHostsTalkInPrivate captures every kind of copy between hosts, with nothing set up.
+// TestHostsTalkInPrivate captures a live move and the copies of a replica, with nothing set up.
 func TestHostsTalkInPrivate(t *testing.T) {
-	tier.Of(t, tier.CI, tier.All)
+	tier.Of(t, tier.CI)
 	t.Parallel()
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", unprivileged), labtest.Traits("kvm2", unprivileged))
 	f := newReadmeFleet(t, lab, lab.GuestImage())
@@ -127,21 +127,27 @@ func TestHostsTalkInPrivate(t *testing.T) {
 	})
 	f.writeTo(privateGuest, 1, "write -P 0xd5 4M 2M")
 	f.sendsInPrivate("a round", "kvm2", func() { f.awaitRound(privateGuest) })
+}
 
-	t.Run("further moves", func(t *testing.T) {
-		tier.Of(t, tier.All)
-		f := f.in(t)
-		f.sendsInPrivate("a move onto the replica", "kvm2", f.migrator())
-		f.edit("fleet.np.hcl", `replica { interval = "10s" }`, "")
-		f.apply()
-		f.sendsInPrivate("a cold move", "kvm2", f.migrator("-cold"))
-		f.fillWithMarkers()
-		f.write("migration.np.hcl", plainText)
-		f.apply()
-		if heard := f.overhear("kvm2", f.migrator()); !heard.memory || !heard.disk {
-			t.Errorf("the capture misses plain text: %+v", heard)
-		}
-	})
+// TestOtherMovesArePrivate captures the remaining kinds of copy, and shows that a capture finds plain text.
+func TestOtherMovesArePrivate(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	lab := labtest.Up(t, 2, labtest.Traits("kvm1", unprivileged), labtest.Traits("kvm2", unprivileged))
+	f := newReadmeFleet(t, lab, lab.GuestImage())
+	f.edit("fleet.np.hcl", "# replica", `replica { interval = "10s" }`)
+	f.apply()
+	f.fillWithMarkers()
+	f.sendsInPrivate("a move onto the replica", "kvm2", f.migrator())
+	f.edit("fleet.np.hcl", `replica { interval = "10s" }`, "")
+	f.apply()
+	f.sendsInPrivate("a cold move", "kvm2", f.migrator("-cold"))
+	f.fillWithMarkers()
+	f.write("migration.np.hcl", plainText)
+	f.apply()
+	if heard := f.overhear("kvm2", f.migrator()); !heard.memory || !heard.disk {
+		t.Errorf("the capture misses plain text: %+v", heard)
+	}
 }
 
 // refusesStrangers asks for the disk that is arriving at the replica's host. Only another host's certificate gets it.
