@@ -149,6 +149,8 @@ type BackupGuest struct {
 	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
 	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
 	Buses         map[string]string `json:"buses,omitempty"`
+	// Keys are those that novaplan had given the guest, or nil if they are unknown. It needs LevelDefaults.
+	Keys *DeliveredKey `json:"keys,omitempty"`
 }
 
 // BackupJob holds the parameters of an operation on backups.
@@ -214,6 +216,9 @@ func (t *transition) noteBackups(news *BackupNews) {
 		if t.Level < LevelDrift {
 			b.dropSums()
 			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
+		}
+		if t.Level < LevelDefaults {
+			b.Guest.Keys = nil
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}

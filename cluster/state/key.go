@@ -109,6 +109,7 @@ func (t *transition) noteKeypairUsers() {
 
 // doubtKey follows an operation that may have given an instance another root disk.
 func (t *transition) doubtKey(op *Operation) {
+	t.inheritKeys(op)
 	old, ok := t.Instances.Get(string(op.Instance))
 	isOlder := op.Kind == FromBackup || op.Kind == RestoreElsewhere || op.Action == Revert || op.Reverts
 	isNew := op.Action == Rebuild || op.Kind == RebuildElsewhere && ok && !old.IsVolumeBacked()
@@ -130,4 +131,105 @@ const (
 func (st State) HasEditedKey(in *Instance, want *spec.Instance) bool {
 	return st.Level >= LevelFailover && want != nil && in.FirstBoot != nil &&
 		in.FirstBoot.Key != st.Desired.keyFingerprint(want.Keypair)
+}
+
+// KeysOf returns what a copy of a guest's disks remembers of the keys that novaplan has given it. It returns nil if
+// those are unknown.
+func (st State) KeysOf(in *Instance) *DeliveredKey {
+	switch had := in.DeliveredKey; {
+	case st.Level < LevelDefaults:
+		return nil
+	case had != nil:
+		keys := in.WithKey(had)
+		keys.Unsure = had.Unsure
+		return keys
+	case in.FirstBoot != nil, in.Found != nil:
+		return &DeliveredKey{Key: in.bootKey()}
+	}
+	if want := st.Desired.Index.Instances[in.Address]; want != nil { // See noteFirstEdits.
+		return &DeliveredKey{Key: st.Desired.keyFingerprint(want.Keypair), Unsure: true}
+	}
+	return nil
+}
+
+// IsOnly reports whether a guest with these keys has the wanted one, and none of its earlier ones.
+func (k *DeliveredKey) IsOnly(wanted *DeliveredKey) bool {
+	return !k.Unsure && k.Key == wanted.Key && (k.User == "" || k.User == wanted.User)
+}
+
+// RestoredKeys returns the keys of the system that an operation puts back into an instance from a backup or a snapshot.
+// They are nil if they are unknown, and isRestored is false if the operation restores no system.
+func (st State) RestoredKeys(in *Instance, op *Operation) (keys *DeliveredKey, isRestored bool) {
+	b := st.SourceOf(op.Backup)
+	if b == nil || op.Kind != FromBackup && op.Kind != RestoreElsewhere {
+		return nil, false
+	}
+	if op.Action != Create {
+		replaced, _ := b.Replacements(in, op.Backup.Disk) // After an error, the restore fails.
+		if !slices.ContainsFunc(replaced, func(r Replacement) bool {
+			return r.To.Name == "root" || r.To.Volume.Boot || r.To.Index == 0 && in.Found != nil
+		}) {
+			return nil, false
+		}
+	}
+	return b.Guest.Keys, true
+}
+
+// WithOlderKeys returns what to record of a guest whose disk has come from a copy with some keys.
+func (in *Instance) WithOlderKeys(keys *DeliveredKey) *DeliveredKey {
+	var next DeliveredKey
+	if in.DeliveredKey != nil {
+		next = *in.DeliveredKey
+	}
+	next.Unsure = true
+	next.Former = latestOthers(slices.Concat(next.Former, keys.Former, []Fingerprint{keys.Key}), 0, next.Key)
+	next.FormerUsers = latestOthers(slices.Concat(next.FormerUsers, keys.FormerUsers, []string{keys.User}), "", next.User)
+	return &next
+}
+
+// inheritKeys follows an operation that may have given an instance the system of a backup or a snapshot.
+func (t *transition) inheritKeys(op *Operation) {
+	old, ok := t.Instances.Get(string(op.Instance))
+	if !ok || t.Level < LevelDefaults {
+		return
+	}
+	keys, isRestored := t.RestoredKeys(old, op)
+	if !isRestored && (op.Action == Create && !op.Kind.Returns() || op.Action == Rebuild && op.Backup == nil) {
+		keys = t.replacedKeysIn(old.Image)
+	}
+	if keys != nil && (keys.Key != 0 || len(keys.Former) > 0) && !old.isKnownToHave(keys) {
+		in := *old
+		in.DeliveredKey = old.WithOlderKeys(keys)
+		t.setInstance(&in)
+	}
+}
+
+// isKnownToHave reports whether a copy has only the key of the guest's first boot, which was never replaced.
+func (in *Instance) isKnownToHave(keys *DeliveredKey) bool {
+	return in.DeliveredKey == nil && keys.User == "" && len(keys.Former) == 0 && keys.Key == in.bootKey()
+}
+
+// replacedKeysIn returns the keys in a snapshot if its guest has had them replaced since, and otherwise nil.
+func (st State) replacedKeysIn(snapshot spec.Address) *DeliveredKey {
+	s, ok := st.Snapshots.Get(string(snapshot))
+	if !ok || s.Guest == nil || s.Guest.Keys == nil {
+		return nil
+	}
+	in, ok := st.Instances.Get(string(s.Instance))
+	if !ok || in.DeliveredKey == nil || !slices.Contains(in.DeliveredKey.Former, s.Guest.Keys.Key) {
+		return nil
+	}
+	return s.Guest.Keys
+}
+
+// KeyProblem explains why nobody can log in with the keypair of a block, or returns "".
+func (d *Desired) KeyProblem(want *spec.Instance) string {
+	k := d.Index.Keypairs[want.Keypair]
+	switch {
+	case k == nil:
+		return ""
+	case k.Certificate() != nil:
+		return "It is an X.509 certificate, which sshd doesn't read."
+	}
+	return spec.PublicKeyProblem(k.PublicKey)
 }

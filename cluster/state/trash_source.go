@@ -72,6 +72,7 @@ func (st State) describeTwin(was *Instance) *BackupGuest {
 	g := &BackupGuest{
 		Name: was.Name, Size: was.Nominal(), NICs: slices.Clone(was.NICs), Adopted: was.Found != nil,
 		Root: st.RootImageOf(was), Properties: was.PropertiesWith(st.WantedImage(was.Image)),
+		Keys: st.KeysOf(was),
 	}
 	for i, n := range g.NICs {
 		g.NICs[i] = NIC{Name: n.Name, Network: n.Network, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot}

@@ -79,6 +79,7 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
 	instance += at.securityLines(b) + propertiesLiteral(g.Properties) + at.identityLines(b) + at.nics(g.NICs) + attach
+	instance += at.keyLines(b)
 	if at.Address != spec.Address(b.Instance).Local() {
 		instance += noBackups
 	}

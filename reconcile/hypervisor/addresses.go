@@ -23,9 +23,12 @@ type Guests interface {
 
 	// AuthorizedKeys returns the lines of a user's authorized_keys, ErrNotFound if there is no such file, or ErrNoUser.
 	AuthorizedKeys(ctx context.Context, uuid, user string) ([]string, error)
-	// AuthorizeKeys adds lines to that file, and RevokeKeys removes those that are equal to one of lines.
+	// AuthorizeKeys adds lines to that file, and RevokeKeys removes those that are equal to one of lines. It may miss a
+	// line with unusual blanks around it, or with bytes that aren't UTF-8.
 	AuthorizeKeys(ctx context.Context, uuid, user string, lines []string) error
 	RevokeKeys(ctx context.Context, uuid, user string, lines []string) error
+	// RewriteKeys replaces the whole file by lines. The comment lines, which AuthorizedKeys leaves out, are lost.
+	RewriteKeys(ctx context.Context, uuid, user string, lines []string) error
 	// SetPassword sets the password of a user. No error contains it.
 	SetPassword(ctx context.Context, uuid, user, password string) error
 }

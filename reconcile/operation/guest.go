@@ -26,6 +26,7 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 	want := r.desired.Index.Instances[r.inst.Address]
 	g.NoConfigDrive = want != nil && want.ConfigDrive.Type == spec.NoConfigDrive
 	g.SMBIOSUUID, g.Buses = r.inst.Setup.OrNone().SMBIOSUUID, busesBySerial(r.inst)
+	g.Keys = r.env.Record.State().KeysOf(r.inst)
 	g.Properties, err = r.hardwareProperties(ctx)
 	return g, err
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest"
+	"github.com/novaplan/novaplan/spec"
 )
 
 const goodKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB/st0jfhbVU+O8d8f7Q9ZgaF5DEdgoISdGRq3Fj9MPd me@laptop"
@@ -75,8 +76,8 @@ func TestKeysAsOpenSSHHasThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		reads := exec.CommandContext(t.Context(), "ssh-keygen", "-l", "-f", file).Run() == nil
-		if reads != (publicKeyProblem(line) == "") {
-			t.Errorf("ssh-keygen reads it: %t; we say %q of %s", reads, publicKeyProblem(line), line)
+		if reads != (spec.PublicKeyProblem(line) == "") {
+			t.Errorf("ssh-keygen reads it: %t; we say %q of %s", reads, spec.PublicKeyProblem(line), line)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -92,6 +93,12 @@ func agentError(action, secret string, err error) error {
 		return fmt.Errorf("%s: %w", action, hypervisor.ErrNoChpasswd)
 	case reply.IsKeyFileMissing(err):
 		kind = hypervisor.ErrNotFound
+	case reply.IsKeyFileDenied(err):
+		return fmt.Errorf("%s: %w: %.*q. If the guest has SELinux, as RHEL and Fedora do, run "+
+			"`setsebool -P virt_qemu_ga_manage_ssh on` in it", action, kind, maxAgentText, text)
+	case reply.IsKeyCommandMissing(err):
+		return fmt.Errorf("%s: %w: %.*q. Allow the guest-ssh commands in the settings of its agent, which needs "+
+			"version 5.2, or 9.1 on Windows", action, kind, maxAgentText, text)
 	}
 	return fmt.Errorf("%s: %w: %.*q", action, kind, maxAgentText, text)
 }
@@ -111,7 +118,9 @@ func (h *host) AuthorizedKeys(ctx context.Context, id, user string) ([]string, e
 	if err != nil {
 		return nil, agentError("read the keys of "+user, "", err)
 	}
-	return <-found, nil
+	lines := <-found
+	slices.Reverse(lines) // The agent lists the last line first.
+	return lines, nil
 }
 
 // AuthorizeKeys implements hypervisor.Guests.
@@ -121,10 +130,34 @@ func (h *host) AuthorizeKeys(ctx context.Context, id, user string, lines []strin
 	})
 }
 
-// RevokeKeys implements hypervisor.Guests.
+// RevokeKeys implements hypervisor.Guests. The agent trims the lines that it lists, but removes only exact ones.
 func (h *host) RevokeKeys(ctx context.Context, id, user string, lines []string) error {
-	return h.tellAgent(ctx, id, "take a key from "+user, "", func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		return rpc.DomainAuthorizedSshKeysSet(dom, user, lines, uint32(golibvirt.DomainAuthorizedSSHKeysSetRemove))
+	for _, line := range lines {
+		err := h.tellAgent(ctx, id, "take a key from "+user, "", func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+			return rpc.DomainAuthorizedSshKeysSet(dom, user, withUsualBlanks(line),
+				uint32(golibvirt.DomainAuthorizedSSHKeysSetRemove))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withUsualBlanks returns a line, and what editors and pasting usually make of it.
+func withUsualBlanks(line string) (all []string) {
+	for _, before := range []string{"", " ", "  ", "\t"} {
+		for _, after := range []string{"", " ", "  ", "   ", "\t", " \t", "\t ", "\r"} {
+			all = append(all, before+line+after, before+line+after+"\r")
+		}
+	}
+	return all
+}
+
+// RewriteKeys implements hypervisor.Guests.
+func (h *host) RewriteKeys(ctx context.Context, id, user string, lines []string) error {
+	return h.tellAgent(ctx, id, "write the keys of "+user, "", func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainAuthorizedSshKeysSet(dom, user, lines, 0)
 	})
 }
 

@@ -50,6 +50,14 @@ func (c *conn) RevokeKeys(ctx context.Context, uuid, user string, lines []string
 	})
 }
 
+// RewriteKeys implements hypervisor.Guests.
+func (c *conn) RewriteKeys(ctx context.Context, uuid, user string, lines []string) error {
+	return c.askAgent(ctx, "RewriteKeys", uuid, func(d *domain) error {
+		d.setKeys(user, append([]string{}, lines...))
+		return nil
+	})
+}
+
 func (d *domain) keysBut(user string, lines []string) []string {
 	return slices.DeleteFunc(append([]string{}, d.Keys[user]...), func(l string) bool { return slices.Contains(lines, l) })
 }

@@ -36,6 +36,12 @@ func (t timedHost) RevokeKeys(ctx context.Context, uuid, user string, lines []st
 	})
 }
 
+func (t timedHost) RewriteKeys(ctx context.Context, uuid, user string, lines []string) error {
+	return t.do(ctx, "RewriteKeys", t.call, func(ctx context.Context) error {
+		return t.host.RewriteKeys(ctx, uuid, user, lines)
+	})
+}
+
 func (t timedHost) SetPassword(ctx context.Context, uuid, user, password string) error {
 	return t.do(ctx, "SetPassword", t.call, func(ctx context.Context) error {
 		return t.host.SetPassword(ctx, uuid, user, password)

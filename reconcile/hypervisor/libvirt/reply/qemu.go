@@ -57,10 +57,12 @@ func isRefusal(err, kind error) bool {
 	return ok && errors.Is(refusalByQEMU(e.Message), kind)
 }
 
-// IsUserUnknown reports whether a guest's agent has answered that the guest has no user of a name.
+// IsUserUnknown reports whether a guest's agent has answered that the guest has no user of a name. The agent
+// of Windows has other words for that.
 func IsUserUnknown(err error) bool {
 	e, ok := From(err)
-	return ok && strings.Contains(e.Message, "failed to lookup user")
+	return ok && (strings.Contains(e.Message, "failed to lookup user") ||
+		strings.Contains(e.Message, ": User ") && strings.HasSuffix(e.Message, " was not found"))
 }
 
 // IsChpasswdMissing reports whether a guest's agent has answered that it can't find the program that sets passwords.
@@ -74,4 +76,17 @@ func IsChpasswdMissing(err error) bool {
 func IsKeyFileMissing(err error) bool {
 	e, ok := From(err)
 	return ok && strings.Contains(e.Message, "failed to read") && strings.Contains(e.Message, "No such file")
+}
+
+// IsKeyFileDenied reports whether a guest's agent has answered that it may not read or write a user's authorized_keys.
+func IsKeyFileDenied(err error) bool {
+	e, ok := From(err)
+	return ok && strings.Contains(e.Message, ".ssh") && strings.Contains(e.Message, "Permission denied")
+}
+
+// IsKeyCommandMissing reports whether a guest's agent has answered that it lacks or refuses the commands for keys.
+func IsKeyCommandMissing(err error) bool {
+	e, ok := From(err)
+	return ok && (strings.Contains(e.Message, "authorized-keys has not been found") ||
+		strings.Contains(e.Message, "authorized-keys has been disabled"))
 }
