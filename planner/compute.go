@@ -129,6 +129,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	volumes.Reconcile(found.Kept)
 	create.ReportUnrevived(given, holds, out)
 	updater.CopyShelvedImages(holds)
+	updater.DeliverKeysAfterRestores()
 	snapshot.Volumes(given, holds, hosts, volumes, out)
 	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
 	snapshot.WarnRestoreProblems(given, out)

@@ -2,6 +2,8 @@ package reconcile_test
 
 import (
 	"bytes"
+	"encoding/base64"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +15,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+var (
+	firstKey, secondKey, thirdKey = publicKey(1), publicKey(2), publicKey(3)
+	colleague                     = "ssh-rsa AAAAANN " + strings.Fields(firstKey)[1] // Its comment is no key.
+)
+
+func publicKey(n int) string {
+	key := fmt.Appendf(nil, "\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x20%32d", n)
+	return "ssh-ed25519 " + base64.StdEncoding.EncodeToString(key) + " me"
+}
+
 // wantKey gives all instances a keypair, which is delivered to user unless that is "".
 func (l *lab) wantKey(user, key string) {
 	l.spec.Keypairs = []spec.Keypair{{Address: "keypair.me", Name: "me", PublicKey: key}}
@@ -21,7 +33,7 @@ func (l *lab) wantKey(user, key string) {
 	}
 }
 
-func withKey(l *lab) { l.wantInstances(1); l.wantKey("", "ssh-ed25519 AAAAFIRST me") }
+func withKey(l *lab) { l.wantInstances(1); l.wantKey("", firstKey) }
 
 // inKeyLab runs a test with a booted guest that has a backup.
 func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), check func(string, ...string))) {
@@ -46,28 +58,26 @@ func inKeyLab(t *testing.T, test func(l *lab, give func(string, ...string), chec
 
 func TestKeyReplacesOnlyOurs(t *testing.T) {
 	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
-		give("debian", "ssh-ed25519 AAAAFIRST renamed", "ssh-rsa AAAAANN AAAAFIRST")
-		give("root", `no-pty,command="echo no" ssh-ed25519 AAAAFIRST me`, "ssh-rsa AAAAROOT")
-		l.wantKey("debian", "ssh-ed25519 AAAAFIRST me")
+		give("debian", firstKey+" renamed", colleague)
+		give("root", `no-pty,command="echo no" `+firstKey, "ssh-rsa AAAAROOT")
+		l.wantKey("debian", firstKey)
 		if p := l.plan(); len(p.Operations) != 1 {
 			t.Errorf("nothing shows that this user has the key of the first boot: %+v", p.Operations)
 		}
-		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
+		l.wantKey("debian", secondKey)
 		l.apply()
-		check("debian", "ssh-rsa AAAAANN AAAAFIRST", "ssh-ed25519 AAAASECOND me")
+		check("debian", colleague, secondKey)
 		check("root", "ssh-rsa AAAAROOT")
 
 		l.do(backUp)
-		l.wantKey("ops", "ssh-ed25519 AAAATHIRD me")
+		l.wantKey("ops", thirdKey)
 		l.apply()
-		check("debian", "ssh-rsa AAAAANN AAAAFIRST")
-		check("ops", "ssh-ed25519 AAAATHIRD me")
+		check("debian", colleague)
+		check("ops", thirdKey)
 
+		give("debian", secondKey) // as the backup has it
 		l.do(restoreLatest)
-		time.Sleep(time.Minute)
-		give("debian", "ssh-ed25519 AAAASECOND me") // as the backup has it
-		l.apply()
-		check("debian", "ssh-rsa AAAAANN AAAAFIRST")
+		check("debian", colleague)
 
 		l.spec.Instances[0].Keypair = ""
 		l.apply()
@@ -82,15 +92,15 @@ func TestKeyReplacesOnlyOurs(t *testing.T) {
 func TestKeyOfAnEarlierRootDiskIsRemoved(t *testing.T) {
 	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
 		l.do(backUp)
-		l.wantKey("", "ssh-ed25519 AAAASECOND me")
+		l.wantKey("", secondKey)
 		l.apply()
 		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
 		l.do(restoreLatest)
 		time.Sleep(time.Minute)
-		give("debian", "ssh-ed25519 AAAAFIRST me")
-		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
+		give("debian", firstKey)
+		l.wantKey("debian", secondKey)
 		l.apply()
-		check("debian", "ssh-ed25519 AAAASECOND me")
+		check("debian", secondKey)
 	})
 }
 
@@ -100,7 +110,7 @@ func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
 		l.setPower(spec.Stopped)
 		l.apply()
 		l.setPower(spec.Running)
-		l.wantKey("debian", "ssh-ed25519 AAAASECOND me")
+		l.wantKey("debian", secondKey)
 		l.approve()
 		time.Sleep(10 * time.Minute)
 		if why := l.lastOperation(state.DeliverKey).Error; !strings.Contains(why, `state = "rescued"`) ||
@@ -109,7 +119,7 @@ func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
 		}
 		l.setPower(spec.Rescued)
 		l.apply()
-		if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte("SECOND")) {
+		if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte(secondKey)) {
 			t.Error("the rescue system doesn't get the new key")
 		}
 		l.setPower(spec.Running)
@@ -118,5 +128,51 @@ func TestKeyWithoutAgentGoesByRescue(t *testing.T) {
 		if p := l.plan(); len(p.Operations)+len(p.Outdated) > 0 {
 			t.Errorf("still to do: %+v, outdated: %+v", p.Operations, p.Outdated)
 		}
+	})
+}
+
+func TestUnusableKeyReplacesNone(t *testing.T) {
+	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
+		give("debian", firstKey)
+		for _, key := range []string{secondKey[:60], `"` + secondKey + `"`, "kvm1 " + secondKey,
+			"-----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----"} {
+			l.wantKey("debian", key)
+			if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 {
+				t.Errorf("with %s, the plan has %+v and the errors %+v", key, p.Operations, p.Errors)
+			}
+		}
+		check("debian", firstKey)
+	})
+}
+
+func TestKeyThatMovesToRootIsNotTurnedAway(t *testing.T) {
+	inKeyLab(t, func(l *lab, give, check func(string, ...string)) {
+		give("root", `command="echo 'Please login as the user debian'" `+firstKey)
+		l.wantKey("debian", firstKey)
+		l.apply()
+		l.wantKey("ops", firstKey) // Both lists are equal for a moment, but no file is shared.
+		l.apply()
+		check("debian")
+		check("ops", firstKey)
+		l.wantKey("root", firstKey)
+		l.apply()
+		check("root", firstKey)
+	})
+}
+
+func TestConfigDriveGetsTheDeliveredKey(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		checkDrive := func(want, gone string) {
+			t.Helper()
+			if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte(want)) || bytes.Contains(drive, []byte(gone)) {
+				t.Errorf("the config drive lacks %s, or has %s", want, gone)
+			}
+		}
+		l.wantKey("debian", secondKey)
+		l.apply()
+		checkDrive(secondKey, firstKey)
+		l.wantKey("debian", firstKey)
+		l.apply()
+		checkDrive(firstKey, secondKey)
 	})
 }

@@ -147,12 +147,12 @@ func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) er
 	return err
 }
 
-// refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it. A
-// drive that the spec can't describe any more doesn't keep the guest off.
+// refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it or
+// it may have a replaced key. A drive that the spec can't describe any more doesn't keep the guest off.
 func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
 	getsNewFile := r.op.Action == state.Migrate && host == r.op.To &&
 		slices.ContainsFunc(r.journal().Disks(hypervisor.DiskConfig), r.journal().IsCopied)
-	if !r.inst.StaleDrive || getsNewFile {
+	if !r.inst.StaleDrive && !r.mayHaveOtherKeyOnDrive() || getsNewFile {
 		return nil
 	}
 	if err := r.rewriteConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -27,6 +29,8 @@ func deliverKeySteps() []Step {
 		{Name: state.StepKeyRead, Does: "Wait until the guest's agent answers.", Do: awaitAgent, Committed: true},
 		{Name: "key", Does: "Add the key to the user's authorized keys. Remove those that novaplan has given before, " +
 			"also from root, and read the lists back.", Do: deliverKey},
+		{Name: "config-drive", Does: "Rewrite the config drive, which some systems read at each boot.",
+			Do: putKeyOnDrive},
 	}
 }
 
@@ -83,31 +87,31 @@ func deliverKey(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	keys := &guestKeys{host: h, uuid: r.inst.UUID}
-	var line string
+	keys := &guestKeys{host: h, uuid: r.inst.UUID, user: next.User, warn: r.warn}
 	if next.Key != 0 {
-		line = strings.TrimSpace(r.desired.Index.Keypairs[want.Keypair].PublicKey)
+		keys.line = strings.TrimSpace(r.desired.Index.Keypairs[want.Keypair].PublicKey)
 	}
-	if err := keys.replace(ctx, next.User, line, next.Former); errors.Is(err, hypervisor.ErrNoUser) {
+	if _, err := keys.give(ctx); errors.Is(err, hypervisor.ErrNoUser) {
 		return fmt.Errorf("%w; correct keypair_user", err)
 	} else if err != nil {
 		return err
 	}
-	// cloud-init gives root the key too, usually with a command that turns the login away.
-	for _, user := range append(slices.Clone(next.FormerUsers), "root") {
-		gone := next.Former
-		if user != "root" {
-			gone = append(slices.Clone(gone), next.Key)
-		}
-		if user == next.User || len(gone) == 0 {
-			continue
-		}
-		if err := keys.replace(ctx, user, "", gone); err != nil && !errors.Is(err, hypervisor.ErrNoUser) {
-			return err
-		}
+	if err := keys.revokeEarlier(ctx, next); err != nil {
+		return err
 	}
-	if had := r.inst.DeliveredKey; !keys.hasRevoked && !r.resumed && len(next.Former) > 0 && (had == nil || had.User == "") {
+	lines, err := keys.give(ctx) // Users may share a file in ways that no test has shown.
+	if err != nil {
+		return err
+	}
+	had := cmp.Or(r.inst.DeliveredKey, &state.DeliveredKey{})
+	others := slices.DeleteFunc(lines, keys.isCurrent)
+	switch {
+	case had.User != "", len(had.FormerUsers) > 0:
+	case len(next.Former) > 0 && !keys.hasRevoked && !r.resumed:
 		r.warn(fmt.Sprintf("the key of its first boot may still log in as another user than %s", next.User))
+	case r.inst.RestoredIn != "" && had.Key == 0 && len(had.Former) == 0 && len(others) > 0:
+		r.warn(fmt.Sprintf("its backup doesn't say which keys novaplan gave it, so a replaced key may still log in: "+
+			"check the %s in the authorized_keys of %s", phrase.Count(len(others), "other key", "other keys"), next.User))
 	}
 	return nil
 }
@@ -116,39 +120,143 @@ func deliverKey(ctx context.Context, r *Runner) error {
 type guestKeys struct {
 	host hypervisor.Guests
 	uuid string
+	user string
+	line string // that the user is to have, or ""
+	warn func(string, ...any)
 	// hasRevoked is set once a key was taken from a user other than root, who has it as a rule.
 	hasRevoked bool
 }
 
-// replace gives a user a line with a key, unless that is "", and then takes every line with a former key away.
-func (g *guestKeys) replace(ctx context.Context, user, line string, former []state.Fingerprint) error {
+func (g *guestKeys) isCurrent(line string) bool { return g.line != "" && spec.SameKey(line, g.line) }
+
+func (g *guestKeys) read(ctx context.Context, user string) ([]string, error) {
 	lines, err := g.host.AuthorizedKeys(ctx, g.uuid, user)
-	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil, nil
+	}
+	return lines, err
+}
+
+// give sees to it that the user has the current key, and returns all of the user's lines.
+func (g *guestKeys) give(ctx context.Context) ([]string, error) {
+	lines, err := g.read(ctx, g.user)
+	if err != nil || g.line == "" || slices.ContainsFunc(lines, g.isCurrent) {
+		return lines, err
+	}
+	if err := g.host.AuthorizeKeys(ctx, g.uuid, g.user, []string{g.line}); err != nil {
+		return nil, err
+	}
+	if lines, err = g.read(ctx, g.user); err == nil && !slices.ContainsFunc(lines, g.isCurrent) {
+		err = errKeysUnchanged(g.user)
+	}
+	return lines, err
+}
+
+func errKeysUnchanged(user string) error {
+	return fmt.Errorf("the guest agent has not changed the keys of %s as it was told", user)
+}
+
+// revokeEarlier takes the former keys from everybody who has got them, and the current key from its former users.
+func (g *guestKeys) revokeEarlier(ctx context.Context, next *state.DeliveredKey) error {
+	has := func(line string, keys ...state.Fingerprint) bool { return len(linesWith([]string{line}, keys)) > 0 }
+	isFormer := func(line string) bool { return has(line, next.Former...) && !g.isCurrent(line) }
+	// cloud-init gives root the key too, with a command that turns the login away. sshd heeds the first line of a key.
+	err := g.revoke(ctx, g.user, func(line string) bool {
+		return isFormer(line) ||
+			g.user == "root" && has(line, next.Key) && !g.isCurrent(line) && strings.Contains(line, "Please login as")
+	})
+	if err != nil {
 		return err
 	}
-	isCurrent := func(l string) bool { return line != "" && spec.SameKey(l, line) }
-	old := func() []string { return slices.DeleteFunc(linesWith(lines, former), isCurrent) }
-	if line != "" && !slices.ContainsFunc(lines, isCurrent) {
-		if err := g.host.AuthorizeKeys(ctx, g.uuid, user, []string{line}); err != nil {
+	for _, user := range append(slices.Clone(next.FormerUsers), "root") {
+		if user == g.user || user == "root" && len(next.Former) == 0 {
+			continue
+		}
+		keepsKey := user == "root"
+		if !keepsKey {
+			keepsKey, err = g.sharesFile(ctx, user)
+		}
+		if err == nil {
+			err = g.revoke(ctx, user, func(line string) bool { return isFormer(line) || !keepsKey && has(line, next.Key) })
+		}
+		if err != nil && !errors.Is(err, hypervisor.ErrNoUser) {
 			return err
 		}
-		if lines, err = g.host.AuthorizedKeys(ctx, g.uuid, user); err != nil {
-			return err
-		}
-	}
-	if len(old()) > 0 {
-		g.hasRevoked = g.hasRevoked || user != "root"
-		if err := g.host.RevokeKeys(ctx, g.uuid, user, old()); err != nil {
-			return err
-		}
-		if lines, err = g.host.AuthorizedKeys(ctx, g.uuid, user); err != nil {
-			return err
-		}
-	}
-	if len(old()) > 0 || line != "" && !slices.ContainsFunc(lines, isCurrent) {
-		return fmt.Errorf("the guest agent has not changed the keys of %s as it was told", user)
+		err = nil
 	}
 	return nil
+}
+
+// sharesFile reports whether another user has the same file of keys, as all administrators of Windows do. If their
+// lists are equal, it adds a second line with the current key to one, and looks for it in the other.
+func (g *guestKeys) sharesFile(ctx context.Context, other string) (bool, error) {
+	theirs, err := g.read(ctx, other)
+	if err != nil || !slices.ContainsFunc(theirs, g.isCurrent) {
+		return false, err
+	}
+	if ours, err := g.read(ctx, g.user); err != nil || !slices.Equal(ours, theirs) {
+		return false, err
+	}
+	probe := []string{g.line + " novaplan-probe"}
+	if err := g.host.AuthorizeKeys(ctx, g.uuid, g.user, probe); err != nil {
+		return false, err
+	}
+	if theirs, err = g.read(ctx, other); err != nil {
+		return false, err
+	}
+	return slices.Contains(theirs, probe[0]), g.host.RevokeKeys(ctx, g.uuid, g.user, probe)
+}
+
+// revoke takes the unwanted lines from a user. If the agent can't remove one by itself, it writes the file anew.
+func (g *guestKeys) revoke(ctx context.Context, user string, isUnwanted func(string) bool) error {
+	for attempt := 0; ; attempt++ {
+		lines, err := g.read(ctx, user)
+		unwanted := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !isUnwanted(line) })
+		if err != nil || len(unwanted) == 0 {
+			return err
+		}
+		g.hasRevoked = g.hasRevoked || user != "root"
+		switch attempt {
+		case 0:
+			err = g.host.RevokeKeys(ctx, g.uuid, user, unwanted)
+		case 1:
+			g.warn(fmt.Sprintf("the guest agent can't remove the line of an earlier key, so the authorized_keys of %s "+
+				"is written anew, with all other keys and without its comment lines", user))
+			err = g.host.RewriteKeys(ctx, g.uuid, user, slices.DeleteFunc(lines, isUnwanted))
+		default:
+			err = errKeysUnchanged(user)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// putKeyOnDrive keeps a reboot from bringing the former key back. If it fails, the next start writes the drive too.
+func putKeyOnDrive(ctx context.Context, r *Runner) error {
+	if !r.mayHaveOtherKeyOnDrive() {
+		return nil
+	}
+	err := rewriteConfigDrive(ctx, r)
+	if errors.Is(err, ErrInvalid) {
+		r.warn(fmt.Sprintf("a system that reads its keys at each boot will get the earlier key back: %v", err))
+		return nil
+	}
+	return err
+}
+
+// mayHaveOtherKeyOnDrive reports whether the guest's block has keypair_user, and a usable key that its config drive may
+// lack. An adopted guest's drive isn't ours.
+func (r *Runner) mayHaveOtherKeyOnDrive() bool {
+	want := r.desired.Index.Instances[r.inst.Address]
+	key := r.desired.WantedKey(want)
+	if key == nil || r.inst.Found != nil || r.op.Action == state.Create || r.desired.KeyProblem(want) != "" {
+		return false
+	}
+	if r.inst.HasKey(key) {
+		return r.inst.DeliveredKey != nil && len(r.inst.DeliveredKey.Former) > 0
+	}
+	return want.Locked == ""
 }
 
 // linesWith returns the lines of an authorized_keys file that have one of some keys, whatever their options and

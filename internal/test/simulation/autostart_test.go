@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"time"
@@ -78,8 +79,10 @@ func (w *workload) giveKeys(s *spec.Spec) {
 	if w.keys == 0 {
 		return
 	}
-	s.Keypairs = append(s.Keypairs,
-		spec.Keypair{Address: "keypair.ops", Name: "ops", PublicKey: fmt.Sprint("ssh-ed25519 AAAA", w.keys)})
+	key := fmt.Appendf(nil, "\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x20%32d", w.keys)
+	s.Keypairs = append(s.Keypairs, spec.Keypair{
+		Address: "keypair.ops", Name: "ops", PublicKey: "ssh-ed25519 " + base64.StdEncoding.EncodeToString(key),
+	})
 	for i := range s.Instances {
 		if in := &s.Instances[i]; in.Address.Block() == w.blocks[0].address(w.blocks[0].name) {
 			in.Keypair, in.KeypairUser = "keypair.ops", "debian"

@@ -19,6 +19,9 @@ func (u *Updater) updateKey(inst *fleet.Instance) {
 	if key == nil || inst.Domain == nil || inst.Have.HasKey(key) && (!inst.Rebuilt || inst.Have.DeliveredKey == nil) {
 		return
 	}
+	if u.refuseUnusableKey(inst, key) {
+		return
+	}
 	starts := slices.ContainsFunc(u.draft.JobsOf(inst.Address()), func(j *draft.Job) bool {
 		return j.Op.Action == state.StartUp || j.Op.Action == state.Resume || j.Op.Action == state.Unrescue
 	})
@@ -31,8 +34,51 @@ func (u *Updater) updateKey(inst *fleet.Instance) {
 	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a new key") {
 		return
 	}
-	j := u.draft.Act(inst, state.DeliverKey, plan.ActUpdate,
-		state.Reason{Code: plan.ReasonKeypair, Message: "it lacks the key of its block"})
+	u.deliverKey(inst, key, "it lacks the key of its block")
+}
+
+// refuseUnusableKey refuses to take a key away in favour of one with which nobody can log in.
+func (u *Updater) refuseUnusableKey(inst *fleet.Instance, key *state.DeliveredKey) bool {
+	problem := u.given.Desired.KeyProblem(inst.Want)
+	if problem == "" || len(inst.Have.WithKey(key).Former) == 0 {
+		return false
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(),
+		Source:  u.given.Index.Keypairs[inst.Want.Keypair].Source,
+		Summary: fmt.Sprintf("%s keeps its key, because nobody can log in with %s", inst.Address(), inst.Want.Keypair),
+		Detail:  []string{problem}})
+	return true
+}
+
+// DeliverKeysAfterRestores has a guest get its block's key right after a restore whose system has another one.
+func (u *Updater) DeliverKeysAfterRestores() {
+	isDelivery := func(j *draft.Job) bool { return j.Op.Action == state.DeliverKey }
+	for _, j := range slices.Clone(u.draft.Jobs) {
+		if j.Op.Backup == nil || j.Approved || j.Dropped {
+			continue
+		}
+		want := u.given.Index.Instances[j.Op.Instance]
+		have, isRecorded := u.given.State.Instances.Get(string(j.Op.Instance))
+		if !isRecorded {
+			have = j.Op.Build
+		}
+		key := u.given.Desired.WantedKey(want)
+		if key == nil || have == nil || have.RecordedStop != nil || want.State != spec.Running && want.State != "" ||
+			want.Locked != "" || u.given.Desired.KeyProblem(want) != "" ||
+			j.Op.Action == state.Rebuild && !j.Change.Interrupts || // It was off.
+			slices.ContainsFunc(u.draft.JobsOf(have.Address), isDelivery) {
+			continue
+		}
+		if keys, _ := u.given.State.RestoredKeys(have, &j.Op); keys != nil && !keys.IsOnly(key) {
+			restored := new(*have)
+			restored.DeliveredKey = have.WithOlderKeys(keys)
+			u.deliverKey(&fleet.Instance{Have: restored, Want: want}, key, "the restored system has an earlier key")
+		}
+	}
+}
+
+func (u *Updater) deliverKey(inst *fleet.Instance, key *state.DeliveredKey, why string) {
+	j := u.draft.Act(inst, state.DeliverKey, plan.ActUpdate, state.Reason{Code: plan.ReasonKeypair, Message: why})
 	j.Op.Key = key
 	diff := plan.AttributeChange{Name: "keypair", Old: "none", New: "none"}
 	detail := "no interruption; its guest agent "

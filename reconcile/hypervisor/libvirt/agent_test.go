@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,12 +14,26 @@ import (
 
 func TestMisleadingComplaintsOfAgentsAreLeftOut(t *testing.T) {
 	for words, want := range map[string]error{
-		"failed to lookup user 'rooot': Success": hypervisor.ErrNoUser,
-		"cannot find 'passwd' program in PATH":   hypervisor.ErrNoChpasswd,
+		"failed to lookup user 'rooot': Success":                   hypervisor.ErrNoUser,
+		"cannot find 'passwd' program in PATH":                     hypervisor.ErrNoChpasswd,
+		"'guest-ssh-get-authorized-keys': User root was not found": hypervisor.ErrNoUser,
 	} {
 		err := agentError("ask", "", golibvirt.Error{Code: uint32(golibvirt.ErrInternalError), Message: words})
 		if !errors.Is(err, want) || err.Error() != "ask: "+want.Error() {
 			t.Errorf("%s: got %v, want %v", words, err, want)
+		}
+	}
+}
+
+func TestRefusalsOfKeysNameTheRemedy(t *testing.T) {
+	for words, remedy := range map[string]string{
+		"failed to read '/home/a/.ssh/authorized_keys': Permission denied": "virt_qemu_ga_manage_ssh",
+		"The command guest-ssh-get-authorized-keys has not been found":     "9.1 on Windows",
+		"Command guest-ssh-add-authorized-keys has been disabled":          "Allow the guest-ssh commands",
+	} {
+		err := agentError("ask", "", golibvirt.Error{Code: uint32(golibvirt.ErrInternalError), Message: words})
+		if !errors.Is(err, hypervisor.ErrRefused) || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("%s: got %v", words, err)
 		}
 	}
 }
