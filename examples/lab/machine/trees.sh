@@ -2,7 +2,7 @@
 # The Debian trees from which the disks are made. Raise a name's number when its packages change.
 
 HOST_TREE=trixie-host1
-GUEST_TREE=trixie-guest2
+GUEST_TREE=trixie-guest3
 APPLIANCE_TREE=bookworm-appliance1
 
 # build_host_tree NAME DIR ORIGIN
@@ -17,7 +17,7 @@ build_host_tree() {
 
 # build_guest_tree NAME DIR ORIGIN
 build_guest_tree() {
-  build_bootable_tree linux-image-cloud-amd64,cloud-init,cloud-guest-utils,e2fsprogs,sudo "$2" "$3"
+  build_bootable_tree linux-image-cloud-amd64,cloud-init,cloud-guest-utils,e2fsprogs,sudo,qemu-guest-agent "$2" "$3"
 }
 
 # build_bootable_tree PACKAGES DIR ORIGIN: the initrd gets only the modules that find the disks. cloud-init looks for
