@@ -2,7 +2,9 @@ package spec
 
 import (
 	"cmp"
+	"fmt"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -17,18 +19,50 @@ type Device struct {
 	Folder string `json:"folder,omitempty"` // a clean, absolute path
 	// AllowSetuid accepts a folder in which the guest can make programs and device files that work on the host.
 	AllowSetuid bool `json:"allow_setuid,omitempty"`
+	// Port tells USB devices with equal IDs apart. It is the name in /sys/bus/usb/devices, such as "1-2.3".
+	Port string `json:"port,omitempty"`
+	// SectorSize is what the guest is told of a disk, in bytes. With 0, the host's driver finds it out.
+	SectorSize int `json:"sector_size,omitempty"`
+	// ReadOnly keeps the guest from writing to a folder.
+	ReadOnly bool `json:"read_only,omitempty"`
+}
+
+// The usual sizes of a disk's sectors. QEMU tells a guest the small one by default.
+const (
+	SmallSectors = 512
+	LargeSectors = 4096
+)
+
+// HasDeviceOptions reports whether an instance has a device with a port, a size of sectors or ReadOnly.
+func (in *Instance) HasDeviceOptions() bool {
+	return slices.ContainsFunc(in.Devices, func(d Device) bool { return d.Port != "" || d.SectorSize != 0 || d.ReadOnly })
+}
+
+// IsGivenBy reports whether the device of a domain is what the block asks for.
+func (d Device) IsGivenBy(has Device) bool {
+	return d.Source() == has.Source() && d.ReadOnly == has.ReadOnly &&
+		(d.SectorSize == 0 || d.SectorSize == cmp.Or(has.SectorSize, SmallSectors))
 }
 
 // Source returns what the device is called on its host.
-func (d Device) Source() string { return cmp.Or(d.USB, d.Disk, d.Folder) }
+func (d Device) Source() string {
+	if d.Port != "" {
+		return d.USB + " in port " + d.Port
+	}
+	return cmp.Or(d.USB, d.Disk, d.Folder)
+}
 
 // String returns a noun phrase, such as "the folder /srv/media".
 func (d Device) String() string {
 	switch {
 	case d.USB != "":
-		return "the USB device " + d.USB
+		return "the USB device " + d.Source()
+	case d.SectorSize != 0:
+		return fmt.Sprintf("the disk %s with sectors of %d bytes", d.Disk, d.SectorSize)
 	case d.Disk != "":
 		return "the disk " + d.Disk
+	case d.ReadOnly:
+		return "the read-only folder " + d.Folder
 	}
 	return "the folder " + d.Folder
 }
@@ -41,7 +75,23 @@ func (d Device) Overlaps(other Device) bool {
 		return whole.Disk != "" && strings.HasPrefix(part.Disk, whole.Disk+"-part") ||
 			whole.Folder != "" && strings.HasPrefix(part.Folder, whole.Folder+"/")
 	}
-	return d.Source() == other.Source() || holds(d, other) || holds(other, d)
+	if d.Port != "" && other.Port != "" {
+		return d.Port == other.Port
+	}
+	return d.USB+d.Disk+d.Folder == other.USB+other.Disk+other.Folder || holds(d, other) || holds(other, d)
+}
+
+// Excludes reports whether two guests of one host can't have the two devices. They can share a folder. But one that
+// writes to a folder could replace a folder within it by a link, and so give the other guest any files of the host.
+func (d Device) Excludes(other Device) bool {
+	if d.Folder == "" || !d.Overlaps(other) {
+		return d.Overlaps(other)
+	}
+	outer, inner := d, other
+	if len(clean(other.Folder)) < len(clean(d.Folder)) {
+		outer, inner = other, d
+	}
+	return !outer.ReadOnly && clean(outer.Folder) != clean(inner.Folder)
 }
 
 func clean(name string) string {

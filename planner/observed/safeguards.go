@@ -16,9 +16,14 @@ type Safeguards struct {
 	Unread string
 	// Folders holds the passed folders whose mounts lack an option.
 	Folders map[string]LaxFolder
+	// Devices holds the devices that the host has, but can't give to a guest as their blocks ask.
+	Devices map[spec.Device]UnfitDevice
 	// OpenPools has the paths of the shares whose disks may be open to every user of the host.
 	OpenPools []string
 }
+
+// UnfitDevice says in a clause why a host can't give a guest a device, and in a sentence what to do.
+type UnfitDevice struct{ Why, Cure string }
 
 // LaxFolder is a folder of a host in which a guest can make files that give root's rights to whoever uses them there.
 type LaxFolder struct {

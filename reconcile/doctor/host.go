@@ -65,6 +65,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks = append(checks, c.checkTopology(ctx, s)...)
 	checks = append(checks, drivers...)
 	checks = append(checks, c.checkNetworks(ctx, s, h)...)
+	checks = append(checks, c.checkGivenDevices(ctx, s)...)
 	checks = append(checks, c.checkFilters(ctx, s)...)
 	return append(checks, c.checkBridgeSettings(ctx, s, info.LibvirtVersion)...)
 }

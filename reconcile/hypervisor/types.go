@@ -247,8 +247,10 @@ type Definition struct {
 	DropMACs []string     `json:",omitempty"`
 	// SMBIOSUUID is what the guest reads as its machine's UUID in place of UUID, unless it is "".
 	SMBIOSUUID string `json:",omitempty"`
-	// Devices are of the host. A definition is refused if the host lacks one that is new to the domain.
+	// Devices are of the host. A definition is refused if one that is new to the domain has a DeviceProblem. The driver
+	// sets Fit.
 	Devices []spec.Device `json:",omitempty"`
+	Fit     DeviceFit     `json:"-"`
 	// Pinning doesn't apply to an adopted guest.
 	Pinning Pinning `json:",omitzero"`
 	// NewHardware selects the defaults of state.HardwareRoomy. Older guests keep the machine that they were made with.

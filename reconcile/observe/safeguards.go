@@ -17,7 +17,8 @@ import (
 type Reliances struct {
 	groups  bool
 	bridges []linuxBridge
-	folders map[spec.Address][]string // by host; "" stands for any
+	folders map[spec.Address][]string      // by host; "" stands for any
+	devices map[spec.Address][]spec.Device // likewise; USB devices and read-only folders
 }
 
 // linuxBridge is a bridge by its name, or else by the physical network that hosts map to it.
@@ -28,7 +29,7 @@ type linuxBridge struct {
 
 // ReliancesOf returns the reliances of the applied spec and of a proposed one, which may be nil.
 func ReliancesOf(st state.State, desired *spec.Spec) Reliances {
-	r := Reliances{folders: map[spec.Address][]string{}}
+	r := Reliances{folders: map[spec.Address][]string{}, devices: map[spec.Address][]spec.Device{}}
 	tagged := map[spec.Address]bool{} // Older NICs have tags on networks that don't say so.
 	specs := slices.DeleteFunc([]*spec.Spec{st.Whole(), desired}, func(s *spec.Spec) bool { return s == nil })
 	for _, s := range specs {
@@ -36,7 +37,7 @@ func ReliancesOf(st state.State, desired *spec.Spec) Reliances {
 		for i := range s.Instances {
 			in := &s.Instances[i]
 			r.groups = r.groups || len(in.SecurityGroups) > 0
-			r.addFolders(st, in)
+			r.addDevices(st, in)
 			for _, nic := range in.NICs {
 				if nic.VLAN != 0 {
 					tagged[nic.Network] = true
@@ -60,17 +61,19 @@ func ReliancesOf(st state.State, desired *spec.Spec) Reliances {
 	return r
 }
 
-func (r *Reliances) addFolders(st state.State, in *spec.Instance) {
+func (r *Reliances) addDevices(st state.State, in *spec.Instance) {
 	for _, d := range in.Devices {
-		if d.Folder == "" || d.AllowSetuid {
-			continue
+		hosts := []spec.Address{in.Host}
+		if have, ok := st.Instances.Get(string(in.Address)); ok {
+			hosts = slices.Compact([]spec.Address{have.Host, cmp.Or(in.Host, have.Host)})
 		}
-		host := in.Host
-		if have, ok := st.Instances.Get(string(in.Address)); ok && have.Host != host {
-			r.folders[have.Host] = append(r.folders[have.Host], d.Folder)
-			host = cmp.Or(host, have.Host)
+		for _, host := range hosts {
+			if d.USB != "" || d.ReadOnly {
+				r.devices[host] = append(r.devices[host], d)
+			} else if d.Folder != "" && !d.AllowSetuid {
+				r.folders[host] = append(r.folders[host], d.Folder)
+			}
 		}
-		r.folders[host] = append(r.folders[host], d.Folder)
 	}
 }
 
@@ -113,6 +116,7 @@ func (ob Observer) readSafeguards(ctx context.Context, v *visit) {
 	}
 	folders := ob.Reliances.folders
 	seen.Folders = findLaxFolders(ctx, host, slices.Concat(folders[""], folders[v.block.Address]))
+	seen.Devices = findUnfitDevices(ctx, v, slices.Concat(ob.Reliances.devices[""], ob.Reliances.devices[v.block.Address]))
 	for i := range v.pools {
 		s := &v.pools[i]
 		if s.doubt != "" || !s.pool.Traits().Files || s.pool.AllowWorldReadable {
@@ -215,4 +219,23 @@ func findLaxFolders(
 		}
 	}
 	return lax
+}
+
+// findUnfitDevices leaves out what the host lacks or can't tell. A definition checks the devices again.
+func findUnfitDevices(ctx context.Context, v *visit, devices []spec.Device) map[spec.Device]observed.UnfitDevice {
+	host, can := hypervisor.As[hypervisor.DeviceChecker](v.conn)
+	if !can || len(devices) == 0 {
+		return nil
+	}
+	unfit, checked := map[spec.Device]observed.UnfitDevice{}, map[spec.Device]bool{}
+	for _, d := range devices {
+		if checked[d] {
+			continue
+		}
+		checked[d] = true
+		if problem, _ := host.CheckDevice(ctx, d); problem.Cure != "" {
+			unfit[d] = observed.UnfitDevice{Why: problem.Why, Cure: problem.Cure}
+		}
+	}
+	return unfit
 }

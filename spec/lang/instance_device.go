@@ -19,11 +19,29 @@ const maxDeviceName = 20
 var deviceTable = newBodyTable("device block",
 	textField("usb", func(d *spec.Device) *string { return &d.USB }).
 		withDoc("the vendor and product ID of a USB device, as `lsusb` shows them: `\"046d:c52b\"`").withCheck(checkUSB),
+	textField("port", func(d *spec.Device) *string { return &d.Port }).withDefaultDoc("any").
+		withDoc("which of several equal USB devices, by its name in `/sys/bus/usb/devices`: `\"1-2.3\"`").
+		withCheck(func(a *arg, d *spec.Device) {
+			if !usbPort().MatchString(d.Port) {
+				a.invalid(`%q isn't a bus and port such as "1-2" or "1-2.3". The host lists them in /sys/bus/usb/devices.`,
+					d.Port)
+			}
+		}),
 	textField("disk", func(d *spec.Device) *string { return &d.Disk }).
 		withDoc("a lasting name of a block device, such as one in `/dev/disk/by-id`").withCheck(checkHostDisk),
+	intField("sector_size", spec.SmallSectors, spec.LargeSectors, func(d *spec.Device) *int { return &d.SectorSize }).
+		withDefaultDoc("what the guest has had, else that of the partition table, else the disk's own").
+		withDoc("the bytes of a sector that the guest is told: 512 or 4096").
+		withCheck(func(a *arg, d *spec.Device) {
+			if d.SectorSize != spec.SmallSectors && d.SectorSize != spec.LargeSectors {
+				a.invalid("A sector has 512 or 4096 bytes, not %d.", d.SectorSize)
+			}
+		}),
 	textField("folder", func(d *spec.Device) *string { return &d.Folder }).
 		withDoc("a folder, which the guest mounts by virtiofs").
 		withCheck(func(a *arg, d *spec.Device) { d.Folder, _ = a.hostPath(d.Folder) }),
+	boolField("read_only", func(d *spec.Device) *bool { return &d.ReadOnly }).withDefaultDoc("false").
+		withDoc("the guest can't write to the folder"),
 	boolField("allow_setuid", func(d *spec.Device) *bool { return &d.AllowSetuid }).withDefaultDoc("false").
 		withDoc("accepts a folder that isn't mounted `nosuid`, through which the guest's root can take over the host"),
 )
@@ -34,6 +52,8 @@ var deviceBlock = nestBlock(blockInfo{name: "device", labelled: true,
 	deviceTable, nil, func(i *spec.Instance) { i.Devices = nil }, addDevice)
 
 var usbID = lazy.Regexp(`^(?:0x)?([0-9a-f]{4}):(?:0x)?([0-9a-f]{4})$`)
+
+var usbPort = lazy.Regexp(`^[1-9]\d{0,2}-[1-9]\d{0,2}(\.[1-9]\d{0,2}){0,6}$`)
 
 func checkUSB(a *arg, d *spec.Device) {
 	id := usbID().FindStringSubmatch(strings.ToLower(strings.TrimSpace(d.USB)))
@@ -69,16 +89,22 @@ func checkHostDisk(a *arg, d *spec.Device) {
 func addDevice(a *arg, i *spec.Instance, label string, d spec.Device) {
 	fail := func(summary, detail string) { a.ev.errorOnce(a.rng, summary, detail) }
 	d.Name = cmp.Or(label, "device"+strconv.Itoa(len(i.Devices)))
-	same := slices.IndexFunc(i.Devices, d.Overlaps)
+	same, source := slices.IndexFunc(i.Devices, d.Overlaps), cmp.Or(d.USB, d.Disk, d.Folder)
 	switch {
 	case a.ev.tenant != "":
 		fail("Block of the host stack", "Only the host stack, \""+a.ev.catalog.spec.Stack+
 			"\", can give a guest a device of its host.")
 	case a.broken:
-	case d.Source() == "" || d.Source() != d.USB+d.Disk+d.Folder:
+	case source == "" || source != d.USB+d.Disk+d.Folder:
 		fail("Invalid device block", "A device block has one of usb, disk and folder. Write a block for each device.")
 	case d.AllowSetuid && d.Folder == "":
 		fail("Invalid device block", "allow_setuid is about a folder. Remove it from this block.")
+	case d.ReadOnly && d.Folder == "":
+		fail("Invalid device block", "read_only is about a folder. Remove it from this block.")
+	case d.Port != "" && d.USB == "":
+		fail("Invalid device block", "port is about a USB device. Remove it from this block.")
+	case d.SectorSize != 0 && d.Disk == "":
+		fail("Invalid device block", "sector_size is about a disk. Remove it from this block.")
 	case !isWord(d.Name) || len(d.Name) > maxDeviceName:
 		fail("Invalid device name", fmt.Sprintf("%q can't name a device: up to %d letters, digits, - and _ can.",
 			d.Name, maxDeviceName))
@@ -103,6 +129,9 @@ func (c *checker) checkHostDevices(i *spec.Instance) {
 	case i.OnHostLoss == spec.LossRebuild || i.OnHostLoss == spec.LossRestore:
 		c.fail("on_host_loss", summary, "No other host has %s, so the guest waits for its own. Remove on_host_loss.",
 			i.Devices[0])
+	case i.Autostart && slices.ContainsFunc(i.Devices, func(d spec.Device) bool { return d.Port != "" }):
+		c.fail("autostart", summary, "novaplan looks up the USB device in a port before each start, which libvirt's "+
+			"autostart doesn't. Remove autostart, and let a server start the guest.")
 	case i.State == spec.Shelved:
 		c.fail("state", summary, "A shelved guest may return on any host, but it needs %s. Stop it instead.", i.Devices[0])
 	case i.State == spec.Suspended && slices.ContainsFunc(i.Devices, func(d spec.Device) bool { return d.Disk == "" }):

@@ -63,18 +63,35 @@ func (e exposures) checkShare(dir string, hosts []*fleet.Host) {
 	e.report(isNew, m)
 }
 
-// checkFolders checks the folders that guests get of their hosts.
+// checkFolders checks the folders and USB devices that guests get of their hosts.
 func (e exposures) checkFolders() {
 	for i := range e.given.Spec.Instances {
 		in := &e.given.Spec.Instances[i]
 		for _, d := range in.Devices {
-			if d.Folder == "" || d.AllowSetuid {
-				continue
-			}
 			for _, h := range e.hostsOf(in) {
-				e.checkFolder(in, d, h)
+				if d.Folder != "" && !d.AllowSetuid && !d.ReadOnly {
+					e.checkFolder(in, d, h)
+				} else if h.Reachable {
+					e.checkFit(in, d, h)
+				}
 			}
 		}
+	}
+}
+
+// checkFit refuses a new device that its host can't give as the block asks, and warns of one that the guest has.
+func (e exposures) checkFit(in *spec.Instance, d spec.Device, h *fleet.Host) {
+	unfit, isUnfit := h.Observed.Safeguards.Devices[d]
+	if !isUnfit || !e.given.Owns(in.Address) {
+		return
+	}
+	m := plan.Message{Code: plan.CodeHardware, Address: in.Address, Source: in.Source, Detail: []string{unfit.Cure}}
+	if have, ok := e.given.State.Instances.Get(string(in.Address)); ok && slices.Contains(have.Setup.OrNone().Devices, d) {
+		m.Summary = fmt.Sprintf("%s can't start again on %s: %s", in.Address, h.Name(), unfit.Why)
+		e.out.WarnUnreached(m)
+	} else if len(e.given.Options.Asks) == 0 {
+		m.Summary, m.Blocks = fmt.Sprintf("%s can't get %s on %s: %s", in.Address, d, h.Name(), unfit.Why), true
+		e.out.Fail(m)
 	}
 }
 
@@ -91,7 +108,7 @@ func (e exposures) hostsOf(in *spec.Instance) []*fleet.Host {
 }
 
 func (e exposures) checkFolder(in *spec.Instance, d spec.Device, h *fleet.Host) {
-	isSame := func(was spec.Device) bool { return was.Folder == d.Folder && !was.AllowSetuid }
+	isSame := func(was spec.Device) bool { return was.Folder == d.Folder && !was.AllowSetuid && !was.ReadOnly }
 	have, _ := e.given.State.Instances.Get(string(in.Address))
 	was := e.given.Base().Index.Instances[in.Address]
 	isNew := (was == nil || !slices.ContainsFunc(was.Devices, isSame) || have == nil && was.Host != in.Host) &&

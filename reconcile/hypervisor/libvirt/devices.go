@@ -3,6 +3,8 @@ package libvirt
 import (
 	"context"
 	"encoding/xml"
+	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -14,14 +16,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkNewHostDevices refuses a device that is new to a domain, and that the host lacks. libvirt would take the
-// definition, and fail at the guest's next start, which may be after a power cut.
-func (h *host) checkNewHostDevices(
-	ctx context.Context, action string, dom golibvirt.Domain, devices []spec.Device, exists bool,
-) error {
+var _ hypervisor.DeviceChecker = (*host)(nil)
+
+// readOnlyFoldersSince is the first libvirt that tells virtiofsd to refuse writes. Earlier ones refuse the definition.
+const readOnlyFoldersSince = 11_000_000
+
+// fitDevices completes a definition with what only the host knows of its devices. It refuses a device that is new to
+// the domain and has a problem: libvirt would take the definition, and fail at the guest's next start, which may be
+// after a power cut.
+func (h *host) fitDevices(
+	ctx context.Context, action string, existing golibvirt.Domain, exists bool, def *hypervisor.Definition,
+) (err error) {
 	var had domainxml.Decoded
-	if exists && len(devices) > 0 {
-		text, err := h.readDefinition(ctx, dom)
+	if exists && len(def.Devices) > 0 {
+		text, err := h.readDefinition(ctx, existing)
 		if err == nil {
 			had, err = domainxml.Decode(text)
 		}
@@ -29,50 +37,117 @@ func (h *host) checkNewHostDevices(
 			return h.failRead(action, err)
 		}
 	}
-	for _, d := range devices {
-		if slices.ContainsFunc(had.Devices, func(old spec.Device) bool { return old.Source() == d.Source() }) {
-			continue
+	def.Devices = slices.Clone(def.Devices)
+	for i := range def.Devices {
+		d := &def.Devices[i]
+		at := slices.IndexFunc(had.Devices, func(old spec.Device) bool {
+			return old.Source() == d.Source() && old.ReadOnly == d.ReadOnly
+		})
+		if at < 0 || d.ReadOnly && existing.ID < 0 { // A guest that is off may be about to start on other mounts.
+			if err := h.refuseDevice(ctx, action, *d); err != nil {
+				return err
+			}
 		}
-		lacks, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (bool, error) { return lacksDevice(rpc, d) })
-		if lacks {
-			return h.failAs(action, hypervisor.ErrRefused, "the host lacks %s", d)
-		} else if err != nil && !reply.Is(err) && hypervisor.FailedSubdriver(err) == "" {
-			return h.failRead(action, err)
+		switch {
+		case d.Port != "":
+			def.Fit.USB, err = h.listUSB(ctx)
+		case d.ReadOnly:
+			def.Fit.ByMounts, err = h.lacksReadOnlyFolders(ctx)
+		case d.Disk == "" || d.SectorSize != 0:
+		case at >= 0: // What the guest has written counts in the sectors that it was told.
+			d.SectorSize = had.Devices[at].SectorSize
+		default:
+			d.SectorSize, err = h.findSectorSize(ctx, action, d.Disk)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// lacksDevice reports whether a host is known to lack a device.
-func lacksDevice(rpc *golibvirt.Libvirt, d spec.Device) (bool, error) {
-	if d.USB == "" {
-		if _, err := peekDevice(rpc, d.Source()); !isFileMissing(err) {
-			return false, err
-		}
-		return true, nil
+// refuseDevice returns an error if a device has a problem. A host that can't say gets the benefit of the doubt, except
+// where a guest might then write to a read-only folder.
+func (h *host) refuseDevice(ctx context.Context, action string, d spec.Device) error {
+	problem, err := h.CheckDevice(ctx, d)
+	switch {
+	case problem.Cure != "":
+		return h.failAs(action, hypervisor.ErrRefused, "%s. %s", problem.Why, problem.Cure)
+	case problem.Why != "":
+		return h.failAs(action, hypervisor.ErrRefused, "%s", problem.Why)
+	case !d.ReadOnly && (reply.Is(err) || errors.Is(err, hypervisor.ErrNotFound) || hypervisor.FailedSubdriver(err) != ""):
+		return nil
 	}
-	all, _, err := rpc.ConnectListAllNodeDevices(1, uint32(golibvirt.ConnectListNodeDevicesCapUsbDev))
-	if err != nil {
-		return false, err
-	}
-	for _, device := range all {
-		text, err := rpc.NodeDeviceGetXMLDesc(device.Name, 0)
-		if err != nil || usbIDOf(text) == d.USB {
-			return false, err
-		}
-	}
-	return true, nil
+	return err
 }
 
-// usbIDOf returns the IDs in a node device's XML, as in "046d:c52b".
-func usbIDOf(text string) string {
+// CheckDevice implements hypervisor.DeviceChecker.
+func (h *host) CheckDevice(ctx context.Context, d spec.Device) (none hypervisor.DeviceProblem, err error) {
+	if d.USB != "" {
+		all, err := h.listUSB(ctx)
+		if err != nil {
+			return none, err
+		}
+		return all.Check(d), nil
+	}
+	_, err = readSafeguard(ctx, h, "the device "+d.Source(), func() (struct{}, error) {
+		_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]byte, error) { return peekDevice(rpc, d.Source()) })
+		if reply.Is(err) && !isFileMissing(err) { // A folder can't be read.
+			err = nil
+		}
+		return struct{}{}, err
+	})
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return hypervisor.MissingDevice(d), nil
+	} else if err != nil || !d.ReadOnly {
+		return none, err
+	}
+	if lacks, err := h.lacksReadOnlyFolders(ctx); err != nil || !lacks {
+		return none, err
+	}
+	mounts, err := h.ReadMounts(ctx)
+	if err != nil {
+		return none, err
+	}
+	return mounts.CheckReadOnly(d.Folder), nil
+}
+
+func (h *host) lacksReadOnlyFolders(ctx context.Context) (bool, error) {
+	info, err := h.HostInfo(hypervisor.WithMaxAge(ctx, accessLifetime))
+	return info.LibvirtVersion < readOnlyFoldersSince, err
+}
+
+func (h *host) listUSB(ctx context.Context) (hypervisor.USBDevices, error) {
+	return readSafeguard(ctx, h, "the USB devices", func() (hypervisor.USBDevices, error) {
+		return query(ctx, h, func(rpc *golibvirt.Libvirt) (all hypervisor.USBDevices, err error) {
+			nodes, _, err := rpc.ConnectListAllNodeDevices(1, uint32(golibvirt.ConnectListNodeDevicesCapUsbDev))
+			for i := 0; err == nil && i < len(nodes); i++ {
+				var text string
+				if text, err = rpc.NodeDeviceGetXMLDesc(nodes[i].Name, 0); reply.HasCode(err, golibvirt.ErrNoNodeDevice) {
+					err = nil // It was unplugged meanwhile.
+				}
+				all = append(all, parseUSB(text))
+			}
+			return all, err
+		})
+	})
+}
+
+// parseUSB reads a node device's XML. Its folder in sysfs is named after its port.
+func parseUSB(text string) hypervisor.USBDevice {
 	type id struct {
 		ID string `xml:"id,attr"`
 	}
 	var doc struct {
-		Vendor  id `xml:"capability>vendor"`
-		Product id `xml:"capability>product"`
+		Path    string `xml:"path"`
+		Bus     int    `xml:"capability>bus"`
+		Number  int    `xml:"capability>device"`
+		Vendor  id     `xml:"capability>vendor"`
+		Product id     `xml:"capability>product"`
 	}
 	_ = xml.Unmarshal([]byte(text), &doc) // A document that can't be read matches no device.
-	return strings.ReplaceAll(doc.Vendor.ID+":"+doc.Product.ID, "0x", "")
+	return hypervisor.USBDevice{
+		ID: strings.ReplaceAll(doc.Vendor.ID+":"+doc.Product.ID, "0x", ""), Port: path.Base(doc.Path),
+		Bus: doc.Bus, Number: doc.Number,
+	}
 }

@@ -54,11 +54,11 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	case !isNotFound(err):
 		return h.failRead(action, err)
 	}
-	text, err := h.definitionXML(ctx, action, dom, def, exists)
-	if err != nil {
+	if err := h.fitDevices(ctx, action, existing, exists, &def); err != nil {
 		return err
 	}
-	if err := h.checkNewHostDevices(ctx, action, dom, def.Devices, exists); err != nil {
+	text, err := h.definitionXML(ctx, action, dom, def, exists)
+	if err != nil {
 		return err
 	}
 	if exists && len(def.Patch) > 0 {

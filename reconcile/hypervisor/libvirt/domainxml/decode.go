@@ -239,7 +239,7 @@ func (d *Decoded) addDisk(one DiskTarget, alias string) {
 			d.PatchedDisks = append(d.PatchedDisks, one.Path)
 		}
 		if strings.HasPrefix(alias, deviceAlias) {
-			d.Devices = append(d.Devices, spec.Device{Disk: one.Path})
+			d.Devices = append(d.Devices, withOption(spec.Device{Disk: one.Path}, alias))
 		} else if strings.HasPrefix(one.Path, "/dev/") {
 			d.OtherDevices = append(d.OtherDevices, spec.Device{Disk: one.Path})
 		}

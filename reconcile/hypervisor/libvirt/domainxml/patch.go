@@ -35,7 +35,7 @@ func Patch(text string, def hypervisor.Definition) (string, error) {
 			return "", fmt.Errorf("xml_patch: %w", err)
 		}
 	}
-	p.text, err = withDevices(p.text, def.Devices)
+	p.text, err = withDevices(p.text, def.Devices, def.Fit)
 	if err != nil {
 		return "", err
 	}
