@@ -3,6 +3,9 @@ package spec
 // MaxVolumes is how many volumes an instance can have, apart from the one that it boots from.
 const MaxVolumes = 24
 
+// IDEVolumes is how many of them can be on IDE, whose first of four places is kept for the disk that boots.
+const IDEVolumes = 3
+
 // DiskLetters returns the end of the name of a guest's disk at an index from 0: a to z, then aa, ab and so on.
 func DiskLetters(index int) string {
 	if index < 26 {

@@ -151,6 +151,8 @@ type BackupGuest struct {
 	Buses         map[string]string `json:"buses,omitempty"`
 	// Keys are those that novaplan had given the guest, or nil if they are unknown. It needs LevelDefaults.
 	Keys *DeliveredKey `json:"keys,omitempty"`
+	// Shape is nil if it is unknown.
+	Shape *Shape `json:"shape,omitempty"`
 }
 
 // BackupJob holds the parameters of an operation on backups.
@@ -218,7 +220,7 @@ func (t *transition) noteBackups(news *BackupNews) {
 			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
 		}
 		if t.Level < LevelDefaults {
-			b.Guest.Keys = nil
+			b.Guest.Keys, b.Guest.Shape = nil, nil
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}

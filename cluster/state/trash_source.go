@@ -62,6 +62,10 @@ func (st State) snapshotOfTrash(name string, entries []*Trash) *DiskSnapshot {
 	}
 	if was := cmp.Or(first.Was, guest); was != nil {
 		s.Guest = st.describeTwin(was)
+		machine := *was // An entry's guest is kept without its disks.
+		machine.Disks = slices.Concat(left.Disks,
+			slices.DeleteFunc(slices.Clone(cmp.Or(guest, was).Disks), func(d Disk) bool { return !d.Borrowed }))
+		*s.Guest = st.Shaped(*s.Guest, &machine, cmp.Or(was.Found, &Found{}).Document)
 	}
 	return s
 }
@@ -79,6 +83,15 @@ func (st State) describeTwin(was *Instance) *BackupGuest {
 	}
 	if was.Found != nil && st.UsesUEFI(was) {
 		g.Properties = spec.MergeProperties(g.Properties, map[string]string{"hw_firmware_type": "uefi"})
+	}
+	for device, address := range was.PCI { // The names of the NICs stand in for their MACs.
+		for _, n := range was.NICs {
+			device = strings.Replace(device, strings.ToLower(n.MAC), n.Name, 1)
+		}
+		if g.PCI == nil {
+			g.PCI = map[string]string{}
+		}
+		g.PCI[device] = address
 	}
 	return g
 }

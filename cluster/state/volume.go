@@ -57,8 +57,8 @@ func (a Attached) Block() spec.Attach {
 // disks. See Instance.FreeSlot.
 const firstSlot = 4
 
-// serialLength is the maximum length of a virtio disk's serial number.
-const serialLength = 20
+// SerialLength is the maximum length of a virtio disk's serial number.
+const SerialLength = 20
 
 // VolumeSerial returns the serial number under which a guest finds a volume in /dev/disk/by-id. It is the volume's name
 // if that is usable, and otherwise a prefix of the name followed by the first 8 digits of the UUID.
@@ -69,17 +69,20 @@ func VolumeSerial(name, uuid string) string {
 			plain = append(plain, byte(r))
 		}
 	}
-	// An instance's own disks use these serial numbers.
-	taken := slices.Contains([]string{"root", "swap", "config", "ephemeral0", DiskRescue}, name)
-	if string(plain) == name && len(plain) <= serialLength && !taken {
+	if string(plain) == name && len(plain) <= SerialLength && !IsReservedSerial(name) {
 		return name
 	}
 	return distinctSerial(string(plain), uuid)
 }
 
+// IsReservedSerial reports whether one of an instance's own disks may have a serial number.
+func IsReservedSerial(serial string) bool {
+	return slices.Contains([]string{"root", "swap", "config", "ephemeral0", DiskRescue}, serial)
+}
+
 func distinctSerial(name, uuid string) string {
 	const digits = 8
-	return name[:min(len(name), serialLength-digits-1)] + "-" + uuid[:min(len(uuid), digits)]
+	return name[:min(len(name), SerialLength-digits-1)] + "-" + uuid[:min(len(uuid), digits)]
 }
 
 // MiB is the space that the volume takes or is about to take of its pool.

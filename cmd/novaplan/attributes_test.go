@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -37,26 +38,24 @@ type shapingExample struct {
 	one, other string
 
 	// These are the reasons why it is exempt from a check. The test fails if a reason isn't needed.
-	notInDigest, notInBackup, notInExport string
+	notInDigest, notInExport string
+	// leftOutAs is how a restore names it, if a restored guest must not get it. A restore loses nothing in silence.
+	leftOutAs string
 }
 
-const (
-	limitsAreTheFlavors = "limits are a policy of the fleet that had the guest, and restore declares only its sizes"
-	onlyForTheHostStack = "only a tenant's stack is exported, and that can't have one"
-)
+const onlyForTheHostStack = "only a tenant's stack is exported, and that can't have one"
 
 var shapingExamples = []shapingExample{
 	{attribute: "boot_order", field: "Boot", text: `boot_order = [%s]`, one: `"cdrom", "disk"`, other: `"disk"`,
-		notInBackup: "a restored guest boots from the restored disks, and must not run an installer over them"},
+		leftOutAs: "the boot_order [cdrom disk]"},
 	{attribute: "cdrom", field: "Drives", text: `cdrom { image = image.%s }`, one: "dvd", other: "tools",
-		notInBackup: "a backup has no media, and the fleet may lack their images",
+		leftOutAs:   "the cdrom with image.dvd",
 		notInExport: "the images of the media may be in no stack any more"},
 	{attribute: "device", field: "Devices", text: `device "stick" { usb = "%s" }`, one: "10c4:ea60", other: "10c4:ea61",
-		notInBackup: "a device belongs to a host, and a backup must not grant access to one",
+		leftOutAs:   "the USB device 10c4:ea60",
 		notInExport: onlyForTheHostStack},
 	{attribute: "display", text: `display = "%s"`, one: "spice", other: "vnc",
 		notInDigest: "it is a setting, which needs no operation and applies from the next start",
-		notInBackup: "only the spec has it, and it chooses no more than the console's protocol",
 		notInExport: "only the spec has it, so a takeover can't find it"},
 	{attribute: "nic", text: "nic {\nnetwork = network.lan\nmodel = \"%s\"\nslot = 9\n}", one: "e1000", other: "rtl8139"},
 	{attribute: "properties", field: "Properties", text: `properties = { hw_video_model = "%s" }`,
@@ -65,16 +64,16 @@ var shapingExamples = []shapingExample{
 		one: "1", other: "2"},
 	{attribute: "xml_patch", field: "Patch", text: "xml_patch {\nadd = \"/domain/devices\"\nxml = \"%s\"\n}",
 		one: "<sound model='ich9'/>", other: "<sound model='ac97'/>",
-		notInBackup: "a patch can give a guest any file of its host, and a backup must not grant that",
+		leftOutAs:   "the xml_patch of /domain/devices",
 		notInExport: onlyForTheHostStack},
-	{field: "IO", text: `"quota:disk_total_iops_sec" = "%s"`, one: "100", other: "200",
-		notInBackup: limitsAreTheFlavors},
-	{field: "Tuning", text: `"quota:cpu_shares" = "%s"`, one: "100", other: "200", notInBackup: limitsAreTheFlavors},
+	{field: "IO", text: `"quota:disk_total_iops_sec" = "%s"`, one: "100", other: "200"},
+	{field: "Tuning", text: `"quota:cpu_shares" = "%s"`, one: "100", other: "200"},
 	{field: "Security", text: `"hw:tpm_version" = "%s"`, one: "2.0", other: "1.2"},
 }
 
 // An attribute can't be half added. Each field of state.Setup, and each attribute with the effect Hardware, needs an
-// example. That must change the plan, its digest and the record, and must survive a backup and an export.
+// example. That must change the plan, its digest and the record, and must survive an export.
+// A restore must bring it back, or name it as left out.
 // TestEveryFieldOfASetupCounts in planner/internal/finish checks the parts of the fields.
 func TestAttributesGoAllTheWay(t *testing.T) {
 	for field := range reflect.TypeFor[state.Setup]().Fields() {
@@ -159,9 +158,11 @@ func (e shapingExample) checkBackup(f *shapedFleet) {
 		restoreTarget{Spec: f.load(shapedHosts), Status: &wire.Status{}, Address: "instance.x"})
 	f.must(err)
 	declared := f.load(shapedHosts + text)
-	f.require(e.survives(original, declared, built, f.build(declared)), e.notInBackup,
-		"a restore loses it: see Runner.describeGuest, BackupGuest in state and wire, status.describeGuest and "+
-			"declareInstance, which wrote\n"+text)
+	f.require(e.survives(original, declared, built, f.build(declared)), e.leftOutAs,
+		"a restore loses it: see State.Shaped, BackupShape in wire, status.describeGuest and likeness, which wrote\n"+text)
+	if !strings.Contains(text, e.leftOutAs) {
+		f.t.Errorf("a restore doesn't name %q as left out: see State.Shaped\n%s", e.leftOutAs, text)
+	}
 }
 
 func (e shapingExample) checkExport(f *shapedFleet) {

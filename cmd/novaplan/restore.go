@@ -306,6 +306,9 @@ func (r *restoreCommand) declare(backup wire.Backup) (_ string, err error) {
 		if _, warning := r.at.securityGroups(backup); err == nil && warning != "" {
 			r.c.Warnf("%s: %s", r.at.Address, warning)
 		}
+		if notes := r.at.likenessOf(backup).notes(backup); err == nil && len(notes) > 0 {
+			r.c.Notef("%s\n", strings.Join(notes, "\n"))
+		}
 	}
 	if err != nil {
 		return "", err
@@ -346,6 +349,12 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 // explainFailure says what is left of an attempt to create the instance. file may be "".
 func (r *restoreCommand) explainFailure(file string, backup wire.Backup) {
 	if file != "" && !r.flags.Edits.IsWritten() {
+		if cpu, _ := spec.ParseCPUChoice(r.at.likenessOf(backup).ExtraSpecs); cpu != "" && !r.at.isVolume() {
+			for _, text := range r.flags.Edits.Overlay {
+				r.c.Notef("\nIf no host has the original's CPU, save this as %s, edit its extra_specs, and run %s:\n\n%s",
+					file, adviseRestore(r.at.Address, backup), text)
+			}
+		}
 		return
 	}
 	const patience = 10 * time.Second // It runs after Ctrl-C too.

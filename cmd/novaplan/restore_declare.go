@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -40,36 +39,22 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	case spec.Address(b.Instance).Kind() == "volume":
 		return "", fmt.Errorf("%s holds no guest, but %s: restore it to the address of a volume", b.ID, b.Instance)
 	}
-	label, g := at.Address.Label(), b.Guest
+	label, g, like := at.Address.Label(), b.Guest, at.likenessOf(b)
 	pool, err := at.poolLine()
 	if err != nil {
 		return "", err
 	}
 	flavor := spec.NewAddress("flavor", label+"-restored")
 	sizes := fmt.Sprintf("vcpus = %d\nram = %s\n", g.VCPUs, sizeLiteral(g.MemoryMiB<<20))
-	var volumes, attach string
-	hasRoot := slices.ContainsFunc(b.Disks, func(d wire.BackupDisk) bool { return d.Name == "root" })
-	for n, d := range b.Disks {
+	for _, d := range b.Disks {
 		switch d.Name {
 		case "root":
 			sizes += "disk = " + sizeLiteral(d.Bytes) + "\n"
 		case "ephemeral":
 			sizes += "ephemeral = " + sizeLiteral(d.Bytes) + "\n"
-		default:
-			volume := spec.NewAddress("volume", label+state.DeclaredVolumeSuffix(n))
-			volumes += fmt.Sprintf("volume %s { # was %s\n%ssize = %s\n%s}\n\n", hcltext.Quote(volume.Label()),
-				hcltext.Quote(d.Name), at.volumeName(d), sizeLiteral(d.Bytes), pool)
-			if attach == "" && !hasRoot && !g.Adopted { // The boot volume is the first.
-				attach = "attach {\nvolume = " + hcltext.Reference(volume) + "\nboot = true\n}\n"
-				continue
-			}
-			if bus := g.DiskBuses[d.Serial]; bus != "" {
-				attach += "attach {\nvolume = " + hcltext.Reference(volume) + "\ndisk_bus = " + hcltext.Quote(bus) + "\n}\n"
-				continue
-			}
-			attach += "attach { volume = " + hcltext.Reference(volume) + " }\n"
 		}
 	}
+	volumes, attach := declareVolumes(b, like, label, pool)
 	if g.SwapMiB > 0 {
 		sizes += "swap = " + sizeLiteral(g.SwapMiB<<20) + "\n"
 	}
@@ -78,14 +63,42 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
-	instance += at.securityLines(b) + propertiesLiteral(g.Properties) + at.identityLines(b) + at.nics(g.NICs) + attach
+	instance += at.securityLines(b) + like.instanceLines() + at.identityLines(b) + at.nics(g.NICs) + attach
 	instance += at.keyLines(b)
 	if at.Address != spec.Address(b.Instance).Local() {
 		instance += noBackups
 	}
-	return fmt.Sprintf("# Written by novaplan restore for the %s %s.\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
-		sourceNoun(b), hcltext.Quote(b.ID), hcltext.Quote(flavor.Label()), sizes, volumes,
-		hcltext.Quote(label), instance), nil
+	heading := fmt.Sprintf("Written by novaplan restore for the %s %s.", sourceNoun(b), hcltext.Quote(b.ID))
+	return fmt.Sprintf("# %s\n\nflavor %s {\n%s}\n\n%sinstance %s {\n%s}\n",
+		strings.Join(append([]string{heading}, like.notes(b)...), "\n# "), hcltext.Quote(flavor.Label()),
+		sizes+like.flavorLines(g), volumes, hcltext.Quote(label), instance), nil
+}
+
+// declareVolumes returns the volume blocks for the further disks of a backup, and their attach blocks. The names of the
+// volumes are the serial numbers by which the guest finds them.
+func declareVolumes(b wire.Backup, like *likeness, label, pool string) (volumes, attach string) {
+	attachments := make([]string, len(like.Disks))
+	isRoot := func(d wire.BackupDisk) bool { return d.Name == "root" }
+	needsBoot := !b.Guest.Adopted && !slices.ContainsFunc(b.Disks, isRoot)
+	for n, d := range b.Disks {
+		at := like.placeOf(d)
+		if at < 0 {
+			continue
+		}
+		volume := spec.NewAddress("volume", label+state.DeclaredVolumeSuffix(n))
+		volumes += fmt.Sprintf("volume %s { # was %s\n%ssize = %s\n%s}\n\n", hcltext.Quote(volume.Label()),
+			hcltext.Quote(d.Name), textAttribute("name", like.Disks[at].Serial), sizeLiteral(d.Bytes), pool)
+		line, bus := "volume = "+hcltext.Reference(volume), textAttribute("disk_bus", like.Disks[at].Bus)
+		switch {
+		case needsBoot: // The boot volume is the first.
+			attach, needsBoot = "attach {\n"+line+"\nboot = true\n}\n", false
+		case bus != "":
+			attachments[at] = "attach {\n" + line + "\n" + bus + "}\n"
+		default:
+			attachments[at] = "attach { " + line + " }\n"
+		}
+	}
+	return volumes, attach + strings.Join(attachments, "")
 }
 
 // identityLines keep what the guest knows itself by. Only the original gets its SMBIOS UUID back.
@@ -121,23 +134,13 @@ func sizeLiteral(bytes int64) string {
 	return hcltext.Quote(spec.MiB((bytes + 1<<20 - 1) >> 20).Written())
 }
 
-// volumeName keeps the serial number by which the guest finds a volume, unless the stack has a volume with it.
+// volumeName keeps the serial number of a volume that is restored alone, unless the stack has a volume with it. The two
+// may then be attached to one guest.
 func (at restoreTarget) volumeName(d wire.BackupDisk) string {
 	if d.Serial == "" || slices.ContainsFunc(at.Spec.Volumes, func(v spec.Volume) bool { return v.Name == d.Serial }) {
 		return ""
 	}
 	return "name = " + hcltext.Quote(d.Serial) + "\n"
-}
-
-func propertiesLiteral(all map[string]string) string {
-	if len(all) == 0 {
-		return ""
-	}
-	text := "properties = {\n"
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		text += hcltext.Quote(key) + " = " + hcltext.Quote(all[key]) + "\n"
-	}
-	return text + "}\n"
 }
 
 // networkFor returns the network that a declared NIC is connected to.
@@ -149,15 +152,23 @@ func (at restoreTarget) networkFor(n wire.BackupNIC) spec.Address {
 	return cmp.Or(at.Network, network)
 }
 
+// keepsVLAN reports whether a declared NIC is on the network on which its tag had its meaning.
+func (at restoreTarget) keepsVLAN(n wire.BackupNIC) bool {
+	return at.Network == "" && at.networkFor(n) == spec.Address(n.Network)
+}
+
 // noBackups exempts a copy from the folder's backup block.
 const noBackups = "backup { enabled = false } # it is a copy; remove this line to have it backed up\n"
 
 func (at restoreTarget) nics(all []wire.BackupNIC) string {
 	var text strings.Builder
-	for _, n := range all {
-		network := at.networkFor(n)
-		fmt.Fprintf(&text, "nic { # was on %s\nnetwork = %s\n", hcltext.Quote(strings.TrimSpace(n.Network+" "+n.IP)),
-			hcltext.Reference(network))
+	for i, n := range all {
+		label := ""
+		if n.Name != "" && n.Name != fmt.Sprint("nic", i) {
+			label = hcltext.Quote(n.Name) + " "
+		}
+		fmt.Fprintf(&text, "nic %s{ # was on %s\nnetwork = %s\n", label,
+			hcltext.Quote(strings.TrimSpace(n.Network+" "+n.IP)), hcltext.Reference(at.networkFor(n)))
 		if n.MAC != "" && !slices.ContainsFunc(at.Status.Instances, func(in wire.Instance) bool {
 			return slices.ContainsFunc(in.NICs, func(other wire.NIC) bool { return other.MAC == n.MAC })
 		}) {
@@ -169,7 +180,7 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 		if n.Slot != 0 {
 			fmt.Fprintf(&text, "slot = %d\n", n.Slot)
 		}
-		if n.VLAN != 0 && at.Network == "" && network == spec.Address(n.Network) {
+		if n.VLAN != 0 && at.keepsVLAN(n) {
 			fmt.Fprintf(&text, "vlan = %d\n", n.VLAN)
 		}
 		text.WriteString("}\n")

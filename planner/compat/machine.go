@@ -95,3 +95,12 @@ func CommonMachine(origin Host, destinations []Group, wanted string) string {
 	}
 	return best
 }
+
+// IsAlias reports whether a name, such as q35, stands for whichever version a host prefers.
+func (m MachineTypes) IsAlias(name string) bool { return m.resolve(name) != name }
+
+// HasVersion reports whether the list has a version in the family of a machine type.
+func (m MachineTypes) HasVersion(machine, version string) bool {
+	machine = m.resolve(machine)
+	return machine != "" && slices.Contains(m.versionsOf(machine), version)
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // describeGuest returns what a copy of the instance's disks must remember to become an instance again.
@@ -23,26 +22,26 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 	if r.env.Record.State().Level >= state.LevelRealSize {
 		g.PCI = r.knownPCI(r.inst).OfNICs()
 	}
-	want := r.desired.Index.Instances[r.inst.Address]
-	g.NoConfigDrive = want != nil && want.ConfigDrive.Type == spec.NoConfigDrive
-	g.SMBIOSUUID, g.Buses = r.inst.Setup.OrNone().SMBIOSUUID, busesBySerial(r.inst)
 	g.Keys = r.env.Record.State().KeysOf(r.inst)
 	g.Properties, err = r.hardwareProperties(ctx)
-	return g, err
+	if err != nil {
+		return g, err
+	}
+	document, err := r.currentDocument(ctx)
+	return r.env.Record.State().Shaped(g, r.inst, document), err
 }
 
-// busesBySerial returns state.BackupGuest.Buses, which is nil if all volumes are on virtio.
-func busesBySerial(inst *state.Instance) (buses map[string]string) {
-	for _, d := range inst.Disks {
-		if d.Volume.Bus == "" {
-			continue
-		}
-		if buses == nil {
-			buses = map[string]string{}
-		}
-		buses[d.Volume.Serial] = d.Volume.Bus
+// currentDocument returns the definition of an adopted guest, which its owner may have edited since the last plan.
+func (r *Runner) currentDocument(ctx context.Context) ([]byte, error) {
+	if r.inst.Found == nil {
+		return nil, nil
 	}
-	return buses
+	h, err := r.host(ctx, r.inst.Host)
+	if err != nil {
+		return nil, err
+	}
+	found, err := h.InspectDomain(ctx, r.inst.UUID)
+	return found.Document, err
 }
 
 // noteGuest completes the snapshot of an instance with describeGuest.

@@ -185,12 +185,13 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.warnDrainByFlag(s)
 }
 
-// checkNames finds blocks of one kind with the same name.
+// checkNames finds blocks of one kind with the same name. That of a volume is its serial number, which need be
+// unique only within a guest.
 func (ev *evaluator) checkNames(s *spec.Spec) {
 	type named struct{ kind, name string }
 	seen := make(map[named]spec.Address, len(s.Instances))
 	for b := range s.Heads() {
-		if b.Name == "" {
+		if b.Name == "" || b.Address.Kind() == "volume" {
 			continue
 		}
 		key := named{b.Address.Kind(), b.Name}

@@ -44,8 +44,8 @@ func controllerValues(part func(spec.Controller) string) (values []string) {
 	return values
 }
 
-// isOlderPC reports whether a value of hw_machine_type selects the PC from before q35.
-func isOlderPC(machine string) bool {
+// IsOlderPC reports whether a value of hw_machine_type selects the PC from before q35.
+func IsOlderPC(machine string) bool {
 	return machine == "pc" || machine == "ubuntu" ||
 		strings.HasPrefix(machine, "pc-") && !strings.HasPrefix(machine, "pc-q35-")
 }
@@ -65,7 +65,7 @@ func (c *checker) checkDevices(i *spec.Instance, image *spec.Image) {
 	c.checkSlots(i, properties)
 	// Only the planner knows the properties of a snapshot, and of a volume that is filled from something else.
 	isKnown := i.Properties["hw_machine_type"] != "" || image != nil && i.Image.Kind() != "snapshot" || i.IsBlank()
-	c.checkIDE(i, isKnown && !isOlderPC(properties["hw_machine_type"]))
+	c.checkIDE(i, isKnown && !IsOlderPC(properties["hw_machine_type"]))
 }
 
 func (c *checker) checkSlots(i *spec.Instance, properties map[string]string) {
@@ -92,7 +92,6 @@ func (c *checker) checkSlots(i *spec.Instance, properties map[string]string) {
 
 // checkIDE refuses volumes for which the IDE controller has no place.
 func (c *checker) checkIDE(i *spec.Instance, hasNone bool) {
-	const places = 3 // The first of the four is kept for the disk that boots.
 	position := 0
 	for n, at := range i.Attach {
 		if !at.Boot {
@@ -103,9 +102,9 @@ func (c *checker) checkIDE(i *spec.Instance, hasNone bool) {
 		case hasNone:
 			c.ev.errorOnce(c.blockRange("attach", n), "Invalid value for disk_bus", "Machines have had SATA instead of "+
 				`IDE since q35, the default. Write "sata", or add hw_machine_type = "pc" to the properties.`)
-		case position > places:
+		case position > spec.IDEVolumes:
 			c.ev.errorOnce(c.blockRange("attach", n), "Invalid value for disk_bus", fmt.Sprintf("IDE has places for "+
-				`the first %d volumes, apart from the one that boots. Move this block up, or write "sata".`, places))
+				`the first %d volumes, apart from the one that boots. Move this block up, or write "sata".`, spec.IDEVolumes))
 		}
 	}
 }

@@ -170,7 +170,7 @@ func propertyConflicts(p map[string]string) []string {
 	is := func(name, value string) bool { return strings.EqualFold(p[name], value) }
 	var problems []string
 	machine := p["hw_machine_type"]
-	old := isOlderPC(machine)
+	old := IsOlderPC(machine)
 	arm := is("hw_architecture", "aarch64") || is("hw_architecture", "arm64") // ARM always uses UEFI.
 	if is("os_secure_boot", "required") {
 		switch {

@@ -21,7 +21,8 @@ var volumeTable = (&table[spec.Volume]{
 	doc:      "A disk that outlives the instances that it is attached to.",
 	fields: []field[spec.Volume]{
 		nameField(func(v *spec.Volume) *string { return &v.Name }).
-			withDoc("display name, also visible to the guest; see below"),
+			withDoc("the serial number that a new volume gets, by which " +
+				"[its guest finds it](../guests/volumes.md#find-a-disk-in-the-guest); volumes of different guests may share one"),
 		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).
 			mandatory().withDoc("its size; it can grow, also in use, and never shrinks"),
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).

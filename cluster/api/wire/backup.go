@@ -56,6 +56,29 @@ type BackupGuest struct {
 	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
 	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
 	DiskBuses     map[string]string `json:"disk_buses,omitempty" doc:"of the volumes that have a disk_bus, by serial"`
+
+	Shape *BackupShape `json:"shape,omitempty" doc:"absent if it was not recorded"`
+}
+
+// BackupShape is the rest of the hardware of the instance of a backup.
+type BackupShape struct {
+	Machine           string            `json:"machine,omitempty" doc:"QEMU's machine type"`
+	Clock             string            `json:"clock,omitempty" doc:"utc or localtime; absent if os_type decides"`
+	ExtraSpecs        map[string]string `json:"extra_specs,omitempty"`
+	MaxVCPUs          int               `json:"max_vcpus,omitempty"`
+	MaxMemoryMiB      int64             `json:"max_memory_mib,omitempty"`
+	Display           string            `json:"display,omitempty"`
+	ConfigDriveType   string            `json:"config_drive_type,omitempty"`
+	ConfigDriveFormat string            `json:"config_drive_format,omitempty"`
+	Disks             []BackupPlace     `json:"disks,omitempty" doc:"its volumes and data disks, in the guest's order"`
+	LeftOut           []string          `json:"left_out,omitempty" doc:"what a new guest doesn't get, for people"`
+}
+
+// BackupPlace says where the instance of a backup finds a disk.
+type BackupPlace struct {
+	Name   string `json:"name" doc:"of the disk in the backup"`
+	Serial string `json:"serial,omitempty"`
+	Bus    string `json:"bus,omitempty" doc:"absent for virtio"`
 }
 
 // BackupNIC is a network interface of the instance of a backup.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -34,13 +33,7 @@ func TestFirstGuest(t *testing.T) {
 // TestFirstDebian is TestFirstGuest with a real Debian and cloud-init.
 func TestFirstDebian(t *testing.T) {
 	tier.Of(t, tier.All)
-	build := exec.Command("../../../examples/lab/machines", "guest")
-	build.Stderr = os.Stderr
-	out, err := build.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	image := strings.TrimSpace(string(out))
+	image := debianImage(t)
 	t.Run("README", func(t *testing.T) { followReadme(t, labtest.Up(t, 3), image) })
 	t.Run("tutorial", func(t *testing.T) { followFirstTutorial(t, labtest.Up(t, 1), image) })
 }

@@ -1,6 +1,7 @@
 package create
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -22,6 +23,9 @@ import (
 func (c *Creator) buildInstance(
 	in *spec.Instance, q *placement.Request, h *fleet.Host,
 ) (*state.Instance, []*draft.Job, bool) {
+	if c.revivals[in.Address] == nil && c.volumes.RefuseSerialClashes(in) {
+		return nil, nil, false
+	}
 	nics, after, ok := c.ports.Assign(in, c.revivals[in.Address])
 	if !ok {
 		return nil, nil, false
@@ -37,7 +41,7 @@ func (c *Creator) buildInstance(
 		Phase: state.Building,
 		Name:  in.Name, Host: h.Address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
 		VirtType: virtType(h), Arch: h.Inventory().Arch,
-		Machine:  c.chooseMachine(in, h, q.Machine),
+		Machine:  cmp.Or(c.formerMachine(in, h, q.Machine), c.chooseMachine(in, h, q.Machine)),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout, MovesDespite: in.MovesDespite(),
 		HardwareVersion: c.given.State.NewHardwareVersion(),

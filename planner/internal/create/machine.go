@@ -33,3 +33,24 @@ func (c *Creator) chooseMachine(in *spec.Instance, h *fleet.Host, wanted string)
 	}
 	return machine
 }
+
+// formerMachine returns the machine type of the guest whose backup or snapshot is to fill a new one, or "". The host
+// must have it, and the block must ask for no other.
+func (c *Creator) formerMachine(in *spec.Instance, h *fleet.Host, wanted string) string {
+	var shape *state.Shape
+	if r := c.revivals[in.Address]; r != nil {
+		shape = r.Backup.Guest.Shape
+	} else if !c.given.IsToBeFilled(in.Address) {
+		return ""
+	} else if b, ok := c.given.State.Backups.Get(c.given.Options.EmptyFor); ok {
+		shape = b.Guest.Shape
+	} else if s, _ := c.given.State.SnapshotIn(in.Address.Tenant(), c.given.Options.EmptyFor); s != nil && s.Guest != nil {
+		shape = s.Guest.Shape
+	}
+	offered := compat.MachineTypes(compat.Capability(h.Inventory(), h.Spec, compat.CapabilityMachineTypes))
+	if shape == nil || !offered.HasVersion(cmp.Or(wanted, h.Inventory().Machine), shape.Machine) ||
+		wanted != "" && !offered.IsAlias(wanted) {
+		return ""
+	}
+	return shape.Machine
+}

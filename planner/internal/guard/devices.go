@@ -140,6 +140,10 @@ func objectionTo(
 	case want.Host == "" && len(given.Spec.Hosts) > 1 && isPlaced:
 		return "its block doesn't say of which host", "Name that with host, as in host = " + string(h.host) + "."
 	}
+	isBack := brings != nil && brings.Op.Kind != "" // from the trash or a backup, with the names that it had
+	if other := diskWithSerial(given, want, h.Device); other != "" && !isBack {
+		return fmt.Sprintf("%s has the serial number %s too", other, h.Name), "Give the device block another label."
+	}
 	pools := []string{state.DefaultPool}
 	for _, p := range given.Spec.Pools {
 		pools = append(pools, path.Clean(p.Path))
@@ -151,14 +155,44 @@ func objectionTo(
 		}
 	}
 	for _, other := range held[h.scope()] {
-		if other.uuid == h.uuid || !other.Overlaps(h.Device) {
+		if other.uuid == h.uuid || !other.Excludes(h.Device) {
 			continue
 		}
 		advice = "Only one guest can have a device. Remove it from one of the blocks."
 		if other.isLeft {
 			advice = "Only one guest can have a device. First take it from that one, and stop or reboot it if it runs."
 		}
+		if h.Folder != "" {
+			advice = "Guests can share a folder. One can have a folder within another's only if that is read_only."
+		} else if h.USB != "" && (h.Port == "" || other.Port == "") {
+			advice += " Two equal USB devices each need a port."
+		}
 		return fmt.Sprintf("%s has %s", other.holder, other.Device), advice
 	}
 	return "", ""
+}
+
+// diskWithSerial names the disk that a guest has, and keeps, under the serial number of a device, or returns "". The
+// volumes that are new to it are checked when they are attached.
+func diskWithSerial(given *input.Given, want *spec.Instance, d spec.Device) string {
+	have, exists := given.State.Instances.Get(string(want.Address))
+	hasName := func(old spec.Device) bool { return old.Disk != "" && old.Name == d.Name }
+	if d.Disk == "" || exists && slices.ContainsFunc(have.Setup.OrNone().Devices, hasName) {
+		return ""
+	}
+	if state.IsReservedSerial(d.Name) && want.Adopt == nil {
+		return "one of a guest's own disks"
+	}
+	if !exists {
+		return ""
+	}
+	for _, disk := range have.AttachedVolumes() {
+		if disk.Volume.Serial == d.Name && (want.Attaches(disk.Volume.Address) || want.Ignores("attach")) {
+			return string(disk.Volume.Address)
+		}
+	}
+	if slices.Contains(have.FoundSerials(), d.Name) {
+		return "one of its own disks"
+	}
+	return ""
 }

@@ -107,7 +107,9 @@ func (l *Ledger) Reconcile(kept []*fleet.Instance) {
 	}
 	for _, inst := range kept {
 		for _, at := range inst.Want.Attach {
-			l.attach(inst, l.entries[at.Volume])
+			if v := l.entries[at.Volume]; inst.Want.Ignores("attach") || !l.refuseSerialClash(inst.Want, v) {
+				l.attach(inst, v)
+			}
 		}
 		l.moveOwnDisks(inst)
 	}

@@ -19,6 +19,16 @@ func describeGuest(g state.BackupGuest) wire.BackupGuest {
 			Name: n.Name, Network: string(n.Network), MAC: n.MAC, IP: n.IP, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot,
 		})
 	}
+	if s := g.Shape; s != nil {
+		out.Shape = &wire.BackupShape{
+			Machine: s.Machine, Clock: s.Clock, ExtraSpecs: s.ExtraSpecs, MaxVCPUs: s.MaxVCPUs,
+			MaxMemoryMiB: int64(s.MaxRAM), Display: string(s.Display), LeftOut: s.LeftOut,
+			ConfigDriveType: string(s.ConfigDrive.Type), ConfigDriveFormat: string(s.ConfigDrive.Format),
+		}
+		for _, d := range s.Disks {
+			out.Shape.Disks = append(out.Shape.Disks, wire.BackupPlace(d))
+		}
+	}
 	return out
 }
 
