@@ -191,7 +191,10 @@ func (g *Guest) mergeWithoutDomain(ctx context.Context, h hypervisor.Host, host 
 	} else if isOvertaken {
 		return fmt.Errorf("%w: the domain is gone, and %s was written after this overlay", ErrFrozen, l.Base)
 	}
-	return h.MergeLayer(ctx, g.Instance.UUID, HostLayer(l), g.reportMerging)
+	if err := h.MergeLayer(ctx, g.Instance.UUID, HostLayer(l), g.reportMerging); err != nil {
+		return err
+	}
+	return g.releaseLayer(ctx, l) // Should its host die now, the trash must not insist on the deleted layer.
 }
 
 // IsOvertaken reports whether a disk was written after its layer. It is then half merged, or the layer is out of date,

@@ -154,15 +154,16 @@ func (j *Judge) judgeFileChange(next File) {
 	}
 }
 
-// isIdleLayer reports whether a file has no blocks, is no domain's disk, and lies over another file that the record has
-// for the same disk. The disk is whole without it.
+// isIdleLayer reports whether a file is no domain's disk, and lies over another file that the record has for the same
+// disk, and that has all its blocks. The disk is whole without it.
 func (j *Judge) isIdleLayer(f *file, id DiskID, recorded []Disk) bool {
 	for _, guest := range j.domains {
 		if slices.ContainsFunc(guest.Disks, func(d Disk) bool { return j.findFile(d.Place) == f }) {
 			return false
 		}
 	}
-	return id != "" && f.Blocks == Data{} &&
+	base := j.backingOf(f)
+	return id != "" && (f.Blocks == Data{} || base != nil && isPartOf(f.File, base.File)) &&
 		slices.ContainsFunc(recorded, func(d Disk) bool { return d.ID == id && d.Path == f.Backing })
 }
 

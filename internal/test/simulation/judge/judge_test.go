@@ -66,7 +66,7 @@ func (s *story) copy(from, to string) *story {
 }
 
 func (s *story) cover(base, overlay string) *story {
-	return s.add(Event{Files: []File{{Place: Place{Path: overlay}, Backing: base}}})
+	return s.add(Event{Files: []File{{Place: Place{Path: overlay}, Backing: base, Blocks: s.blocks[overlay]}}})
 }
 
 func (s *story) delete(path string) *story {
@@ -337,7 +337,10 @@ func TestCustody(t *testing.T) {
 		},
 		"an empty layer":             {newStory().recordLayer().delete("top"), ""},
 		"an empty layer of a domain": {newStory().recordLayer().start("top").crash().delete("top"), "the record keeps"},
-		"the disk below a layer":     {newStory().copy("a", "b").recordLayer().crash().delete("a"), "the record keeps"},
+		"a layer with a write": {
+			newStory().recordLayer().start("top").write().crash().power(Gone).delete("top"), "the record keeps",
+		},
+		"the disk below a layer": {newStory().copy("a", "b").recordLayer().crash().delete("a"), "the record keeps"},
 		"a purge of a file with the name of a lost one": {
 			newStory().hideTrashed("a").write().terminate(retention).purge("a").delete("a"), "",
 		},
@@ -396,6 +399,10 @@ func TestFalseAlarms(t *testing.T) {
 	layer := Holding{Name: "g", Disks: append(disks("a"), Disk{ID: root, Place: Place{Path: "top"}, IsSpare: true})}
 	verdicts{
 		"a merged layer is deleted before the record drops it": {newStory().cover("a", "top").hold(layer).delete("top"), ""},
+		"a layer is merged and deleted after its domain was undefined": {
+			newStory().recordLayer().copy("a", "top").start("top").write().crash().power(Gone).copy("top", "a").
+				cover("a", "top").delete("top"), "",
+		},
 		"a layer is merged by a copy over the emptied file, on which a clone stands": {
 			newStory().cover("a", "c").other(clone).copy("a", "top").start("top").write().copy("", "a"), "",
 		},
