@@ -12,3 +12,11 @@ type Absence struct {
 func (h *Host) Lacks(file string) bool {
 	return h != nil && len(h.Absent) > 0 && h.Absent[path.Dir(file)].Names[path.Base(file)]
 }
+
+// LooksUnmounted reports whether a pool has lost every file of the fleet, as an empty mount point has.
+func (h *Host) LooksUnmounted(pool string) bool {
+	return h != nil && h.Absent[pool].Bare && len(h.Absent[pool].Names) > 0
+}
+
+// UnmountedClause follows the name of such a pool.
+const UnmountedClause = "looks unmounted, because none of its disks is there: mount it, or restore or remove what was lost"

@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -74,7 +76,7 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 		p.Arch = a
 	}
 	if h.Observed != nil {
-		p.LacksCPU, p.Barred = h.Observed.LacksCPU, unusablePools(h.Observed)
+		p.LacksCPU, p.Barred = h.Observed.LacksCPU, unusablePools(given, h.Observed)
 		p.Devices, p.Bypasses = h.Observed.Devices, h.Observed.Safeguards.Bypasses
 	}
 	if h.Recorded != nil {
@@ -111,18 +113,33 @@ func mergeCapabilities(h *Host) map[string]string {
 }
 
 // unusablePools describes the problem of each pool that takes no disks, by state.Pool.Dir.
-func unusablePools(seen *observed.Host) map[string]string {
-	if seen == nil {
-		return nil
-	}
+func unusablePools(given *input.Given, seen *observed.Host) map[string]string {
 	var problems map[string]string
+	bar := func(path, clause string) {
+		if problems == nil {
+			problems = map[string]string{}
+		}
+		problems[state.Pool{Path: path}.Dir()] = clause
+	}
+	for _, p := range seen.Inventory.Pools {
+		if seen.LooksUnmounted(p.Path) && !isGivenUp(given, p.Path) {
+			bar(p.Path, observed.UnmountedClause)
+		}
+	}
 	for i := range seen.Idle {
 		if p := &seen.Idle[i]; p.Why != "" {
-			if problems == nil {
-				problems = map[string]string{}
-			}
-			problems[state.Pool{Path: p.Path}.Dir()] = p.Clause()
+			bar(p.Path, p.Clause())
 		}
 	}
 	return problems
+}
+
+// isGivenUp reports whether a command replaces a guest's disks in a shared pool, and so declares them lost. The new
+// disks may be made on another host.
+func isGivenUp(given *input.Given, dir string) bool {
+	return given.SharedPools[dir] && slices.ContainsFunc(given.Options.Asks, func(ask plan.Ask) bool {
+		in, ok := given.State.Instances.Get(string(ask.Instance))
+		return ok && (ask.Action == plan.AskRestore || ask.Action == plan.AskRebuild) &&
+			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Dir() == dir })
+	})
 }

@@ -87,14 +87,16 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 	if h.Spec == nil || !h.Reachable || h.Refusal != "" || holds.Has(h.Address()) {
 		return nil
 	}
-	if len(given.Spec.Pools) == 0 && image.Precache.Has(h.Address(), "") {
+	if len(given.Spec.Pools) == 0 && image.Precache.Has(h.Address(), "") &&
+		!h.Observed.LooksUnmounted(state.DefaultPool) {
 		return []state.Pool{{}}
 	}
 	var pools []state.Pool
 	for i := range given.Spec.Pools {
 		p := &given.Spec.Pools[i]
 		pool := state.NewPool(*p)
-		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) && mayPrecacheIn(given, image, p.Address) {
+		if image.Precache.Has(h.Address(), p.Address) && h.HasPool(pool) && mayPrecacheIn(given, image, p.Address) &&
+			!h.Observed.LooksUnmounted(pool.ImagePool().Dir()) {
 			pools = append(pools, pool.ImagePool())
 		}
 	}

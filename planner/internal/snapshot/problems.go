@@ -101,6 +101,9 @@ func findHostProblem(st state.State, s *spec.Spec, b *spec.Backup, have *state.I
 	if p := h.PoolProblem(into.Dir()); p != nil {
 		return fmt.Sprintf("pool %s on %s %s", p.Path, have.Host, p.Clause())
 	}
+	if h.LooksUnmounted(into.Dir()) {
+		return fmt.Sprintf("pool %s on %s %s", into.Dir(), have.Host, observed.UnmountedClause)
+	}
 	var written int64
 	for _, d := range disks {
 		if have.PoolOf(d).Traits().Thin || !into.Traits().Thin { // Otherwise its size says nothing of its data.

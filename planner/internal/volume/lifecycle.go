@@ -50,6 +50,9 @@ func (l *Ledger) reconcileUnattached(v *entry) {
 	reason, warn := "its pool is local to each host, and no instance has it yet", l.draft.Warn
 	if isDue || h == nil && (v.want.CopyOf() != "" || v.want.HasFile()) {
 		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s%s", v.want.Size, pool.Dir(), l.adviseRatio(pool))
+		if i := slices.IndexFunc(l.hosts.All, func(h *fleet.Host) bool { return l.barOf(h, pool) != "" }); i >= 0 {
+			reason += fmt.Sprintf("; on %s that pool %s", l.hosts.All[i].Name(), l.barOf(l.hosts.All[i], pool))
+		}
 		warn = l.draft.WarnUnreached
 	}
 	warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,

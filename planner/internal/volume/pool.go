@@ -88,6 +88,11 @@ func (l *Ledger) adviseRatio(pool state.Pool) string {
 	return ""
 }
 
+// barOf returns a clause that says why a pool of a host takes no disks, or "".
+func (l *Ledger) barOf(h *fleet.Host, pool state.Pool) string {
+	return l.future.Hosts[h.Ordinal].Barred[pool.Dir()]
+}
+
 func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileOrigin) bool {
 	at := l.future.Hosts[h.Ordinal]
 	p := at.Pool(pool)
@@ -95,7 +100,7 @@ func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileO
 	if origin == fromTrash {
 		most = p.Room.Returning().AllowedMiB(at.Limits.Ratios.Disk)
 	}
-	return p.Used()+mib <= most
+	return p.Used()+mib <= most && l.barOf(h, pool) == ""
 }
 
 // hostForCopy returns the host on which to make a copy that no instance is to have, preferably that of its source. It
