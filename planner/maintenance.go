@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/capacity"
+	"github.com/novaplan/novaplan/planner/internal/diff"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/finish"
@@ -115,6 +116,7 @@ func finishPlan(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
 ) *Plan {
 	guard.RefuseOneWayJobs(given, out)
+	guard.RefuseRestartsWithoutPool(given, out)
 	guard.RefuseOutdatedDisks(given, hosts, out)
 	picker.AttachDecisions(out.Jobs)
 	picker.WarnSoftGroups(out)
@@ -122,6 +124,7 @@ func finishPlan(
 	order.WarnOfRollouts(given, out)
 	guard.DescribeFirmware(given, out)
 	inplace.AnnounceEdits(given, hosts, out)
+	diff.WarnOfAutostartOrder(given, out)
 	edits.WarnLeftOut(given, hosts, out)
 	capacity.WarnOvercommit(given, hosts, future, out)
 	capacity.CheckSurvival(given, hosts, picker, future, out)

@@ -34,7 +34,7 @@ func TestResize(t *testing.T) {
 			in.State = spec.Stopped
 		}, "stop resize !stop  update flavor small -> l"},
 		"no room": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerRunning, nil,
-			"migrate resize !restart flavor small -> l, ram 1 -> 8 GiB live-migrate"},
+			"migrate resize live-migrate  !restart flavor small -> l, ram 1 -> 8 GiB"},
 		"found off": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerOff, nil,
 			"migrate resize start "},
 		"no room at all": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 32768, Disk: 1024}, PowerRunning, nil,

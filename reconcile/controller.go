@@ -119,7 +119,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		},
 		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
-		Backups: opts.Backups, Unseal: c.unseal,
+		Backups: opts.Backups, Unseal: c.unseal, Shares: c.hosts.Guard,
 	}
 	c.env.Rounds = replica.New(&c.env.Env, times.Stall)
 	c.env.Firmware = &firmware.Keeper{

@@ -199,6 +199,8 @@ var scenarios = []scenario{
 		l.wantInstances(0)
 		l.spec.Removed = []spec.Removed{{From: "instance.vm"}}
 	}, 2},
+	{"detach and stop", true, withDataVolume, func(l *lab) { l.detachAll(); l.setPower(spec.Stopped) }, 0},
+	{"detach and resize", true, withDataVolume, func(l *lab) { l.detachAll(); l.grow() }, 1},
 	{"other NICs", true, (*lab).twoNICs, (*lab).otherNICs, 2},
 	{"other rules", true, func(l *lab) { l.wantInstances(3); l.secure(80) }, func(l *lab) { l.secure(443) }, 3},
 	{"other rules and a drain", false, func(l *lab) { l.wantInstances(3); l.secure(80) }, func(l *lab) {

@@ -59,6 +59,8 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 			After: after("survey")},
 		{Name: "pool-identities", About: "marks shared directories", Round: c.markers.Identify, After: after("survey"),
 			Advice: pools},
+		{Name: "autostart-check", About: "finds guests that started without their share", Round: c.markers.FreezeStrays,
+			After: after("pool-identities"), Advice: pools},
 		// The next three read the trash, so they come before it is emptied.
 		{Name: "trash-identities", About: "identifies adopted files in the trash", Round: c.trash.IdentifyOlder,
 			After: after("ceph-logins")},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -178,3 +179,73 @@ func TestTheMarkerLeavesWithTheFleet(t *testing.T) {
 
 // isMarker reports whether a file is the marker of a pool. That of a lost record stays, like another fleet's.
 func isMarker(d sim.DiskTruth) bool { return strings.Contains(d.Path, "/novaplan-pool-") }
+
+// A snapshot of the share has its marker, and the guest's disk with the very same times.
+func TestNoGuestComesToASnapshotOfItsShare(t *testing.T) {
+	tier.Of(t, tier.CI)
+	drain := func(l *lab) { l.setMode(1, spec.ModeDrain) }
+	for name, c := range map[string]struct {
+		change  func(*lab)
+		mirrors []string
+		writes  bool // after the snapshot
+		runs    string
+	}{
+		"move":                            {drain, []string{"kvm2", "kvm3"}, false, "kvm1"},
+		"move past it":                    {drain, []string{"kvm2"}, false, "kvm3"},
+		"evacuate while nothing tells":    {loseFirstHost, []string{"kvm2"}, false, ""},
+		"evacuate to the newer disk":      {loseFirstHost, []string{"kvm2"}, true, "kvm3"},
+		"evacuate past a witness with it": {loseFirstHost, []string{"kvm3"}, true, "kvm2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIdentity(t, func(l *lab) {
+				for _, host := range c.mirrors {
+					l.must(l.world.Do("mirror " + host + " /srv/vms"))
+				}
+				if time.Sleep(time.Minute); c.writes {
+					l.writeAll(1)
+				}
+				c.change(l)
+				l.tryToApply(time.Hour)
+				if got := l.runningByHost(); l.runningTotal() != min(1, len(c.runs)) || c.runs != "" && got[c.runs] != 1 {
+					l.t.Errorf("guests run on %v, want %q\n%s", got, c.runs, l.dump())
+				}
+				for file := range l.files() {
+					if strings.Contains(file, "-probe-") {
+						l.t.Errorf("%s is left", file)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The share changes between the plan and the restart.
+func TestNoRestartShutsDownWhatCannotStart(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for name, change := range map[string]func(*lab){
+		"reboot":            ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
+		"cold move":         ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}),
+		"resize":            (*lab).grow,
+		"rebuild":           (*lab).newImage,
+		"rescue":            (*lab).rescue,
+		"resize and detach": func(l *lab) { l.grow(); l.detachAll() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIdentity(t, func(l *lab) {
+				l.volumes(1024, 0)
+				l.apply()
+				change(l)
+				l.c.Halt()
+				l.approve()
+				l.kill()
+				l.must(l.world.Do("touch kvm1 /srv/vms/" + l.rec.State().PoolMarker()))
+				l.startController()
+				time.Sleep(30 * time.Minute)
+				if d := stampedDomains(l.world.Truth())[0]; !d.Power.Active() || d.Starts != 1 ||
+					!strings.Contains(l.dump(), "chmod or chown") {
+					l.t.Errorf("the guest is %s after %d starts\n%s", d.Power, d.Starts, l.dump())
+				}
+			})
+		})
+	}
+}

@@ -384,7 +384,7 @@ func (c *Controller) freezeInstance(ctx context.Context, op *state.Operation, ca
 // thawInstance unfreezes the instance of an operation whose end was verified on the hosts.
 func (c *Controller) thawInstance(ctx context.Context, op *state.Operation) error {
 	inst := c.instanceOf(op)
-	if inst == nil || inst.Phase != state.Frozen {
+	if inst == nil || inst.Phase != state.Frozen || inst.Stray {
 		return nil
 	}
 	return commit.One(ctx, c.rec, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})

@@ -29,6 +29,7 @@ var actionTable = []actionRow{
 	{Stop, noRedefinition, !rolling, ignoresDisks, "stopping", []variantRow{
 		{plain, "stop", LevelMain, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
 		{kind(Hard), "hard stop", LevelDrift, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
+		{kind(ForRestart), "shut down", LevelDefaults, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
 	}},
 	{Pause, noRedefinition, !rolling, ignoresDisks, "pausing", []variantRow{
 		{plain, "pause", LevelMain, LaneMain, GuestPaused, DefinitionKept, ReadyUnchecked},

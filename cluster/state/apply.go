@@ -108,6 +108,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.notePCI(c.NotePCI)
 	case c.RuleOutAutostart != nil:
 		return t.ruleOutAutostart(c.RuleOutAutostart)
+	case c.NoteCheckedBoot != nil:
+		return t.noteCheckedBoot(c.NoteCheckedBoot)
 	case c.NoteCommit != nil:
 		return t.noteCommit(c.NoteCommit)
 	case c.SubmitPlan != nil:

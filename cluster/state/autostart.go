@@ -34,7 +34,7 @@ func (st State) ControlsAutostart(in *Instance) bool {
 
 // WantsAutostart reports whether libvirt is to start a guest with its host, once no operation works on it.
 func (st State) WantsAutostart(in *Instance) bool {
-	if !st.AsksAutostart(in.Address) || in.Stopped {
+	if !st.AsksAutostart(in.Address) || in.Stopped || in.Stray || st.Site.KeepsOff() {
 		return false
 	}
 	power := in.WantedPower(st.Desired.Index.Instances[in.Address])

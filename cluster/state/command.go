@@ -98,6 +98,9 @@ type Command struct {
 	// Since LevelFailover:
 	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"`
 	RuleOutAutostart *RuleOutAutostart `json:"rule_out_autostart,omitempty"`
+
+	// Since LevelDefaults:
+	NoteCheckedBoot *NoteCheckedBoot `json:"note_checked_boot,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.
@@ -246,6 +249,7 @@ type Freeze struct {
 	Instance spec.Address `json:"instance"`
 	Why      string       `json:"why,omitempty"`
 	Thaw     bool         `json:"thaw,omitempty"`
+	Stray    bool         `json:"stray,omitempty"` // see Instance.Stray
 }
 
 // Purge removes trash entries whose files were deleted. Each must have expired or been named by an EmptyTrash.

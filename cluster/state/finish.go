@@ -303,7 +303,7 @@ func (t *transition) recordInstanceChange(op *Operation) {
 	case StartUp, Rescue, Unrescue:
 		in.noteStarted()
 	case Stop:
-		in.Stopped = true
+		in.Stopped = in.Stopped || op.Kind != ForRestart
 		in.releaseHotplugged()
 	case Reboot:
 		in.releaseHotplugged()

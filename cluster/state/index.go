@@ -18,7 +18,7 @@ type lookupTables struct {
 	requests   Map[string]   // (id of a request, tenant): its key in Requests
 	attached   Map[struct{}] // (instance, attached volume)
 	migrated   Map[struct{}] // (instance, id of a finished migration)
-	checks     Map[struct{}] // (update scope, id of an open CheckReady)
+	checks     Map[struct{}] // (update scope, id of an open operation that is a CheckReady or has WasOn)
 	setbacks   Map[struct{}] // instance with a Setback
 	stops      Map[struct{}] // instance with a RecordedStop
 	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
@@ -199,10 +199,11 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 	if op.Action == Rewire && op.Build != nil {
 		t.indexAddresses(op.Instance, op.Build.NICs, sign)
 	}
-	if op.Action == CheckReady {
-		if updateIndex(&t.index.checks, string(op.Block)+keySep+op.ID, struct{}{}, sign); op.Phase != Pending {
-			return // It keeps no instance busy.
-		}
+	if op.Action == CheckReady || op.WasOn {
+		updateIndex(&t.index.checks, string(op.Block)+keySep+op.ID, struct{}{}, sign)
+	}
+	if op.Action == CheckReady && op.Phase != Pending {
+		return // It keeps no instance busy.
 	}
 	switch op.Phase {
 	case Pending:

@@ -107,7 +107,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	}
 	for i := range ops {
 		level = max(level, ops[i].Variant().Level)
-		if ops[i].CutsPower {
+		if ops[i].CutsPower || ops[i].WasOn || ops[i].WhileOff {
 			level = max(level, LevelDefaults)
 		}
 		if len(ops[i].Buses) > 0 {

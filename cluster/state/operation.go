@@ -54,6 +54,10 @@ const (
 	Hard Kind = "hard" // its power is cut
 )
 
+// ForRestart is the kind of a Stop that shuts a guest down ahead of its restart, so that volumes, NICs and media can be
+// taken from it in between. The guest doesn't count as stopped. The restart has Operation.WasOn.
+const ForRestart Kind = "for-restart"
+
 // StepRoute is the step of a live migration that tests the way of its data. Its progress messages are warnings.
 const StepRoute = "route"
 
@@ -126,8 +130,14 @@ type Operation struct {
 	Named bool `json:"named,omitempty"`
 
 	// CutsPower is set if a client of Nova's or EC2's API has asked for the operation. Such clients expect that a guest
-	// which doesn't shut down in time loses its power. It needs LevelDefaults.
+	// which doesn't shut down in time loses its power. A stop of the kind ForRestart also has it if its restart would
+	// cut the power. It needs LevelDefaults.
 	CutsPower bool `json:"cuts_power,omitempty"`
+	// WasOn is set on a restart whose guest was shut down by a stop of the kind ForRestart, which is among its After.
+	// WhileOff is set on an operation that takes something from a guest after its shutdown, and so must not find it
+	// running. Both need LevelDefaults.
+	WasOn    bool `json:"was_on,omitempty"`
+	WhileOff bool `json:"while_off,omitempty"`
 
 	// Build is the resulting instance, for actions that define one, such as create, rebuild, rescue and unrescue.
 	Build *Instance `json:"build,omitempty"`

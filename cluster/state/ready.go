@@ -189,7 +189,7 @@ func (t *transition) recordReadiness(op *Operation) {
 	switch {
 	case op.WatchesGuest() && (op.Action == Rebuild || op.Action == Resize || !s.Reverted):
 		s.Away, s.Halts = false, 0 // It serves with the edit.
-	case op.WatchesGuest(), op.Action == Stop && op.Reason.Code != ReasonRoll:
+	case op.WatchesGuest(), op.Action == Stop && op.Reason.Code != ReasonRoll && op.Kind != ForRestart:
 		s.Away = false
 	case op.Action == Revert, op.Kind == FromBackup, op.Kind == RestoreElsewhere:
 		s.Reverted = true

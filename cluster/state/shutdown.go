@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
@@ -33,4 +34,12 @@ func (st State) ShutdownOf(in *Instance, op *Operation) Shutdown {
 	}
 	s.Wait = st.CapTimeout(in, s.Wait)
 	return s
+}
+
+// IsDownFor reports whether a guest has been shut down ahead of a restart.
+func (st State) IsDownFor(restart *Operation) bool {
+	return restart.WasOn && !slices.ContainsFunc(restart.After, func(id string) bool {
+		stop, ok := st.Operations.Get(id)
+		return ok && stop.Kind == ForRestart && stop.Phase != Done
+	})
 }

@@ -15,8 +15,9 @@ type Site struct {
 	Since   time.Time `json:"since"` // when the stage began
 	By      string    `json:"by,omitempty"`
 
-	Deadline time.Time `json:"deadline,omitzero"`  // by which all guests are to be off; zero after the shutdown
-	StayOff  bool      `json:"stay_off,omitempty"` // only an operator ends the hold
+	Deadline time.Time `json:"deadline,omitzero"` // by which all guests are to be off; zero after the shutdown
+	// StayOff is set if only an operator ends the hold. Guests lose libvirt's autostart until the outage has ended.
+	StayOff bool `json:"stay_off,omitempty"`
 	// Marked names the hosts that got a boot mark. One that answers without it has been off.
 	Marked []string `json:"marked,omitempty"`
 	// Late names the hosts that have not answered since the outage.
@@ -49,6 +50,7 @@ const (
 	SiteRunning   = "running"   // a guest was not seen to go off
 	SiteServer    = "server"    // a guest gets its power button pressed last, and no server is left to see it go off
 	SiteForeign   = "foreign"   // a host runs guests that aren't this fleet's
+	SiteAutostart = "autostart" // a guest that is to stay off keeps libvirt's autostart
 	SiteForced    = "forced"    // a guest's power was cut
 	SiteWaiting   = "waiting"   // a guest has not started yet
 )
@@ -61,6 +63,9 @@ const SiteHeld = "the site is shut down; `novaplan site start` ends that"
 
 // Holds reports whether guests are to stay off, and all other work to wait.
 func (s *Site) Holds() bool { return s != nil && s.Stage != SiteStarting }
+
+// KeepsOff reports whether guests are to stay off even if their hosts boot.
+func (s *Site) KeepsOff() bool { return s.Holds() && s.StayOff }
 
 // Restarts reports whether a guest is to be started because a shutdown of the site has stopped it.
 func (s *Site) Restarts(uuid string) bool {

@@ -68,6 +68,11 @@ func (o Obstacle) IsIgnoredBy(want *spec.Instance) bool {
 	return want != nil && slices.Contains(want.IgnoreObstacles, o.Subject)
 }
 
+// Restarts reports whether an operation shuts a guest down that is to boot again at once, on the disks that it has.
+func (o *Operation) Restarts() bool {
+	return o.Kind == ForRestart || o.Variant().Guest == GuestRestarted && o.Recovery == nil
+}
+
 // ShutsDown reports whether an operation ends the QEMU process of a running guest that is to run again some day.
 func (o *Operation) ShutsDown() bool { return o.Variant().Guest.ShutsDown() }
 

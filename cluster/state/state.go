@@ -146,6 +146,9 @@ type Host struct {
 	// NoAutostart is set if an operator has stated that the fenced host can't start its guests again. It ends with the
 	// fencing, and needs LevelFailover.
 	NoAutostart bool `json:"no_autostart,omitempty"`
+	// CheckedBoot is the ID of the last boot in which the host's strays were looked for; see Instance.Stray. It needs
+	// LevelDefaults.
+	CheckedBoot string `json:"checked_boot,omitempty"`
 	// Deleting lists the paths of files whose deletion may still arrive at the host; see Deletion.
 	Deleting []string `json:"deleting,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.
@@ -225,8 +228,11 @@ type Instance struct {
 	Why         string        `json:"why,omitempty"` // the reason for being Frozen
 	Domain      string        `json:"domain"`        // libvirt name
 	Name        string        `json:"name"`          // host name in the guest
-	Host        spec.Address  `json:"host"`          // during a migration, the source
-	Size        Size          `json:"size"`          // as built
+	// Stray is set while it is Frozen because libvirt's autostart may have started it on other files than those of its
+	// share. Only resolve ends that. It needs LevelDefaults.
+	Stray bool         `json:"stray,omitempty"`
+	Host  spec.Address `json:"host"` // during a migration, the source
+	Size  Size         `json:"size"` // as built
 	// Spare is the part of Size beyond the flavor, left by a failed resize or reserved for reverting one.
 	Spare         Size         `json:"spare,omitzero"`
 	Flavor        spec.Address `json:"flavor"`

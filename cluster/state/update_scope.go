@@ -108,8 +108,8 @@ func (t *transition) checkUpdateLimit(op *Operation) *Refusal {
 	}
 	prefix := string(op.Block) + keySep
 	for key := range t.index.checks.Prefix(prefix) {
-		if check, _ := t.Operations.Get(key[len(prefix):]); t.checkDependencies(check) == nil {
-			away[check.Instance] = true
+		if next, _ := t.Operations.Get(key[len(prefix):]); t.checkDependencies(next) == nil || t.IsDownFor(next) {
+			away[next.Instance] = true
 		}
 	}
 	if op.WatchesGuest() || op.Action == Migrate && t.MayHoldHosts(op.Instance) {

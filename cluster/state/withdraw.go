@@ -129,10 +129,10 @@ func (t *transition) freeze(c *Freeze) *Refusal {
 			t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen: it was never made"})
 			return nil
 		}
-		in.Phase, in.Why = t.phaseAfterThaw(old), ""
+		in.Phase, in.Why, in.Stray = t.phaseAfterThaw(old), "", false
 		t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen"})
 	} else {
-		in.Phase, in.Why = Frozen, c.Why
+		in.Phase, in.Why, in.Stray = Frozen, c.Why, in.Stray || c.Stray
 		if old.Phase != Frozen || old.Why != c.Why {
 			t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "frozen: " + c.Why})
 		}

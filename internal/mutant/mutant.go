@@ -14,6 +14,8 @@ const (
 	ChangeThroughAnyHost = planted == "change_through_any_host"
 	// ComparePaths takes a file for unused unless a domain names it as a disk, by the very same path.
 	ComparePaths = planted == "compare_paths"
+	// DetachBeforeStop pulls a volume out of a running guest that the same plan shuts down.
+	DetachBeforeStop = planted == "detach_before_stop"
 	// DropBackupParent records the changes of a disk as a full backup.
 	DropBackupParent = planted == "drop_backup_parent"
 	// DropGeneration accepts any existing domain of an instance as the one to be defined, regardless of its generation.

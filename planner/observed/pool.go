@@ -20,6 +20,8 @@ type IdlePool struct {
 	NoFolder bool `json:",omitempty"`
 	// Hung means that its storage hangs, and with it any guest that has a disk there.
 	Hung bool
+	// Guarded means that the storage works, but that it would be unsafe for guests to use it on this host.
+	Guarded bool `json:",omitempty"`
 	// Cure is set if the storage is there but unusable, for the reason in Why. It tells the operator what to do.
 	Cure string
 }

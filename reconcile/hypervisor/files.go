@@ -17,3 +17,10 @@ type FileInfo struct {
 	Modified int64 // its mtime in nanoseconds since 1970, which a write changes
 	Changed  int64 // its ctime, which a new owner, mode or link changes too
 }
+
+// LockProber is implemented by hosts that can tell whether a file is being written.
+type LockProber interface {
+	// IsLocked reports whether some QEMU has the file that is now at a path open for writing. A guest whose file was
+	// hidden by a mount, or replaced, has no lock on it. It returns ErrUnsupported if the host can't tell.
+	IsLocked(ctx context.Context, path string) (bool, error)
+}

@@ -23,6 +23,8 @@ type DomainInspector interface {
 	// CheckArrival returns the obstacles to running another host's domain on this host. Each Why follows the host's
 	// name: "lacks the file /x". A requirement that the host can't check is no obstacle. It only reads.
 	CheckArrival(ctx context.Context, a Arrival) ([]Obstacle, error)
+	// CheckStart returns ErrRefused if an active domain is known not to start again once it is off. It only reads.
+	CheckStart(ctx context.Context, uuid string) error
 	// TryStart starts a stopped domain paused and ends it again, so that its guest never runs and writes nothing. It
 	// fails as StartDomain would. If its answer is lost, the host still ends the domain.
 	TryStart(ctx context.Context, uuid string) error

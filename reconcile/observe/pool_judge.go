@@ -38,7 +38,8 @@ func (ob Observer) judgePools(visits []*visit) {
 		for i := range v.pools {
 			if s := &v.pools[i]; ob.needsJudge(s) {
 				if why, cure := ob.Judge.Judge(v.block, s.pool); why != "" {
-					*s = observedPool{pool: s.pool, doubt: why, idle: &planner.IdlePool{Path: s.pool.Path, Why: why, Cure: cure}}
+					idle := &planner.IdlePool{Path: s.pool.Path, Why: why, Cure: cure, Guarded: true}
+					*s = observedPool{pool: s.pool, doubt: why, idle: idle}
 				}
 			}
 		}

@@ -84,12 +84,12 @@ func wasOnStep() Step {
 		Record: commitWasOn, Do: doNothing, Undo: restartIfWasOn}
 }
 
-// commitWasOn commits the step "was-on" if the guest is running.
+// commitWasOn commits the step "was-on" if the guest is running, or was shut down for this operation.
 func commitWasOn(ctx context.Context, r *Runner) error {
 	if r.isCommitted("was-on") {
 		return nil
 	}
-	if p, err := r.power(ctx, r.op.From); err != nil || !p.Active() {
+	if p, err := r.power(ctx, r.op.From); err != nil || !p.Active() && !r.op.WasOn {
 		return err
 	}
 	return r.commitFact(ctx, "was-on")

@@ -19,6 +19,7 @@ func createSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
+		secondHostStep(),
 		{Name: "fit", Does: "Choose a virtualisation type, machine type and CPU with which the guest can move.",
 			Do: choosePlatformOnce},
 		{Name: "image", Does: "Upload the image and any ISOs to the host's pool, unless they are cached there.",

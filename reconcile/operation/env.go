@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -60,6 +61,7 @@ type Env struct {
 	Rounds  *replica.Rounds
 	Images  Images
 	Writers Writers
+	Shares  *sharedpool.Guard
 	Judge   Judge // see package recovery
 	// Backups are the folders of this process that may keep backups.
 	Backups  backup.Folders

@@ -25,6 +25,7 @@ func evacuateSteps() []Step {
 			Is: canEvacuate, Do: doNothing},
 		{Name: "disks", Does: "Check that the destination sees every disk.", Is: areDisksVisibleAtDest,
 			Do: failDisksInvisible},
+		secondHostStep(),
 		giveTPMStep(),
 		{Name: "define", Does: "Define the domain on the destination with the next generation. If the config " +
 			"drive was a file of the source, write a new one first.",

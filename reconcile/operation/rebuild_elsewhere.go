@@ -19,6 +19,7 @@ func rebuildElsewhereSteps() []Step {
 		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
 			"check that the guest is off there.",
 			Is: canEvacuate, Do: doNothing},
+		secondHostStep(),
 		{Name: "image", Does: "Upload the image to the destination, unless it is cached there.", Is: wasDefined,
 			Do: ensureDestImage},
 		{Name: "disks", Does: "Create disks and a config drive under new names.", Is: hasFreshDisks,

@@ -18,6 +18,7 @@ func restoreElsewhereSteps() []Step {
 		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
 			"check that the guest is off there.",
 			Is: orMoved(canEvacuate), Do: doNothing},
+		secondHostStep(),
 		{Name: "disks", Does: "Upload and merge the files of the backup into disks under new names on the " +
 			"destination. A failover merges the layers of the replica instead, and takes its bases. Create swap " +
 			"and a config drive.",

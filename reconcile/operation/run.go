@@ -103,21 +103,17 @@ func (r *Runner) checkBeforeSteps(ctx context.Context) error {
 	if r.rules().SkipsChecks {
 		return nil
 	}
-	if err := r.retryUnanswered(ctx, func() error { return r.mergeLeftLayers(ctx) }); err != nil {
-		return err
-	}
+	checks := []func(context.Context) error{r.checkNotStray, r.checkStillOff, r.mergeLeftLayers}
 	if !r.resumed {
-		if err := r.retryUnanswered(ctx, func() error { return r.checkFoundDisks(ctx) }); err != nil {
+		checks = append(checks, r.checkFoundDisks)
+	}
+	salvage := func(ctx context.Context) error { return r.firmware().SalvageAtDest(ctx) }
+	for _, check := range append(checks, salvage, r.checkMayShutDown, r.checkCanStartAgain, r.checkVerdict) {
+		if err := r.retryUnanswered(ctx, func() error { return check(ctx) }); err != nil {
 			return err
 		}
 	}
-	if err := r.retryUnanswered(ctx, func() error { return r.firmware().SalvageAtDest(ctx) }); err != nil {
-		return err
-	}
-	if err := r.retryUnanswered(ctx, func() error { return r.checkMayShutDown(ctx) }); err != nil {
-		return err
-	}
-	return r.retryUnanswered(ctx, func() error { return r.checkVerdict(ctx) })
+	return nil
 }
 
 // complete sets the End of a run that went through all steps.
@@ -374,6 +370,7 @@ func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause e
 			return Outcome{End: Lost, Err: cause}
 		}
 	}
+	unabortable.restartAfterFailure(ctx)
 	unabortable.aborted = r.aborted // The undo is over.
 	return unabortable.awaitAfterUndo(ctx, Outcome{End: Undone, Err: cause, TryOtherHost: isHostSpecific(cause), Left: left})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // sameStorageStep proves that the pools which the spec calls shared are one storage. Below a mount point that isn't
@@ -27,8 +28,8 @@ func sameStorageStep() Step {
 // probePatience is how long network storage may take to show a new file on another host.
 const probePatience = 5 * time.Second
 
-// checkSameStorage compares the times of each file at both ends. Where they differ, as they may through the caches of a
-// network file system, a new file decides.
+// checkSameStorage compares the times of each file at both ends. In a directory a new file decides, because a snapshot
+// of a share keeps all times, and the caches of a network file system may show different ones.
 func checkSameStorage(ctx context.Context, r *Runner) error {
 	pools := r.journal().SharedPools()
 	// A revoking migration gets here only to be finished, because its guest has arrived.
@@ -49,10 +50,12 @@ func checkSameStorage(ctx context.Context, r *Runner) error {
 	}
 	proven := map[hypervisor.Pool]bool{}
 	for _, file := range files {
-		if there, exists := dest[file]; exists && there == source[file] || proven[pools[file]] {
+		there, exists := dest[file]
+		isAlike := exists && there == source[file]
+		if isAlike && !disk.AreFiles(pools[file]) || proven[pools[file]] {
 			continue
 		}
-		if err := r.proveShared(ctx, pools[file], file, dest); err != nil {
+		if err := r.proveShared(ctx, pools[file], file, dest, isAlike); err != nil {
 			return err
 		}
 		proven[pools[file]] = true
@@ -61,14 +64,17 @@ func checkSameStorage(ctx context.Context, r *Runner) error {
 }
 
 // proveShared fails unless the destination sees a new file of the source in a pool. A host whose storage is full or
-// failing must be emptied too, so it is then enough that the guest's writes to file show at the destination, which has
-// seen it as in before.
+// failing must be emptied too, so it is then enough that file looks alike at both ends, or that the guest's writes to it
+// show at the destination, which has seen it as in before.
 func (r *Runner) proveShared(
-	ctx context.Context, pool hypervisor.Pool, file string, before map[string]hypervisor.FileInfo,
+	ctx context.Context, pool hypervisor.Pool, file string, before map[string]hypervisor.FileInfo, isAlike bool,
 ) error {
-	same, err := r.probeSharedPool(ctx, pool)
+	same, err := r.probeSharedPool(ctx, pool, r.op.To)
 	if same && err == nil {
 		return nil
+	}
+	if isAlike && err != nil && !isUnanswered(err) && !errors.Is(err, ErrLost) {
+		return deleteSharedProbes(ctx, r)
 	}
 	was, exists := before[file]
 	if err == nil {
@@ -88,17 +94,17 @@ func (r *Runner) proveShared(
 		r.hostName(r.op.From), r.hostName(r.op.To), file, err)
 }
 
-// probeSharedPool reports whether the destination sees a file that the source creates in a pool.
-func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool) (bool, error) {
+// probeSharedPool reports whether another host sees a file that the journal's ProbeHost creates in a pool.
+func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool, other spec.Address) (bool, error) {
 	token := hostwork.NewToken()
 	if err := r.commitStep(ctx, journal.StepProbe+token); err != nil {
 		return false, err
 	}
-	probe := disk.Named(r.op.From, pool, r.journal().ProbeName(token))
+	probe := disk.Named(r.journal().ProbeHost(), pool, r.journal().ProbeName(token))
 	err := r.createEmpty(ctx, probe, disk.FileFormat, 512)
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
-		_, err = r.readFile(ctx, disk.Named(r.op.To, pool, probe.Name))
+		_, err = r.readFile(ctx, disk.Named(other, pool, probe.Name))
 		if seen = err == nil; errors.Is(err, hypervisor.ErrNotFound) {
 			err = r.access().Wait(ctx, r.times.Poll)
 		}

@@ -95,7 +95,7 @@ func sequenceOf(op state.Operation) (Sequence, error) {
 	if op.Action == state.CreateVolume && op.Kind == "" && op.Volume != nil && !op.Volume.Pool.Traits().Thin {
 		op.Kind = state.FromImage // It is filled with zeros.
 	}
-	if op.Kind == state.Lenient || op.Action == state.Stop { // A hard stop passes through the same steps.
+	if op.Kind == state.Lenient || op.Action == state.Stop { // Every kind of stop passes through the same steps.
 		op.Kind = ""
 	}
 	for _, s := range sequences() {

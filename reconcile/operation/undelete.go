@@ -18,6 +18,7 @@ func undeleteSteps() []Step {
 	return append([]Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
+		secondHostStep(),
 		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
 			Do: failTrashMissing},
 		sameFilesStep(),

@@ -32,6 +32,7 @@ func unshelveSteps() []Step {
 	return append([]Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
+		secondHostStep(),
 		{Name: "disks", Does: "Use the images as disks if they are in the instance's pool. Otherwise copy them there " +
 			"and verify their checksums.",
 			Is: wasDefined, Do: restoreDisksFromImages, Undo: retireFiles},

@@ -50,6 +50,7 @@ func attachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		notSuspendedStep(),
+		secondHostStep(),
 		{Name: "plug", Does: "Hot-plug the volume if the guest is running.", Is: isPlugged, Do: plugVolume,
 			Undo: undoPlug},
 		{Name: "define", Does: "Add the volume to the domain's definition.", Is: hasGeneration, Do: defineDomain},
@@ -225,6 +226,9 @@ func unplugVolume(ctx context.Context, r *Runner) error {
 	for {
 		if gone, err := isUnplugged(ctx, r); err != nil || gone {
 			return err
+		}
+		if r.op.WhileOff {
+			return r.startedMeanwhileError()
 		}
 		if time.Since(began) > max(r.shutdownTimeout(), r.times.Off) {
 			return fmt.Errorf("the guest doesn't let go of %s within its shutdown_timeout: "+

@@ -28,7 +28,7 @@ func (s *simulation) chores() []func() {
 	isResized := func(in *state.Instance) bool { return in.Kept != nil }
 	return []func(){
 		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
-		edit(s.editPool), edit(s.editNICs), edit(s.editHosts),
+		edit(s.editPool), edit(s.editNICs), edit(s.editHosts), edit(s.editSeveral), edit(s.editSeveral),
 		func() { edit(s.resizeRevertibly)(); s.followWith(s.revertResize, 1, 4) },
 		edit(func() string { return pick(s, s.workload.blocks).toggleFlavor() }),
 		func() { edit(s.fenceHost)(); s.restoreFromFencedHost(); s.revertMigration() },

@@ -29,6 +29,8 @@ var replacingLines = []planner.ChangeAction{
 type line struct {
 	planner.Change
 	looked judge.Time // when the plan's observation read the guest's host
+	// isOff is set if the plan also shuts the guest down. It must not be running when it loses a disk then.
+	isOff bool
 }
 
 // lineKey has the request too, because rival plans give their operations the same IDs.
@@ -39,9 +41,15 @@ func (r *recorder) notePlan(request string, plan *planner.Plan, seen *planner.Ob
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.discards[request] = plan.Discard
-	requests := map[string]string{}
+	requests, shutsDown, isOff := map[string]string{}, map[string]bool{}, map[spec.Address]bool{}
 	for _, op := range plan.Operations {
 		requests[op.ID] = cmp.Or(op.Request, request)
+		shutsDown[op.ID] = op.ShutsDown() && op.Action != state.Suspend && op.Recovery == nil
+	}
+	for _, change := range plan.Changes {
+		if change.Interrupts && slices.ContainsFunc(change.Operations, func(id string) bool { return shutsDown[id] }) {
+			isOff[change.Address] = true
+		}
 	}
 	for _, change := range plan.Changes {
 		looked := seen.At
@@ -50,7 +58,7 @@ func (r *recorder) notePlan(request string, plan *planner.Plan, seen *planner.Ob
 		}
 		for _, id := range change.Operations {
 			if request, isNew := requests[id]; isNew && change.Action != planner.ActUpload {
-				r.lines[lineKey{request, id}] = line{change, looked.Sub(r.sim.began)}
+				r.lines[lineKey{request, id}] = line{change, looked.Sub(r.sim.began), isOff[change.Address]}
 			}
 		}
 	}
@@ -137,6 +145,9 @@ func (r *recorder) newConsent(st state.State, op *state.Operation) judge.Consent
 	if op.Volume != nil {
 		c.Owners = append(c.Owners, op.Volume.UUID)
 		r.addVolumeTerms(&c, op)
+	}
+	if op.Action == state.Detach && shown.isOff {
+		c.Detaches = nil
 	}
 	if !slices.Contains(replacingLines, shown.Action) {
 		c.Replaces = nil

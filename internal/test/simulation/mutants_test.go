@@ -57,6 +57,7 @@ var symptoms = map[string]symptom{
 	"blank_at_takeover":       {finding: `^I2, continuity.* an empty disk`},
 	"change_through_any_host": {`^ruined-group`, func(f features) bool { return f.layout.has(sharedGroup) }},
 	"compare_paths":           {`^I2, custody: clone`, hasChores},
+	"detach_before_stop":      {surprise + `.* loses the disk`, hasChores},
 	"drop_backup_parent":      {`^I2, true copies: backup`, hasChores},
 	"drop_generation":         {finding: `^I[26]\b`},
 	"fence_on_timeout":        {falseFence, features.drillsSilentSwitch},

@@ -235,10 +235,43 @@ func (s *simulation) editNICs() string {
 
 // editPower gives a block a power state for a few minutes.
 func (s *simulation) editPower(power spec.Power) string {
-	b := pick(s, s.workload.blocks)
+	return s.setPower(pick(s, s.workload.blocks), power)
+}
+
+func (s *simulation) setPower(b *block, power spec.Power) string {
 	b.power = power
 	s.schedule(s.randomDuration(time.Minute, 4*time.Minute), func() { b.power = spec.Running })
 	return fmt.Sprintf("%s %s", b.name, power)
+}
+
+// editSeveral makes several edits of one guest for one apply: it loses a volume for some minutes, is stopped, resized,
+// rescued or shelved, and may get other NICs or another pool too.
+func (s *simulation) editSeveral() string {
+	attached := slices.DeleteFunc(slices.Clone(s.workload.storage.volumes), func(v *volume) bool {
+		return !v.wanted || v.boots || v.holder < 0 || v.holder >= v.of.count || v.of.power != spec.Running
+	})
+	if len(attached) == 0 {
+		return s.editVolume()
+	}
+	v := pick(s, attached)
+	b, holder := v.of, v.holder
+	v.holder = -1
+	s.schedule(s.randomDuration(2*time.Minute, 5*time.Minute), func() { v.holder = holder })
+	wanted := fmt.Sprintf("%s[%d] without volume %s, and ", b.name, holder, v.name)
+	if power := pick(s, []spec.Power{"", "", spec.Stopped, spec.Stopped, spec.Rescued, spec.Shelved}); power != "" {
+		wanted += s.setPower(b, power)
+	} else {
+		wanted += b.toggleFlavor()
+	}
+	switch s.random.IntN(4) {
+	case 0:
+		b.secondNIC = !b.secondNIC
+		wanted += fmt.Sprintf(", with a second NIC: %t", b.secondNIC)
+	case 1:
+		b.pool = pick(s, pools)
+		wanted += ", in " + string(b.pool)
+	}
+	return wanted
 }
 
 // resizeRevertibly resizes a block so that the resize waits to be confirmed or reverted.

@@ -78,3 +78,26 @@ func whyStartedElsewhere(given *input.Given, want *spec.Instance, have *state.In
 	}
 	return "its disks are shared, and fencing starts it on another host", "pin it with host"
 }
+
+// WarnOfAutostartOrder warns of each block that a proposal gives both autostart and a place in the order of starts.
+func WarnOfAutostartOrder(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil && given.State.Instances.Len() > 0 {
+		return
+	}
+	hasBoth := func(in *spec.Instance) bool {
+		return in != nil && in.Autostart && (len(in.DependsOn) > 0 || in.Priority != 0)
+	}
+	warned := map[spec.Address]bool{}
+	for i := range given.Spec.Instances {
+		want := &given.Spec.Instances[i]
+		if !hasBoth(want) || !given.Owns(want.Address) || warned[want.Address.Block()] ||
+			given.Desired.Base != nil && hasBoth(given.Desired.Base.Index.Instances[want.Address]) {
+			continue
+		}
+		warned[want.Address.Block()] = true
+		out.Warn(plan.Message{Code: plan.CodeAutostart, Address: want.Address, Source: want.Source,
+			Summary: fmt.Sprintf("%s has autostart, which ignores depends_on and priority", want.Address.Block()),
+			Detail: []string{"When its host boots, libvirt starts it in no particular order. If the order matters, " +
+				"remove autostart, and let a server start the guests."}})
+	}
+}

@@ -21,7 +21,7 @@ type Job struct {
 	After     []*Job // the jobs that must finish first
 	Dropped   bool   // it cannot run and is left out of the plan
 	RunsFirst bool   // a backup that must precede the other jobs of its instance
-	AfterStop bool   // a rewire or detach that waits for its guest's stop, so that nothing is hot-unplugged
+	Takes     bool   // it takes a volume, a NIC, an address or a medium from a running guest; see order.shutDownFirst
 	Early     bool   // a resume, stop or resize that precedes the move of its guest, and is what lets guests move
 	Recording bool   // a start that only tells the record that its guest runs
 }

@@ -159,6 +159,7 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Action == state.MoveDisks {
 		w.text(op.Pool.Path)
 	}
+	w.flag("was on", op.WasOn)
 	w.flag("overrules", op.Overrules)
 	w.flag("keeps source", op.KeepsSource)
 	w.flag("reverts", op.Reverts)

@@ -61,21 +61,50 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 }
 
 // sortedLines returns the changes in reading order: hosts and other objects, work under way, terminations,
-// interruptions, other changes, moves, creates. Lines of dropped jobs are left out.
+// interruptions, other changes, moves, creates. But the lines of one guest or volume are in the order in which they
+// happen. Lines of dropped jobs are left out.
 func sortedLines(out *draft.Draft) []plan.Change {
-	dropped := map[*plan.Change]bool{}
+	dropped, earlier := map[*plan.Change]bool{}, map[*plan.Change][]*plan.Change{}
 	for _, j := range out.Jobs {
 		if j.Dropped && j.Change != nil && len(j.Change.Operations) == 0 {
 			dropped[j.Change] = true
 		}
+		for _, before := range j.After {
+			if isShownAfter(j, before) {
+				earlier[j.Change] = append(earlier[j.Change], before.Change)
+			}
+		}
 	}
 	changes := slices.DeleteFunc(out.Changes, func(ch *plan.Change) bool { return dropped[ch] })
 	slices.SortStableFunc(changes, func(a, b *plan.Change) int { return rankOfLine(a) - rankOfLine(b) })
-	lines := make([]plan.Change, len(changes))
-	for i, ch := range changes {
-		lines[i] = *ch
+	lines, isDue := make([]plan.Change, 0, len(changes)), make(map[*plan.Change]bool, len(changes))
+	for _, ch := range changes {
+		isDue[ch] = true
+	}
+	var add func(*plan.Change)
+	add = func(ch *plan.Change) {
+		if isDue[ch] {
+			isDue[ch] = false
+			for _, before := range earlier[ch] {
+				add(before)
+			}
+			lines = append(lines, *ch)
+		}
+	}
+	for _, ch := range changes {
+		add(ch)
 	}
 	return lines
+}
+
+// isShownAfter reports whether the line of a job belongs below that of a job that it waits for.
+func isShownAfter(j, before *draft.Job) bool {
+	if j.Change == nil || before.Change == nil || before.Dropped {
+		return false
+	}
+	a, b := &j.Op, &before.Op
+	return a.Instance != "" && a.Instance == b.Instance ||
+		a.Volume != nil && (before.Vacates() || b.Volume != nil && a.Volume.Address == b.Volume.Address)
 }
 
 func rankOfLine(ch *plan.Change) int {

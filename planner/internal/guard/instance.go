@@ -69,6 +69,9 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 			"Nothing is under way that would end this: " + advise.Resolve(inst.Address()) + ".",
 			"If the whole record is out of date, run `novaplan takeover` instead.",
 		}}
+	if inst.Have.Stray {
+		m.Remedy, m.Detail = plan.Remedy{}, m.Detail[:1]
+	}
 	if op := given.State.Busy(inst.Have.Address); op != nil {
 		m.Remedy = plan.Remedy{}
 		m.Detail = []string{
@@ -80,6 +83,10 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 				fmt.Sprintf("%s doesn't answer: if it is off for certain, say so with mode = \"fenced\" in its "+
 					"block, and apply. Or run `novaplan fence %[1]s`.", dead.Name()))
 		}
+	}
+	if given.AskFor(inst.Address()) != nil { // The command isn't carried out.
+		out.Fail(m)
+		return
 	}
 	out.WarnUnreached(m)
 }

@@ -52,6 +52,30 @@ func RefuseOneWayJobs(given *input.Given, out *draft.Draft) {
 	}
 }
 
+// RefuseRestartsWithoutPool drops the jobs that would shut a guest down on a host that then couldn't start it, because
+// a directory with one of its disks is unusable there. A move may be the way out of that.
+func RefuseRestartsWithoutPool(given *input.Given, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		if j.Approved || j.Dropped || !j.Op.Restarts() || j.Op.Action == state.Migrate || j.Change == nil ||
+			!j.Change.Interrupts {
+			continue
+		}
+		in, ok := given.State.Instances.Get(string(j.Op.Instance))
+		for i := 0; ok && given.Observed.Hosts[in.Host] != nil && i < len(in.Disks) && !j.Dropped; i++ {
+			pool := in.PoolOf(in.Disks[i])
+			p := given.Observed.Hosts[in.Host].PoolProblem(pool.Dir())
+			if p == nil || !pool.Traits().Files || !p.Guarded && !p.Lost {
+				continue
+			}
+			out.Fail(plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Blocks: len(given.Options.Asks) > 0,
+				Summary: fmt.Sprintf("%s is left running, because it couldn't start again: pool %s of %s %s",
+					in.Address, p.Path, given.HostName(in.Host), p.Clause()),
+				Detail: []string{"To mend it, " + p.Fix("")}})
+			dropWithFollowers(out, j)
+		}
+	}
+}
+
 // dropWithFollowers drops a job and those that wait for it, and reports the other objects that this holds up.
 func dropWithFollowers(out *draft.Draft, first *draft.Job) {
 	first.Dropped = true

@@ -67,13 +67,14 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 		j.Change.Reason, j.Change.Details = j.Op.Reason, []string{"no interruption; its config drive is rewritten"}
 		return true
 	}
-	j.AfterStop = inst.Want.State == spec.Stopped // The guest needn't release anything then.
 	losses := findLosses(inst.Have, build, from)
-	if !inst.Domain.Power.Active() || j.AfterStop {
+	isStopping := inst.Want.State == spec.Stopped
+	j.Takes = inst.Domain.Power.Active() && (isStopping || len(unplugged) > 0 || len(losses) > 0)
+	if !inst.Domain.Power.Active() || isStopping {
 		j.Change.Details = []string{"its guest finds them at its next start"}
 	} else {
 		j.Change.Details = describeHotplug(inst.Have, build, unplugged)
-		if len(unplugged) > 0 || len(losses) > 0 {
+		if j.Takes {
 			j.Change.Interrupts, j.Op.Block = true, u.given.State.UpdateScope(inst.Want)
 		}
 	}

@@ -2,6 +2,7 @@ package inplace
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -12,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -77,6 +79,17 @@ func (u *Updater) Update(inst *fleet.Instance) {
 	u.updateAutostart(inst)
 	u.updateKey(inst)
 	u.volumes.DetachUnwanted(inst)
+	u.assumeEarlyStop(inst)
+}
+
+// assumeEarlyStop lets later phases see a guest as off if its stop precedes a job that takes something from it. Such
+// jobs come before a move, which is then a cold one.
+func (u *Updater) assumeEarlyStop(inst *fleet.Instance) {
+	jobs := u.draft.JobsOf(inst.Address())
+	if slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Takes }) &&
+		slices.ContainsFunc(jobs, func(j *draft.Job) bool { return j.Op.Action == state.Stop && !j.Approved }) {
+		inst.Assume(observed.PowerOff)
+	}
 }
 
 // RestoreState plans the jobs that bring an evacuated instance back into its wanted state. Its memory is lost, so a

@@ -38,17 +38,22 @@ func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *
 	restartAfterDependencies(given, out, checks)
 	sortStartsByPriority(given, out)
 	sortTopologically(out)
+	if shutDownFirst(given, out) {
+		sortTopologically(out)
+	}
 }
 
-// chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot,
-// rebuild, move, stop, resize, other changes, pause or suspend, replica, backup, key. An early stop or resize comes
-// right before the move. An early resume comes first, but a paused guest gets its new filters before it runs again.
+// chainPerInstance puts the jobs of each instance in sequence: adopt or put back, redefine, restore or snapshot, what
+// takes something away, rebuild, move, stop, resize or attach, other changes, pause or suspend, replica, backup, key.
+// An early stop or resize comes right before the move, and any stop before what takes something away. An early resume
+// comes first, but a paused guest gets its new filters before it runs again.
 func chainPerInstance(given *input.Given, out *draft.Draft) {
 	last, migrated := map[spec.Address]*draft.Job{}, map[spec.Address]bool{}
 	paused := jobsByInstance(out, func(j *draft.Job) bool { return j.Early && j.Op.Action == state.Resume })
+	takers := jobsByInstance(out, func(j *draft.Job) bool { return j.Takes })
 	for rank := firstRank; rank <= lastRank; rank++ {
 		for _, j := range out.Jobs {
-			if j.Approved || j.Op.Instance == "" || rankOf(j, paused) != rank {
+			if j.Approved || j.Op.Instance == "" || rankOf(j, paused, takers) != rank {
 				continue
 			}
 			mayBeElsewhere := migrated[j.Op.Instance]
@@ -68,42 +73,43 @@ func chainPerInstance(given *input.Given, out *draft.Draft) {
 	}
 }
 
-const firstRank, lastRank = -3, 9
+const firstRank, lastRank = -3, 11
 
-func rankOf(j *draft.Job, paused map[spec.Address][]*draft.Job) int {
+func rankOf(j *draft.Job, paused, takers map[spec.Address][]*draft.Job) int {
 	switch {
 	case j.Op.MakesBackup() && !j.RunsFirst:
-		return 8
+		return 10
 	case j.Op.Action == state.Adopt, j.Op.Action == state.PutBack:
 		return firstRank
 	case j.Op.Action == state.Redefine && paused[j.Op.Instance] != nil:
 		return -2
 	case j.Early && j.StartsGuest():
 		return -1
-	case j.Early:
+	case j.Op.Action == state.Stop && takers[j.Op.Instance] != nil:
 		return 2
-	case j.AfterStop, j.Op.Action == state.Attach && len(j.Op.Buses) > 0: // Such a volume must be there before a start.
-		return 5
-	case j.Op.Action == state.Rewire:
+	case j.Takes, j.Op.Action == state.Detach:
+		return 3
+	case j.Early:
+		return 4
+	case j.Op.Action == state.Rewire, j.Op.Action == state.Create, j.Op.Action == state.Redefine,
+		j.Op.Kind == state.OfDisks:
 		return 0
-	case j.Op.Action == state.Create, j.Op.Action == state.Redefine, j.Op.Kind == state.OfDisks:
-		return 0
-	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:
+	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot:
 		return 1
 	case j.Op.Action == state.Rebuild, draft.Releases(&j.Op):
-		return 2
-	case j.Op.Action == state.Migrate:
-		return 3
-	case j.Op.Action == state.Stop:
 		return 4
-	case j.Op.Action == state.Resize:
+	case j.Op.Action == state.Migrate:
 		return 5
-	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend, j.Op.Action == state.PlaceReplica:
+	case j.Op.Action == state.Stop:
+		return 6
+	case j.Op.Action == state.Resize, j.Op.Action == state.Attach: // A guest that is started boots with its volumes.
 		return 7
+	case j.Op.Action == state.Pause, j.Op.Action == state.Suspend, j.Op.Action == state.PlaceReplica:
+		return 9
 	case j.Op.Action == state.DeliverKey: // It fails in a guest without an agent, which must hold nothing else up.
 		return lastRank
 	}
-	return 6
+	return 8
 }
 
 // waitForRoom makes a guest that arrives on a host wait for the guests that the plan moves off that host beforehand, to

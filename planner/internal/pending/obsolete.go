@@ -19,6 +19,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		h := hosts.Get(op.Subject())
 		return h == nil || (op.Action == state.ClaimHost) != (h.Spec != nil)
 	}
+	if op.Kind == state.ForRestart { // It stands and falls with its restart; see isUnawaited.
+		return false
+	}
 	if op.Action == state.CheckReady {
 		return isCheckObsolete(given, op)
 	}

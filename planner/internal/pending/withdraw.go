@@ -163,9 +163,9 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 
 // isUnawaited reports whether an operation only prepares for others, of which none is waiting any more.
 func isUnawaited(op *state.Operation, open []*state.Operation, withdrawn map[string]bool) bool {
-	prepares := op.Reason.Code == plan.ReasonMakeRoom || draft.Releases(op)
+	prepares := op.Reason.Code == plan.ReasonMakeRoom || draft.Releases(op) || op.Kind == state.ForRestart
 	return prepares && !slices.ContainsFunc(open, func(other *state.Operation) bool {
-		return !withdrawn[other.ID] && slices.Contains(other.After, op.ID)
+		return !withdrawn[other.ID] && slices.Contains(other.After, op.ID) && (other.WasOn || op.Kind != state.ForRestart)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -82,6 +83,8 @@ func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host, fetc
 		reason = "that has to come back from the trash first"
 	case v.have == nil && l.refuseWithoutData(v):
 		reason = "that has to be restored first"
+	case v.have == nil && h != nil && l.barOf(h, l.wantedPool(v)) != "":
+		reason = fmt.Sprintf("pool %s of %s %s", l.wantedPool(v).Dir(), h.Name(), l.barOf(h, l.wantedPool(v)))
 	case v.have == nil:
 		return true
 	case v.busy:
@@ -187,7 +190,7 @@ func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
 			Reason: state.Reason{Code: plan.ReasonVolume, Message: "no longer attached in the spec"},
 		}, plan.ActDetach,
 			string(v.have.Address))
-		j.AfterStop = d.Volume.Bus != "" && inst.Domain.Power.Active()
+		j.Takes = inst.Domain.Power.Active() && !mutant.DetachBeforeStop
 		v.markDetached()
 	}
 }

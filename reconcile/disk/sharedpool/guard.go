@@ -5,7 +5,7 @@
 // the pool only on a host that keeps leases. [Guard.Survey] finds the hosts that a plan must leave out.
 //
 // The same two keep guests off a host that has another file system under the path of a shared directory; see
-// [state.PoolIdentity].
+// [state.PoolIdentity]. [Guard.FreezeStrays] finds the guests that libvirt has started there all the same.
 package sharedpool
 
 import (

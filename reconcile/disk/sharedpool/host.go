@@ -170,6 +170,17 @@ func (h host) StartDomain(ctx context.Context, uuid string) error {
 	return h.Host.StartDomain(ctx, uuid)
 }
 
+func (h host) CheckStart(ctx context.Context, uuid string) error {
+	disks, err := h.disksOf(ctx, uuid)
+	if err == nil {
+		err = h.admit(ctx, disks...)
+	}
+	if err != nil {
+		return err
+	}
+	return h.Host.CheckStart(ctx, uuid)
+}
+
 func (h host) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {

@@ -115,8 +115,26 @@ func (g *Guard) adviseOnOther(s *spec.Spec, id *state.PoolIdentity) string {
 	if witness := g.Witness(s, id); witness != nil {
 		return fmt.Sprintf("mount the storage that %s has at %s", witness.Name, id.Path)
 	}
-	return fmt.Sprintf("mount the pool's storage at %s. If that has moved or was restored, and all hosts have the "+
-		"new one, write generation = %d in its pool block", id.Path, id.Generation+1)
+	return fmt.Sprintf("mount the pool's storage at %s. If that is mounted, then chmod or chown has changed its file "+
+		"%s, or it has moved or was restored: once all hosts have the right one, write generation = %d in its pool block",
+		id.Path, g.Record.State().PoolMarker(), id.Generation+1)
+}
+
+// askWitnessAgain renews the sights of the hosts that last saw a marker, until one still does. A chmod changes it for
+// all hosts at once.
+func (g *Guard) askWitnessAgain(ctx context.Context, id *state.PoolIdentity) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	s := g.Record.State().Whole()
+	for witness := g.Witness(s, id); witness != nil && ctx.Err() == nil; witness = g.Witness(s, id) {
+		conn, err := g.Connect(ctx, witness)
+		if err != nil {
+			return
+		}
+		if seen, _ := g.lookAt(ctx, witness, conn, id); seen == sightSame {
+			return
+		}
+	}
 }
 
 // identitiesOf returns the binding identities of the directories that hold some files.
@@ -145,6 +163,7 @@ func (h host) checkIdentities(
 				id.Path, err)
 		case seen == sightSame, seen == sightBare && isLost != nil && isLost(ctx, id):
 		default:
+			h.guard.askWitnessAgain(ctx, id)
 			return fmt.Errorf("%w: pool %s of %s isn't usable: %s: %s", hypervisor.ErrRefused, id.Path, h.block.Name,
 				observed.OtherStorage, h.guard.adviseOnOther(st.Whole(), id))
 		}

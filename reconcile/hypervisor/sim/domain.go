@@ -14,6 +14,8 @@ import (
 
 // domain is one virtual machine on one host. The journal stores the names of its exported fields.
 type domain struct {
+	IsHidden bool `json:",omitempty"` // since its start, a mount has hidden the files that it has open
+
 	Def        hypervisor.Definition  // definition for the next start
 	Live       *hypervisor.Definition // running or saved definition, if it differs from Def
 	Persistent bool

@@ -258,6 +258,7 @@ func (w *World) SetPoolUnmounted(name, path string, gone bool) {
 		if gone {
 			h.Unmounted = append(h.Unmounted, path)
 		} else if old := h.pools[path]; old != nil && old.OldCopy { // The share hides it.
+			h.hideOpenFiles(t, path)
 			for name := range old.volumes {
 				delete(old.volumes, name)
 				t.logVolume(old, name)
@@ -270,7 +271,12 @@ func (w *World) SetPoolUnmounted(name, path string, gone bool) {
 }
 
 // LeaveOldCopy puts copies of a shared pool's files below its mount point on a host where it is unmounted.
-func (w *World) LeaveOldCopy(name, path string) {
+func (w *World) LeaveOldCopy(name, path string) { w.copyShare(name, path, (*txn).touch) }
+
+// MountSnapshot is LeaveOldCopy for a snapshot or a mirror, whose files keep all their times.
+func (w *World) MountSnapshot(name, path string) { w.copyShare(name, path, func(*txn, *volume) {}) }
+
+func (w *World) copyShare(name, path string, alter func(*txn, *volume)) {
 	w.transact(func(t *txn) {
 		old := w.host(name).pool(path)
 		old.OldCopy = true
@@ -278,7 +284,7 @@ func (w *World) LeaveOldCopy(name, path string) {
 		for name, v := range w.sharedPool(path).volumes {
 			copied := *v
 			copied.Dirty = maps.Clone(v.Dirty)
-			t.touch(&copied)
+			alter(t, &copied)
 			old.volumes[name] = &copied
 			t.logVolume(old, name)
 		}

@@ -58,7 +58,7 @@ func (h *host) start(t *txn, uuid string, d *domain) error {
 	}
 	t.useTPM(h, def)
 	t.markWritten(h, def)
-	d.Power, d.Reason = hypervisor.PowerRunning, ""
+	d.Power, d.Reason, d.IsHidden = hypervisor.PowerRunning, "", false
 	t.markRunning(h, uuid)
 	t.beginTransition(h, uuid, d, pausedByStart)
 	return nil

@@ -24,6 +24,7 @@ tell HOST ADDRESS[,ADDRESS]         the agents of all guests there say that they
 full|free HOST [POOL]               the pool has no space; has space again
 unmount|mount HOST POOL             a shared pool vanishes from the host; is back
 stale HOST POOL                     the same, but the host has an old copy of its files under that path
+mirror HOST POOL                    the same, but that copy is a snapshot, which keeps the times of the files
 stall|unstall HOST [POOL]           the pool's storage hangs, or else libvirt's storage driver; answers again
 stop|start HOST POOL                a local pool is inactive; active again
 unplug|plug HOST NETWORK            a bridge or libvirt network vanishes from the host; is back
@@ -116,13 +117,15 @@ func (w *World) doToHost(verb string, args []string) error {
 		w.SetGuestAddresses(args[0], "", strings.Split(rest, ",")...)
 	case "full", "free":
 		w.SetPoolFull(args[0], rest, verb == "full")
-	case "unmount", "mount", "stale":
+	case "unmount", "mount", "stale", "mirror":
 		if rest == "" {
 			return fmt.Errorf("want %s HOST POOL", verb)
 		}
 		w.SetPoolUnmounted(args[0], rest, verb != "mount")
 		if verb == "stale" {
 			w.LeaveOldCopy(args[0], rest)
+		} else if verb == "mirror" {
+			w.MountSnapshot(args[0], rest)
 		}
 	case "stall", "unstall":
 		if rest == "" {

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // roleFlat is the role in the name of a FlatCopy.
@@ -104,12 +106,20 @@ func (j Journal) ProbeName(token string) string {
 	return disk.MovedName(j.Instance.UUID, roleProbe, j.Instance.Generation+1, token, disk.FileFormat)
 }
 
-// SharedProbes returns the probe files that a migration may have made in the instance's shared pools.
+// ProbeHost returns the host that makes the SharedProbes: the one that the guest leaves, or else the one that it is on.
+func (j Journal) ProbeHost() spec.Address {
+	if j.Op.Action == state.Migrate && !j.Op.Kind.FromDead() {
+		return j.Op.From
+	}
+	return cmp.Or(j.Op.To, j.Instance.Host)
+}
+
+// SharedProbes returns the probe files that an operation may have made in the instance's shared pools.
 func (j Journal) SharedProbes() (files []File) {
 	for _, token := range j.StepsWith(StepProbe) {
 		pools := j.SharedPools()
 		for _, path := range slices.Sorted(maps.Keys(pools)) {
-			files = append(files, probeFile(disk.Named(j.Op.From, pools[path], j.ProbeName(token))))
+			files = append(files, probeFile(disk.Named(j.ProbeHost(), pools[path], j.ProbeName(token))))
 		}
 	}
 	return files

@@ -112,6 +112,7 @@ func (r *Resolver) survey(ctx context.Context, address spec.Address) (s *survey,
 	s.readHosts(ctx)
 	s.collectCopies(ctx)
 	s.judge(ctx)
+	s.judgeStray(ctx)
 	return s, ctx.Err()
 }
 

@@ -1,0 +1,91 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// checkCanStartAgain refuses to shut a guest down for a restart that its host would refuse.
+func (r *Runner) checkCanStartAgain(ctx context.Context) error {
+	if !r.op.Restarts() || r.inst == nil || r.journal().HasSteps() || r.recordedStop() != nil {
+		return nil
+	}
+	if r.op.Kind == state.ForRestart && !r.resumed && !r.awaitsRestart() {
+		return fmt.Errorf("%w: %s is left running, because its restart was withdrawn", ErrInvalid, r.inst.Address)
+	}
+	h, err := r.host(ctx, r.inst.Host)
+	if err == nil {
+		err = h.CheckStart(ctx, r.inst.UUID)
+	}
+	if !errors.Is(err, hypervisor.ErrRefused) {
+		if isUnanswered(err) && !r.resumed {
+			return err
+		}
+		return nil // The steps handle a missing domain.
+	}
+	if p, unread := r.power(ctx, r.inst.Host); unread == nil && !p.Active() {
+		return nil
+	}
+	return fmt.Errorf("%w: %s is left running, because it couldn't start again: %v", ErrInvalid, r.inst.Address, err)
+}
+
+// checkStillOff fails if somebody has started a guest after the shutdown that precedes the operation. Its plan hasn't
+// said that anything is taken from a running guest.
+func (r *Runner) checkStillOff(ctx context.Context) error {
+	if !r.op.WhileOff || r.resumed {
+		return nil
+	}
+	if p, err := r.power(ctx, r.inst.Host); err != nil || !p.Active() {
+		return err
+	}
+	return r.startedMeanwhileError()
+}
+
+// awaitsRestart reports whether the guest is shut down for a restart that is still to come. It reads all open
+// operations.
+func (r *Runner) awaitsRestart() bool {
+	st := r.env.Record.State()
+	a := r.addressIn(st)
+	for op := range st.Open() {
+		if op.Instance == a && op.WasOn && (r.op.Kind == state.ForRestart || st.IsDownFor(op)) {
+			return true
+		}
+	}
+	return false
+}
+
+// restartAfterFailure starts a guest that was shut down for a restart, which fails or is withdrawn with this operation.
+func (r *Runner) restartAfterFailure(ctx context.Context) {
+	if r.inst == nil || r.isCommitted("was-on") || !r.awaitsRestart() {
+		return
+	}
+	if p, err := r.power(ctx, r.inst.Host); err != nil || p != hypervisor.PowerOff {
+		return
+	}
+	if err := r.startDomain(ctx); err != nil {
+		r.warn(fmt.Sprintf("it stays off until the next apply or %s: %v", advise.Command("start %s", r.address()), err))
+	}
+}
+
+// checkNotStray keeps an operation from a guest that libvirt has started on old files; see state.Instance.Stray. A restart or a
+// move would drop what it has written there, and a backup would pass the old files off as its disks. It may be stopped.
+func (r *Runner) checkNotStray(ctx context.Context) error {
+	in, ok := r.instanceIn(r.env.Record.State())
+	if !ok || r.resumed || r.op.Kind.FromDead() || r.env.Shares == nil {
+		return nil
+	}
+	isStray, err := r.env.Shares.FreezeIfStray(ctx, in)
+	switch {
+	case r.op.Action == state.Stop && r.op.Kind != state.ForRestart:
+		return nil
+	case isStray:
+		return fmt.Errorf("%w: %s is frozen: %s; %s", ErrInvalid, in.Address, state.StrayReason,
+			advise.Resolve(in.Address))
+	}
+	return err
+}
