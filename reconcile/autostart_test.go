@@ -164,3 +164,21 @@ func TestServerMendsAutostart(t *testing.T) {
 		}
 	})
 }
+
+// An adopted guest's autostart is its owner's, who gets it back when the site starts.
+func TestAdoptedGuestStaysOffWithItsSite(t *testing.T) {
+	inSharedLab(t, func(l *lab) {
+		l.adoptWithAutostart()
+		result, err := l.c.ShutDownSite(l.t.Context(), planner.SiteShutdown{Within: time.Minute, StayOff: true})
+		if l.must(err); len(result.Problems) > 0 {
+			l.t.Errorf("the shutdown has the problems %v", result.Problems)
+		}
+		l.rebootHost("kvm1")
+		l.checkPower("after the boot", hypervisor.PowerOff, hypervisor.PowerOff)
+		l.must(l.c.Housekeeping(l.t.Context()))
+		_, err = l.c.StartSite(l.t.Context(), "test")
+		l.must(err)
+		l.rebootHost("kvm1")
+		l.checkPower("after the start and another boot", hypervisor.PowerRunning, hypervisor.PowerOff)
+	})
+}

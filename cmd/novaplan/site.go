@@ -85,7 +85,7 @@ may still be running.`,
 	}
 	cmd.Flags().DurationVar(&deadline, "deadline", 3*time.Minute, "have all guests off within this `TIME`")
 	cmd.Flags().BoolVar(&stayOff, "stay-off", false,
-		"keep the guests off even after the hosts have rebooted, until site start")
+		"keep the guests off even after the hosts have rebooted, until site start, also those with autostart")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "go ahead without asking for confirmation")
 	return cmd
 }
@@ -138,7 +138,11 @@ func (x *siteCommand) shutDown(ctx context.Context, at connect.Location, end tim
 	switch {
 	case has(state.SiteServer):
 		x.c.Notef("Give the guests with servers time to go off. Nothing starts until they run again.")
-	case site.StayOff || !x.isWatched:
+	case has(state.SiteAutostart):
+		x.c.Notef("The other guests stay off until you run `novaplan site start`.")
+	case !site.StayOff && !x.isWatched:
+		x.c.Notef("Guests stay off until you run `novaplan site start`, unless they have autostart.")
+	case site.StayOff:
 		x.c.Notef("Guests stay off until you run `novaplan site start`.")
 	default:
 		x.c.Notef("Guests start again once the hosts have rebooted. If the power stays on, run `novaplan site start`.")

@@ -62,6 +62,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks = append(checks, c.checkObservation(s)...)
 	checks = append(checks, c.checkPolicies(ctx, s, checks)...)
 	checks = append(checks, c.checkClock(ctx, s)...)
+	checks = append(checks, c.checkAutostart(ctx, s, h)...)
 	checks = append(checks, c.checkTopology(ctx, s)...)
 	checks = append(checks, drivers...)
 	checks = append(checks, c.checkNetworks(ctx, s, h)...)

@@ -104,7 +104,8 @@ func (a Adoptions) judgesStarts() bool {
 func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found *state.Found) {
 	if a.tracksAutostart() {
 		in := a.recorded(host, d.UUID)
-		found.Autostart = d.Autostart
+		isTaken := a.record.Site != nil && a.record.Site.StayOff && in != nil && in.Found != nil && in.Found.Autostart
+		found.Autostart = d.Autostart || isTaken // The start of the site gives it back.
 		found.MovedOff = in != nil && in.Found != nil && in.Found.MovedOff && !d.Power.Active()
 	}
 }

@@ -28,7 +28,7 @@ type host struct {
 
 // reading is the last answer of a host.
 type reading struct {
-	conn    hypervisor.Domains // nil until it has answered
+	conn    hypervisor.Host // nil until it has answered
 	asked   time.Time
 	at      time.Time // of the answer, or when the shutdown began
 	domains []hypervisor.Domain

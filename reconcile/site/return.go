@@ -119,6 +119,9 @@ func (m *Manager) NoteReturns(ctx context.Context) (off []*state.Instance, err e
 	next.Late, next.Guests = nil, nil
 	for _, a := range hosts {
 		domains, answered := answers[a]
+		if answered && st.Site.StayOff {
+			answered = m.switchAutostartOn(ctx, a, domains)
+		}
 		if !answered && isLate(a) {
 			next.Late = append(next.Late, reach.HostName(st, a))
 		}

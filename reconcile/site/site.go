@@ -2,8 +2,8 @@
 // through the stages of [state.Site]. Begin at [Manager.Shutdown] and [Manager.Run].
 //
 // A shutdown is no operation, because it must reach guests that are busy, locked or frozen, and all at once. It changes
-// no definition and no file: to the rest of the controller it looks like guests that went off by themselves. Starts are
-// ordinary operations, which the planner derives from Site.Guests.
+// no definition and no file, only the autostart of guests that are to stay off. To the rest of the controller it looks
+// like guests that went off by themselves. Starts are ordinary operations, which the planner derives from Site.Guests.
 //
 // Scenarios are tested in package reconcile and in the lab.
 package site
@@ -115,6 +115,7 @@ func (m *Manager) Release(ctx context.Context, by string) error {
 // newStart returns the stage after a hold. Every host is late until it is seen to answer.
 func newStart(st state.State, deadline time.Time, by string) *state.Site {
 	s := &state.Site{Stage: state.SiteStarting, Since: time.Now().UTC(), By: by, Deadline: deadline}
+	s.StayOff = st.Site.KeepsOff()
 	for _, a := range hostsOf(st) {
 		s.Late = append(s.Late, reach.HostName(st, a))
 	}

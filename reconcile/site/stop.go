@@ -35,6 +35,8 @@ type shutdown struct {
 	hosts  []*host
 	guests map[string]*node // by UUID
 	copies map[copyKey]*guestCopy
+	// switches counts the attempts to switch autostart off.
+	switches map[copyKey]attempts
 	// endsCluster is set if the guests that carry servers take the majority with them.
 	endsCluster bool
 
@@ -71,7 +73,7 @@ func (m *Manager) stopGuests(ctx context.Context) error {
 	if st.Site == nil || st.Site.Stage != state.SiteStopping {
 		return nil
 	}
-	s := &shutdown{Manager: m, copies: map[copyKey]*guestCopy{}}
+	s := &shutdown{Manager: m, copies: map[copyKey]*guestCopy{}, switches: map[copyKey]attempts{}}
 	s.adoptDeadline(st.Site.Deadline)
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.tasks.Wait()
@@ -124,6 +126,10 @@ func (s *shutdown) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	elapsed, done := time.Since(s.began), !v.isIncomplete
+	if st.Site.StayOff {
+		left, isDue := s.switchAutostartOff(ctx, st)
+		v.problems, done = append(v.problems, left...), done && !isDue
+	}
 	ahead := newChains((*node).earlier, func(n *node) bool {
 		return (v.running[n] || v.unread[n.in.Host] && !n.in.Stopped) && elapsed < s.timeOf(n)
 	})

@@ -25,6 +25,6 @@ type Site struct {
 // SiteProblem is a guest or host that did not go down or come back in order.
 type SiteProblem struct {
 	Address string `json:"address"`
-	Outcome string `json:"outcome" doc:"unreached, running, server, forced, foreign or waiting"`
+	Outcome string `json:"outcome" doc:"unreached, running, server, autostart, forced, foreign or waiting"`
 	Detail  string `json:"detail"`
 }

@@ -44,6 +44,11 @@ func (h Host) Start(d Driver) string {
 	return h.byLayout("systemctl restart libvirtd", "systemctl enable --now "+d.modularDaemon()+".socket")
 }
 
+// Enable returns the command that has the daemon of a driver start at boot, and not only when somebody connects.
+func (h Host) Enable(d Driver) string {
+	return h.byLayout("systemctl enable libvirtd.service", "systemctl enable "+d.modularDaemon()+".service")
+}
+
 // SetQEMU returns the advice to put a setting, such as `lock_manager = "lockd"`, into force in [QEMUConfig].
 func (h Host) SetQEMU(setting string) string {
 	return "set " + setting + " in " + QEMUConfig + ", then " + h.Restart(QEMU)
