@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
@@ -174,5 +175,41 @@ func TestConfigDriveGetsTheDeliveredKey(t *testing.T) {
 		l.wantKey("debian", firstKey)
 		l.apply()
 		checkDrive(firstKey, secondKey)
+	})
+}
+
+// Only the backup knows which keys the lost fleet had delivered.
+func TestKeyOfABackupIsRemovedAtANewSite(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		old := newLab(t, 1, false)
+		old.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
+		_, err := old.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
+			ClusterID: "22222222-2222-4222-8222-222222222222", Fleet: "default", Mode: state.Sim, Level: state.Level,
+		}})
+		l.must(err)
+		old.startController()
+		defer old.kill()
+		withKey(old)
+		old.keepBackups()
+		old.apply()
+		old.wantKey("debian", secondKey)
+		old.apply()
+		old.do(backUp)
+		l.apply()
+		copyBackups(old, l, "daily")
+		l.do(scanOf("daily"))
+
+		withKey(l)
+		l.wantKey("debian", thirdKey)
+		l.restoreAll = &planner.RestoreAll{From: "daily"}
+		l.approve()
+		time.Sleep(10 * time.Minute)
+		h := l.world.OpenDirect(l.only().Host.Label())
+		want := old.only().WithKey(&state.DeliveredKey{}).Former
+		got, _ := h.AuthorizedKeys(t.Context(), l.only().UUID, "debian")
+		if has := l.only().DeliveredKey.Former; len(want) != 2 || !slices.Contains(has, want[0]) ||
+			!slices.Contains(has, want[1]) || !slices.Equal(got, []string{thirdKey}) {
+			t.Errorf("it has the keys %q, and has lost %v instead of %v", got, has, want)
+		}
 	})
 }

@@ -172,6 +172,11 @@ func (st State) RestoredKeys(in *Instance, op *Operation) (keys *DeliveredKey, i
 			return nil, false
 		}
 	}
+	if from, ok := st.Instances.Get(string(b.Instance)); ok && b.Guest.Keys == nil && from.DeliveredKey != nil {
+		keys = from.WithKey(&DeliveredKey{}) // An older backup may have any key that its guest has had.
+		keys.Unsure = true
+		return keys, true
+	}
 	return b.Guest.Keys, true
 }
 

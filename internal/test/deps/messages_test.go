@@ -25,6 +25,8 @@ var messageReaders = map[string]string{
 	"reply.IsUserUnknown":          "likewise",
 	"reply.IsChpasswdMissing":      "likewise",
 	"reply.IsKeyFileMissing":       "likewise",
+	"reply.IsKeyFileDenied":        "likewise",
+	"reply.IsKeyCommandMissing":    "likewise",
 	"reconcile.explainWait":        "it avoids saying the same reason twice",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",
 	"reconcile.freezeInstance":     "it avoids recording the same reason twice",

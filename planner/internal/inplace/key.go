@@ -54,7 +54,7 @@ func (u *Updater) refuseUnusableKey(inst *fleet.Instance, key *state.DeliveredKe
 func (u *Updater) DeliverKeysAfterRestores() {
 	isDelivery := func(j *draft.Job) bool { return j.Op.Action == state.DeliverKey }
 	for _, j := range slices.Clone(u.draft.Jobs) {
-		if j.Op.Backup == nil || j.Approved || j.Dropped {
+		if !u.given.HasLevel(state.LevelDefaults) || j.Op.Backup == nil || j.Approved || j.Dropped {
 			continue
 		}
 		want := u.given.Index.Instances[j.Op.Instance]
