@@ -41,6 +41,9 @@ type Bucket struct {
 	dial                    func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
+// maxParts is the most parts that an object has. AWS allows 10,000, but Scaleway only 1,000.
+const maxParts = 1000
+
 // Open returns a bucket without connecting to it. It uses no other credentials than these, and follows no redirect.
 func Open(at *spec.Bucket, accessKey, secretKey string) (*Bucket, error) {
 	endpoint, err := url.Parse(at.Endpoint)
@@ -49,7 +52,7 @@ func Open(at *spec.Bucket, accessKey, secretKey string) (*Bucket, error) {
 	}
 	b := &Bucket{
 		url: at.URL(), name: at.Bucket, prefix: strings.TrimPrefix(at.Prefix+"/", "/"),
-		partBytes: 16 << 20, segmentParts: 8192, dial: (&net.Dialer{Timeout: 20 * time.Second}).DialContext,
+		partBytes: 16 << 20, segmentParts: maxParts, dial: (&net.Dialer{Timeout: 20 * time.Second}).DialContext,
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{}, DisableCompression: true,
