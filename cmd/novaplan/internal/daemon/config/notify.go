@@ -74,7 +74,12 @@ func (r *reader) readNotify(block *hcl.Block) {
 	for _, way := range ways {
 		switch way.Type {
 		case "webhook":
-			n.Transport = r.readWebhook(way)
+			hook := r.readWebhook(way)
+			if hook.Method == "GET" && len(n.Kinds) > 0 {
+				r.errorf(way.DefRange, "A GET carries no message",
+					"It is for a heartbeat alone. Write kinds = [] here, and another notify block for the messages.")
+			}
+			n.Transport = hook
 		case "mail":
 			n.Transport = r.readMail(way)
 		default:
@@ -136,6 +141,7 @@ func (r *reader) readWebhook(block *hcl.Block) *notify.Webhook {
 		{"url", cty.String, func(_ *reader, v cty.Value) error { return w.SetURL(v.AsString()) }},
 		{"url_file", cty.String, setFromFile(w.SetURL)},
 		{"format", cty.String, setEnum(func(*Config) *string { return &w.Format }, notify.Formats()...)},
+		{"method", cty.String, setEnum(func(*Config) *string { return &w.Method }, "POST", "GET")},
 		{"secret_file", cty.String, setFromFile(w.SetSecrets)},
 		{"authorization_file", cty.String, setSecretLine(&w.Authorization)},
 		{"ca_file", cty.String, setAuthorities(&w.CAs)},

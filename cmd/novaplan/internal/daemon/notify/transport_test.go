@@ -253,3 +253,15 @@ func TestCommand(t *testing.T) {
 		t.Errorf("the script's child has %s", said)
 	}
 }
+
+func TestHeartbeatByGet(t *testing.T) {
+	server, cas := serveTLS(t, func(out http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet || r.ContentLength != 0 || r.URL.Query().Get("status") != "up" {
+			http.NotFound(out, r)
+		}
+	})
+	w := &Webhook{URL: server.URL + "/api/push/token?status=up", Method: http.MethodGet, CAs: cas}
+	if err := w.Send(t.Context(), &Message{Notices: []Notice{{Kind: heartbeat}}}); err != nil {
+		t.Error(err)
+	}
+}

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -23,6 +24,7 @@ import (
 type Webhook struct {
 	URL           string   // a secret, for chat tools
 	Format        string   // one of Formats; "" is DefaultFormat
+	Method        string   // "" is POST; a GET has no body
 	Keys          [][]byte // each one signs, so that they can be rotated
 	Authorization string
 	CAs           *x509.CertPool // nil for the system's
@@ -72,7 +74,11 @@ func withAttachment(body []byte) []byte {
 
 // post makes one request. It follows no redirect, which would lose the body or hand it to somebody else.
 func (w *Webhook) post(ctx context.Context, header http.Header, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
+	if w.Method == http.MethodGet {
+		body = nil
+		header.Del("Content-Type")
+	}
+	req, err := http.NewRequestWithContext(ctx, cmp.Or(w.Method, http.MethodPost), w.URL, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is malformed")
 	}
