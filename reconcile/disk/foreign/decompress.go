@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
-	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/mikelolasagasti/xz"
 )
@@ -21,19 +21,22 @@ const maxWindow = 256 << 20
 // Decompress returns the content of r, which has one of the compressions of spec.Image. The content may be of any
 // length. All errors, those of the reader too, wrap ErrUnpack.
 func Decompress(r io.Reader, compression string) (io.ReadCloser, error) {
-	r = bufio.NewReaderSize(r, 256<<10)
+	if compression == "bz2" { // The decoder then always ends at two bytes that begin no stream.
+		r = io.MultiReader(r, strings.NewReader("\x00\x00"))
+	}
+	packed := bufio.NewReaderSize(r, 256<<10)
 	d := &decoder{}
 	var err error
 	switch compression {
 	case "gz":
-		d.content, err = gzip.NewReader(r)
+		d.content, err = newGzipMembers(packed)
 	case "bz2":
-		d.content = bzip2.NewReader(r)
+		d.content = &bzip2Streams{content: bzip2.NewReader(packed), packed: packed}
 	case "xz":
-		d.content, err = xz.NewReader(r, maxWindow)
+		d.content, err = xz.NewReader(packed, maxWindow)
 	case "zst":
-		d.content, err = zstd.NewReader(r, zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow),
-			zstd.WithDecoderConcurrency(1))
+		d.content, err = zstd.NewReader(packed, zstd.WithDecoderMaxWindow(maxWindow),
+			zstd.WithDecoderMaxMemory(maxWindow), zstd.WithDecoderConcurrency(1))
 	default:
 		err = fmt.Errorf("%q is no known compression", compression)
 	}
