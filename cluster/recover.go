@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/internal/textfile"
 )
 
 // recoverPeers replaces the raft configuration after a majority of the members is permanently lost. The new one is in
@@ -24,6 +26,9 @@ func (n *Node) recoverPeers(snapshots raft.SnapshotStore, logger hclog.Logger) e
 	}
 	configuration, err := raft.ReadConfigJSON(path)
 	if err != nil {
+		if text, unread := os.ReadFile(path); unread == nil {
+			err = cmp.Or(textfile.CheckJSON(string(text)), textfile.LocateJSON(string(text), err))
+		}
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	m := n.member

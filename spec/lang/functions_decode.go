@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
+
+	"github.com/novaplan/novaplan/internal/textfile"
 )
 
 // dataFile is a file whose text a function has returned.
@@ -49,7 +51,9 @@ func (ev *evaluator) decodeFunc(name string, library function.Function, decode d
 				return file.decoded[name].WithMarks(marks), nil
 			}
 			v, keys, err := decode(library, text.AsString())
-			if err != nil {
+			if err != nil && file != nil && !args[0].IsMarked() { // The path may be what is sensitive.
+				return cty.NilVal, fmt.Errorf("in %s, %w", file.name, err)
+			} else if err != nil {
 				return cty.NilVal, err
 			}
 			if file != nil {
@@ -92,18 +96,26 @@ func decodeJSON(library function.Function, text string) (cty.Value, []writtenKey
 	if depthOfJSON(text) > maxDataDepth {
 		return cty.NilVal, nil, errTooDeep
 	}
-	v, err := library.Call([]cty.Value{cty.StringVal(text)})
-	if err != nil {
-		return v, nil, err
+	if err := textfile.CheckJSON(text); err != nil {
+		return cty.NilVal, nil, err
 	}
-	var keys []writtenKey
+	keys := keysOfJSON(text)
+	v, err := library.Call([]cty.Value{cty.StringVal(text)})
+	if at := slices.IndexFunc(keys, func(key writtenKey) bool { return key.earlier > 0 }); err != nil && at >= 0 {
+		err = fmt.Errorf("line %d repeats the key of line %d: %w", keys[at].line, keys[at].earlier, err)
+	}
+	return v, keys, err
+}
+
+// keysOfJSON lists the keys of the objects in a valid text.
+func keysOfJSON(text string) (keys []writtenKey) {
 	var open []linesByKey // the enclosing objects
 	tokens, line, offset := json.NewDecoder(strings.NewReader(text)), 1, 0
 	tokens.UseNumber()
 	for {
 		token, err := tokens.Token()
-		if err != nil { // The library has accepted the text, so this is its end.
-			return v, keys, nil
+		if err != nil { // This is the end.
+			return keys
 		}
 		end := int(tokens.InputOffset())
 		line, offset = line+strings.Count(text[offset:end], "\n"), end

@@ -143,3 +143,19 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestMistakeInADataFileHasItsPlace(t *testing.T) {
+	for _, tc := range []struct{ call, content, want string }{
+		{`jsondecode(file("v"))`, "{\n\"a\": [1,]\n}", "in v, line 2, column 9: invalid character ']'"},
+		{`jsondecode(file("v"))`, "{\n\"a\": 1\n", "in v, line 2, column 6: unexpected end"},
+		{`jsondecode(file("v"))`, "{\"a\": 1,\n\"a\": []}", "in v, line 2 repeats the key of line 1"},
+		{`jsondecode("[\n,]")`, "", "failed: line 2, column 1"},
+		{`yamldecode(file("v"))`, "a: 1\nb: [1\nc: 2", "in v, on line 2"},
+	} {
+		f, diags := load(t, map[string]string{"a.np.hcl": "locals { v = " + tc.call + " }\n" + baseSpec, "v": tc.content},
+			Options{})
+		if got := diagnosticsText(f, diags); !strings.Contains(got, tc.want) {
+			t.Errorf("%s with %q: want %q, got:\n%s", tc.call, tc.content, tc.want, got)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -122,7 +123,12 @@ func userDataProblem(text string) string {
 	case butaneVariant().MatchString(start):
 		return "It is a Butane file: the guest reads the JSON that butane makes of it."
 	case start[0] == '{' && strings.Contains(start, `"ignition"`), ignitionKey().MatchString(start):
-		return "It is meant for Ignition, and isn't JSON: the guest won't boot with it."
+		problem := "It is meant for Ignition, and isn't JSON: the guest won't boot with it."
+		if err := textfile.CheckJSON(text); err != nil { // The rest of the error would quote a secret.
+			place, _, _ := strings.Cut(fmt.Sprint(err), ":")
+			problem += " The mistake is in its " + place + "."
+		}
+		return problem
 	}
 	return "cloud-init knows user data by its first line, and ignores it with this one. " + headerHint(start, lower)
 }
