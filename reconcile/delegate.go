@@ -81,7 +81,9 @@ func (c *Controller) AnswerMember(ctx context.Context, question []byte) []byte {
 
 // Takeover claims the hosts of desired, or of the applied spec if desired is nil, and rebuilds the record from them.
 // See [takeover.Request] for the other parameters.
-func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
+func (c *Controller) Takeover(
+	ctx context.Context, desired *spec.Spec, gone []spec.Address, by string, use ...string,
+) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
@@ -95,7 +97,8 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
 	}
 	s := c.wholeWith(desired)
-	return takeover.Run(connections.WithProposedLogins(ctx, s), env, takeover.Request{Spec: s, Gone: gone, By: by})
+	req := takeover.Request{Spec: s, Gone: gone, Use: use, By: by}
+	return takeover.Run(connections.WithProposedLogins(ctx, s), env, req)
 }
 
 // RunDriftController reports and repairs drift until ctx ends or this process no longer leads. [Controller.Run] must

@@ -257,6 +257,9 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); c.takesNewer && has.Path != newer.Path {
 					l.t.Errorf("the record has %s, want %s", has.Path, newer.Path)
 				}
+				if c.returns != "never" {
+					l.chooseFiles(older, newer, older)
+				}
 				l.apply()
 				l.passDays(9)
 				if !l.hasFile(older.Path) || !l.hasFile(newer.Path) {
@@ -264,6 +267,23 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// chooseFiles gives a volume some files in turn. Neither time nor a later takeover may take a choice back.
+func (l *lab) chooseFiles(all ...*state.Volume) {
+	wanted := l.copySpec()
+	if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test", "np-none.qcow2"); err == nil {
+		l.t.Error("a file that doesn't exist was accepted")
+	}
+	for _, v := range all {
+		l.must(l.c.Takeover(l.t.Context(), &wanted, nil, "test", v.Host.Label()+":"+v.Path))
+		l.apply()
+		l.passDays(2)
+		l.takeover()
+		if has, _ := l.rec.State().Volumes.Get(string(v.Address)); has.Path != v.Path || has.Host != v.Host {
+			l.t.Errorf("the record has %s on %s, want %s on %s", has.Path, has.Host, v.Path, v.Host)
+		}
 	}
 }
 

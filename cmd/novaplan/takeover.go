@@ -24,7 +24,7 @@ import (
 func newTakeover(c *cli.Context) *cobra.Command {
 	var flags planning.Source
 	var approve bool
-	var gone []string
+	var gone, use []string
 	cmd := &cobra.Command{
 		Use:   "takeover [DIR]",
 		Short: "Rebuild a lost record from what runs on the hosts",
@@ -37,9 +37,13 @@ Make sure first that no other novaplan manages these hosts, because takeover loc
 If a host doesn't answer, it may hold guests that the new record lacks. So novaplan creates nothing new
 until you repeat the takeover with that host answering. If the host is off for good or holds no guests
 of this fleet, name it with -host-gone, and do so in later takeovers too. Name a host that is no longer
-in the spec by its address, such as host.kvm3.`,
-		Example: "  novaplan takeover\n  novaplan takeover -host-gone kvm2\n  novaplan takeover -host-gone host.kvm3",
-		Args:    cli.MaxArgs(1, "one folder"),
+in the spec by its address, such as host.kvm3.
+
+If a volume has two files, a note names both. Repeat the takeover with -use to give the volume the other
+one, while no guest has it. Neither file is deleted.`,
+		Example: "  novaplan takeover\n  novaplan takeover -host-gone kvm2\n  novaplan takeover -host-gone host.kvm3\n" +
+			"  novaplan takeover -use kvm2:/srv/vms/np-7be1f6c2-volume.qcow2",
+		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			p, err := planning.Load(ctx, c, cli.DirArg(args), &flags, "takeover")
@@ -66,7 +70,7 @@ in the spec by its address, such as host.kvm3.`,
 			}
 			p.Session.WidenToFleet()
 			s, err := p.Session.Takeover(ctx,
-				wire.TakeoverRequest{Spec: p.Request.Spec, Gone: addresses, By: cli.UserAtHost()})
+				wire.TakeoverRequest{Spec: p.Request.Spec, Gone: addresses, Use: use, By: cli.UserAtHost()})
 			if err != nil {
 				return err
 			}
@@ -76,6 +80,7 @@ in the spec by its address, such as host.kvm3.`,
 	addSourceFlags(cmd, &flags)
 	cmd.Flags().StringArrayVar(&gone, "host-gone", nil,
 		"confirm that this silent `HOST` is off for good or holds no guests of this fleet; repeatable")
+	cmd.Flags().StringArrayVar(&use, "use", nil, "give its volume this `FILE` instead of another one; repeatable")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "go ahead without asking for confirmation")
 	return cmd
 }

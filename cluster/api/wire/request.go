@@ -162,7 +162,9 @@ type TakeoverRequest struct {
 	// Gone lists the addresses of hosts that the operator declares permanently off, or free of this fleet's guests. The
 	// declaration is recorded.
 	Gone []string `json:"gone,omitempty"`
-	By   string   `json:"by,omitempty"`
+	// Use names files that their volumes get instead of other ones, by name, path or HOST:PATH. No file is deleted.
+	Use []string `json:"use,omitempty"`
+	By  string   `json:"by,omitempty"`
 }
 
 // CancelRequest stops work: no further operation starts, and with Abort the running ones are asked to

@@ -57,7 +57,7 @@ func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (
 		return nil, err
 	}
 	before := h.Planner.State().LastEvent
-	if err := h.Inspector.Takeover(ctx, desired, gone, callOf(ctx).actor(req.Body.By)); err != nil {
+	if err := h.Inspector.Takeover(ctx, desired, gone, callOf(ctx).actor(req.Body.By), req.Body.Use...); err != nil {
 		return nil, err
 	}
 	s, err := h.observeStatus(ctx, desired, &wire.BackupFilter{})

@@ -212,7 +212,7 @@ type Fencer interface {
 // Inspector checks hosts and rebuilds a lost record.
 type Inspector interface {
 	Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error)
-	Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error
+	Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string, use ...string) error
 }
 
 // Consoles connects to serial ports and displays.

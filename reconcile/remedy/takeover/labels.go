@@ -38,10 +38,14 @@ func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
 	var found state.RecordFound
 	if !t.hasReadAllHosts() || t.st.Level < state.LevelLifecycle {
 		t.survey.Pools = nil // No conclusions were drawn from the pools.
+		for _, name := range t.use {
+			t.refuseUse(name, "not all hosts were read")
+		}
 		return found
 	}
 	newest := map[spec.Address]*foundLabel{}
 	t.volumes = t.indexVolumes()
+	t.chooseFiles()
 	for _, l := range t.sortedLabels() {
 		if t.findTrash(l, false) != nil || t.isReplicaLabel(l) {
 			continue
@@ -125,6 +129,8 @@ func (t *takeover) checkOwner(l *foundLabel, seen *planner.Observed) string {
 func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLabel) string {
 	recorded, reason := false, ""
 	switch {
+	case t.chosen[l.address()] != nil:
+		return t.keepIfChosen(l, newest)
 	case l.Snapshot != nil:
 		recorded, reason = t.checkSnapshot(l)
 	case l.Shelved != nil:
@@ -153,8 +159,8 @@ func (t *takeover) explainChoice(taken, skipped *foundLabel) string {
 		skipped.past == wasHeld && taken.past > wasTrashed {
 		return "there is a newer one"
 	}
-	return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them",
-		path.Base(taken.Volume.Path), t.describePool(taken.in))
+	return fmt.Sprintf("%s in %s is taken instead, but novaplan can't tell which is newer, so compare them; %s",
+		path.Base(taken.Volume.Path), t.describePool(taken.in), t.adviseUse(t.nameFileOf(skipped)))
 }
 
 // address returns the address of the label's subject. Subjects of different kinds never share an address.

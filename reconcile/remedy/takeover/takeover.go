@@ -21,7 +21,9 @@ type Request struct {
 	// Gone lists the hosts that the operator declares permanently off, or free of this fleet's guests. The declaration
 	// counts only for a host that doesn't answer.
 	Gone []spec.Address
-	By   string // the user, for the history
+	// Use names files that their volumes get instead of other ones, by name, path or HOST:PATH.
+	Use []string
+	By  string // the user, for the history
 }
 
 // Run performs a takeover. The caller must be the leader, and must keep approvals out until Run returns. If some hosts
@@ -42,6 +44,7 @@ func Run(ctx context.Context, env Env, req Request) error {
 		return &state.Refusal{Code: state.Invalid, Message: "there is no host in the spec to take over"}
 	}
 	t := newTakeover(env, desired)
+	t.use = req.Use
 	if err := t.commitStart(ctx, req.By); err != nil {
 		return fmt.Errorf("begin the takeover: %w", err)
 	}
@@ -60,7 +63,7 @@ func Run(ctx context.Context, env Env, req Request) error {
 		return fmt.Errorf("%d instances taken over, but not all hosts: %w", len(t.found), err)
 	}
 	env.Log.Info("taken over", "instances", len(t.found), "hosts", len(t.spec.Hosts), "by", req.By)
-	return nil
+	return t.unusedError()
 }
 
 // takeover is the state of one Run.
@@ -95,6 +98,10 @@ type takeover struct {
 	spared    []state.HostedDisk     // see spare
 	notes     []string               // history notes about skipped files
 
+	use    []string                     // see Request.Use
+	chosen map[spec.Address]*foundLabel // the labels of those files, by volume
+	unused []string                     // why some of them can't be used
+
 	firmware []state.Command // see takeFirmware
 }
 
@@ -113,6 +120,7 @@ func newTakeover(env Env, desired *spec.Spec) *takeover {
 		former:         map[string]bool{},
 		domains:        map[string]*seenDomain{},
 		fileUsers:      map[string]string{},
+		chosen:         map[spec.Address]*foundLabel{},
 		pools:          map[string]*foundPool{},
 	}
 	for _, inst := range st.Instances.All() {

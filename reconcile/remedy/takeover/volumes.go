@@ -72,7 +72,8 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 			return false, "the record has another volume of that name"
 		case path.Base(has.Path) == path.Base(v.Path), t.fileUsers[v.Path] != "":
 		case l.past.expires(), t.isDetached(has) && (l.past == wasUnknown || t.poolOf(has) == nil):
-			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer, so compare them"
+			return false, "the record has its file " + has.Path + " instead, and can't tell which is newer, " +
+				"so compare them; " + t.adviseUse(t.nameFileOf(l))
 		}
 		return true, ""
 	}
@@ -153,11 +154,15 @@ func (t *takeover) noteReplacedFiles(found state.RecordFound) {
 			continue
 		}
 		pool := t.poolOf(old)
+		if t.chosen[v.Address] != nil && !t.hasLostLabel(old) {
+			continue // keepIfChosen has named it, unless its host is gone.
+		}
 		if !t.hasLostLabel(old) {
 			t.notes = append(t.notes, fmt.Sprintf("%s gets the file %s on %s, which seems to have been in use since "+
 				"the record was saved; its former file %s on %s was left alone; novaplan can't tell which is newer, "+
-				"so compare them before a guest gets the volume",
-				v.Address, v.Path, t.Hosts.Name(t.st, v.Host), old.Path, t.Hosts.Name(t.st, old.Host)))
+				"so compare them before a guest gets the volume; %s",
+				v.Address, v.Path, t.Hosts.Name(t.st, v.Host), old.Path, t.Hosts.Name(t.st, old.Host),
+				t.adviseUse(t.nameFile(old.Host, old.Pool, old.Path))))
 		} else if pool.files[path.Base(old.Path)].Name != "" {
 			t.notes = append(t.notes, fmt.Sprintf("%s has got the file %s since the record was saved; its former file "+
 				"%s in %s was left alone, so delete it once you don't need it",

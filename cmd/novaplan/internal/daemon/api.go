@@ -285,9 +285,11 @@ func (b *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []p
 }
 
 // Takeover rebuilds the record from the hosts.
-func (b *apiBackend) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
+func (b *apiBackend) Takeover(
+	ctx context.Context, desired *spec.Spec, gone []spec.Address, by string, use ...string,
+) error {
 	return b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
-		return c.Takeover(ctx, desired, gone, by)
+		return c.Takeover(ctx, desired, gone, by, use...)
 	})
 }
 

@@ -20,7 +20,9 @@ import (
 
 // sinceRelease lists what a request may have that the previous release refuses, with the reason why no user meets that
 // refusal after approving a plan, or in a command that used to work.
-var sinceRelease = map[string]string{}
+var sinceRelease = map[string]string{
+	"TakeoverRequest.use": "only the new flag -use sends it",
+}
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")
 
