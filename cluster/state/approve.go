@@ -270,7 +270,7 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		if !ok {
 			return refuse(Invalid, "operation %s: %s is not in the record", op.ID, op.Instance)
 		}
-		op.Size, op.Pool, op.From = in.Size, op.Recovery.Relocate(in).Pool, cmp.Or(op.From, in.Host)
+		op.Size, op.Pool, op.From = op.sizeAfterMove(in), op.Recovery.Relocate(in).Pool, cmp.Or(op.From, in.Host)
 		if in.LeavesNova(op.Kind) {
 			op.Pool = t.PoolAfter(in, op.Kind)
 		}

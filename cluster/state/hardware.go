@@ -203,7 +203,7 @@ func (o *Operation) Conflict(offer *hardware.Offer, taken []*hardware.Assignment
 // assignsWhatIsNeeded reports whether an operation leaves the needs of a guest as they are. Only a resize changes them.
 func (t *transition) assignsWhatIsNeeded(op *Operation) bool {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || op.Action == Resize {
+	if !ok || op.Action == Resize || op.resizesEvacuee() {
 		return true
 	}
 	return in.Assignment.Asked().Equal(op.Assignment.Asked()) &&

@@ -42,6 +42,8 @@ func (t *transition) start(c *Start) *Refusal {
 	next.Cargo, next.Wanted, next.Token = t.reservationsOf(op), t.wantedBy(op), t.tokenFor(op)
 	t.beginReplicaUse(&next)
 	switch op.Action {
+	case Migrate:
+		t.beginEvacuation(op)
 	case MoveDisks:
 		t.beginDiskMove(&next)
 	case Resize:
@@ -74,7 +76,7 @@ func (t *transition) start(c *Start) *Refusal {
 // withCurrentSize returns a pending migration with the vCPUs and memory that its guest has now. The guest may have
 // shrunk since the approval, in order to fit.
 func (t *transition) withCurrentSize(op *Operation) *Operation {
-	if op.Action != Migrate || op.Reverts || t.Level < LevelDrift {
+	if op.Action != Migrate || op.Reverts || op.resizesEvacuee() || t.Level < LevelDrift {
 		return op
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {

@@ -95,6 +95,9 @@ func redefined(r *Runner) *state.Instance {
 
 func migrated(r *Runner) *state.Instance {
 	if len(r.journal().Attempts()) == 0 && !r.op.Reverts {
+		if r.op.Setup != nil { // It has left its devices on a dead host.
+			return r.inst
+		}
 		return nil
 	}
 	inst := *r.env.Record.State().Restored(r.inst, r.op.Backup) // The record sets the host and the generation.

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -134,11 +135,12 @@ func asStopped(in *spec.Instance) *spec.Instance {
 	return &overruled
 }
 
-// askForFormerHost brings an instance back to the host whose devices its patch gives it, unless its block names one.
+// askForFormerHost brings an instance back to the host whose devices its block still gives it, unless that names
+// a host.
 func askForFormerHost(q *placement.Request, in *spec.Instance, was *state.Instance) {
 	now := *was
 	now.MovesDespite = in.MovesDespite()
-	if q.Host == "" && now.PatchObstacle() != nil {
+	if q.Host == "" && fleet.Untied(&now, in).PatchObstacle() != nil {
 		q.Host = was.Host
 	}
 }

@@ -100,7 +100,8 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 // tieOf returns what ties a guest to its host besides its local disks, or nil. A borrowed block device counts, because
 // its path may name a different device on another host.
 func tieOf(inst *fleet.Instance) *state.Obstacle {
-	tie := cmp.Or(inst.Have.Lacks(state.CanMove), inst.Have.Lacks(state.CanMoveCold))
+	have := fleet.Untied(inst.Have, inst.Want)
+	tie := cmp.Or(have.Lacks(state.CanMove), have.Lacks(state.CanMoveCold))
 	if tie == nil && inst.Want != nil && len(inst.Want.Devices) > 0 {
 		tie = state.ObstacleOf(inst.Want.Devices[0])
 	}
@@ -185,11 +186,10 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 	case plan.WaitsReplica, plan.WaitsTooOld:
 		c.warnStays(inst, waits.Message, advice, adviseOnReplica(c.given, inst))
 	default:
-		if len(inst.Have.Setup.OrNone().Devices)+len(inst.Want.Devices) > 0 {
-			advice += " A new instance can have a backup of its own disks: " +
-				advise.Command("backup list %s", inst.Address()) + " has their IDs."
-		} else if patched := inst.Have.PatchObstacle(); patched != nil {
-			advice += " To evacuate it all the same: " + patched.Cure + "."
+		if len(inst.Want.Devices) > 0 {
+			advice += " To bring it back without its devices, remove them and its host from its block, and apply."
+		} else if patched := fleet.Untied(inst.Have, inst.Want).PatchObstacle(); patched != nil {
+			advice += " To evacuate it all the same: " + patched.Cure + ", or remove that edit."
 		} else if !inst.Have.TPM().IsZero() {
 			restore := advise.Command("restore %s", inst.Address()) + " brings back a backup with its TPM."
 			advice += " " + guard.AdviseRestoreElsewhere(inst, restore) + " " + guard.AdviseGivingUpTPM

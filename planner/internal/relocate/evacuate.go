@@ -28,11 +28,33 @@ func (r *relocator) evacuate() bool {
 }
 
 // evacuateInstance plans to start a lost instance on another host and to restore its state there. It reports whether it
-// found a host.
+// found a host. A resize follows the move, unless only the new size or hardware finds a host.
 func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
 	if inst.Want.Host == inst.Have.Host {
 		return false
 	}
+	if r.evacuateAsItIs(inst) {
+		return true
+	}
+	recorded, resized := inst.Have, fleet.WithWantedCompute(r.given, inst)
+	if resized == nil {
+		return false
+	}
+	inst.Have = resized
+	if !r.evacuateAsItIs(inst) {
+		inst.Have = recorded
+		return false
+	}
+	for _, j := range r.draft.JobsOf(inst.Address()) {
+		if j.Op.Kind.FromDead() {
+			j.Op.Flavor = resized.Flavor
+			j.Change.Details = append(j.Change.Details, "with the vCPUs, memory and hardware of its block")
+		}
+	}
+	return true
+}
+
+func (r *relocator) evacuateAsItIs(inst *fleet.Instance) bool {
 	q := r.picker.MoveRequest(inst)
 	q.Tried = r.given.Failures(inst.Address(), state.Migrate).Tried
 	m := &move{inst: inst, kind: state.Evacuate, to: r.picker.Choose(q)}
@@ -91,6 +113,9 @@ func (r *relocator) describeEvacuation(m *move) string {
 		detail = fmt.Sprintf("new disks from its image: it loses its data on %s", inst.Host.Name())
 	case inst.Have.Stopped:
 		detail = "off, with its own disks"
+	}
+	for _, d := range r.given.State.LeftVolumes(inst.Have, m.kind) {
+		detail += fmt.Sprintf(", without %s, which stays on %s", d.Volume.Address, inst.Host.Name())
 	}
 	if inst.Have.Found != nil {
 		detail += ", as it was last seen, without display passwords"

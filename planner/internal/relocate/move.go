@@ -192,6 +192,11 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 	}
 	isNamed := m.inst.MoveAsk != nil && m.inst.MoveAsk.Host != "" || m.inst.EvacuateTo != ""
 	j.Op.Named = isNamed && r.given.HasLevel(state.LevelFailover)
+	var losses []string
+	if untied := fleet.Untied(m.inst.Have, m.inst.Want); untied != m.inst.Have && m.kind.FromDead() {
+		j.Op.Setup = new(untied.Setup.OrNone())
+		losses = []string{"without what its block no longer takes from " + from.Name()}
+	}
 	if !j.Op.OntoReplica { // Its source gets all room back.
 		j.Occupant.Replica = nil
 		r.explainFullCopy(m)
@@ -214,7 +219,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
 		To:   to.Address(),
 		Kind: m.kind, Reason: reason, Interrupts: interrupts && !mutant.HideInterruption,
-		Details:   slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m)),
+		Details:   slices.Concat([]string{r.describeMove(m)}, r.describeAutostart(m), r.describeSource(m), losses),
 		Placement: m.placement,
 	})
 	r.draft.Track(m.inst.Address(), j)
