@@ -136,6 +136,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
 	reviewTies(given, hosts, out)
+	guard.RefuseStoppedDisks(given, out)
 	replica.Place(given, holds, hosts, picker, future, out)
 	dropUnneededClaims(given, out)
 

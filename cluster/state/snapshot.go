@@ -160,6 +160,7 @@ func tables() []table {
 		tableOf("config_block", func(st *State) *Map[*ConfigBlock] { return &st.ConfigBlocks }),
 		tableOf("replica", func(st *State) *Map[*Replica] { return &st.Replicas }),
 		tableOf("awaited", func(st *State) *Map[uint64] { return &st.Awaited }),
+		tableOf("stopped_disk", func(st *State) *Map[*RecordedStop] { return &st.StoppedDisks }),
 	}
 }
 

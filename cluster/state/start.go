@@ -41,6 +41,7 @@ func (t *transition) start(c *Start) *Refusal {
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
 	next.Cargo, next.Wanted, next.Token = t.reservationsOf(op), t.wantedBy(op), t.tokenFor(op)
 	t.beginReplicaUse(&next)
+	passed, _ := t.StopPassedBy(op)
 	switch op.Action {
 	case Migrate:
 		t.beginEvacuation(op)
@@ -62,6 +63,7 @@ func (t *transition) start(c *Start) *Refusal {
 	if op.Brings() {
 		t.beginCreate(&next)
 	}
+	t.passStop(op, passed)
 	switch op.Action {
 	case Terminate:
 		t.setPhase(op.Instance, Terminating)
@@ -123,6 +125,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 		t.checkDependencies,
 		t.checkSubject,
 		t.checkNotStopped,
+		t.checkStoppedDisks,
 		t.checkSourceFenced,
 		t.checkResizeState,
 		t.checkReplacedRoot,

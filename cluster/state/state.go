@@ -71,6 +71,9 @@ type State struct {
 	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that have
 	// not been created since, each with the index of that approval. It needs LevelFailover.
 	Awaited Map[uint64]
+	// StoppedDisks has the stops that bind a tenant, by the UUIDs of the guests and volumes whose data they keep from
+	// booting. It needs LevelDefaults.
+	StoppedDisks Map[*RecordedStop]
 	// Firmware is keyed by Firmware.Key.
 	Firmware Map[*Firmware]
 	// RevokedCertificates is keyed by serial number.

@@ -147,6 +147,7 @@ func (t *transition) setStops(all []SetStop, origin Event) *Refusal {
 func (t *transition) liftStop(a spec.Address, origin Event, why string) {
 	if in, ok := t.Instances.Get(string(a)); ok && in.RecordedStop != nil {
 		t.putStop(in, nil, origin, "its recorded stop has ended: "+why)
+		t.releaseStoppedDisks(in)
 	}
 }
 

@@ -156,9 +156,13 @@ func (c *Creator) placeNew(in *spec.Instance) {
 		return
 	}
 	h := c.hosts.All[at]
-	var stop *state.RecordedStop // Otherwise a tenant could end the fleet's stop by replacing the guest.
+	// A tenant must not end the fleet's stop by booting the guest's disks under another name, or by replacing the guest.
+	stop := c.given.State.StopOnSystemOf(in)
 	if last := c.given.Undeletable(in.Address); last != nil && last.Was.StopBindsTenant() {
-		in, stop = asStopped(in), last.Was.RecordedStop
+		stop = last.Was.RecordedStop
+	}
+	if stop != nil {
+		in = asStopped(in)
 	}
 	build, after, ok := c.buildInstance(in, q, h)
 	if !ok {
