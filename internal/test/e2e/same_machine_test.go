@@ -94,6 +94,7 @@ func TestDebianComesBackAsItself(t *testing.T) {
 		m.must(err)
 		site.write(name, string(text))
 	}
+	site.edit("instances.np.hcl", `state = "stopped"`, "") // The stop of the original has written that.
 	site.run("restore", "-all", "-auto-approve", "-originals-off").ok()
 	site.isItself("instance.erp")
 }
