@@ -82,6 +82,9 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
 			level = max(level, LevelFailover)
 		}
+		if s.Instances[i].HasDeviceOptions() {
+			level = max(level, LevelDefaults)
+		}
 		if s.Instances[i].MovesDespite() != nil {
 			level = max(level, LevelFailover)
 		}
