@@ -125,6 +125,7 @@ var golden = map[string]func(*testing.T) *machine{
 	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance, "level11.log": exerciseTenantBounds,
 	"level12.log": exerciseRealSize, "level12-recovery.log": exerciseRecovery,
 	"level13.log": exerciseReplicas, "level14.log": exerciseFailover, "level15.log": exerciseDepartures,
+	"level15-guests.log": exerciseSplitRestart,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated
