@@ -107,6 +107,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.site = site.New(site.Env{
 		Fleet: c.fleet, Changes: rec.Changes, Servers: c.Servers, Abort: c.AbortOperation, ParkedCause: c.ParkedCause,
+		FreezeStrays: c.hosts.Guard.FreezeStrays,
 	})
 	c.images = &imagecache.Cache{Fleet: c.fleet}
 	c.markers = &marker.Keeper{Fleet: c.fleet, Guard: c.hosts.Guard}

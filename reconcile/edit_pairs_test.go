@@ -200,3 +200,51 @@ func TestNothingIsTakenFromAGuestThatWasStartedAfterItsStop(t *testing.T) {
 		}
 	})
 }
+
+// Whenever a restart is withdrawn, as by Ctrl-C or a halted rollout, its guest ends up running.
+func TestGuestRunsAgainIfItsSplitRestartIsWithdrawn(t *testing.T) {
+	tier.Of(t, tier.CI)
+	for _, during := range []string{"shutdown", "unplug"} {
+		inLabOfThree(t, true, func(t *testing.T, l *lab) {
+			withDataVolume(l)
+			l.apply()
+			l.kill()
+			l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+				for op := range l.rec.State().Open() {
+					if op.WasOn && step == during && when == operation.Before {
+						_, err := l.rec.Propose(t.Context(), state.Command{Cancel: &state.Cancel{Operations: []string{op.ID}}})
+						l.must(err)
+					}
+				}
+			}
+			l.startController()
+			l.forbidTaking()
+			l.detachAll()
+			l.grow()
+			l.tryToApply(time.Hour)
+			for id, op := range l.rec.State().Operations.All() {
+				if op.Phase != state.Done && op.Phase != state.Cancelled || op.WasOn && op.Phase != state.Cancelled {
+					t.Errorf("operation %s (%s) is %s: %s", id, op.Action, op.Phase, op.Error)
+				}
+			}
+			if l.runningTotal() != 1 {
+				t.Errorf("the guest stays off after a withdrawal during the step %s\n%s", during, l.dump())
+			}
+		})
+	}
+}
+
+func TestGuestRunsOnIfTheImageOfItsSplitRebuildFails(t *testing.T) {
+	tier.Of(t, tier.CI)
+	inLabOfThree(t, true, func(t *testing.T, l *lab) {
+		withDataVolume(l)
+		l.apply()
+		l.must(l.world.Do("fail * CreateVolume"))
+		l.detachAll()
+		l.newImage()
+		l.tryToApply(time.Hour)
+		if d := stampedDomains(l.world.Truth())[0]; !d.Power.Active() || d.Starts != 1 {
+			t.Errorf("the guest is %s after %d starts\n%s", d.Power, d.Starts, l.dump())
+		}
+	})
+}

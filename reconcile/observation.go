@@ -63,6 +63,9 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 		return nil, err
 	}
 	seen.BackupFolders = folders
+	if why != forFollowUp && !renamed { // Housekeeping looks by itself.
+		c.markers.NoteStrays(ctx, seen)
+	}
 	c.noteAnswers(seen)
 	isHasty := false
 	for address, h := range seen.Hosts {

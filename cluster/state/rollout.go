@@ -20,7 +20,7 @@ func (t *transition) stopRollout(failed *Operation) {
 	for id, op := range t.Operations.All() {
 		restarts := op.Action.isRolling() || isUnready && op.Action == Migrate && t.MayHoldHosts(op.Instance)
 		if op.Phase == Pending && op.Block == failed.Block && restarts && op.Owner() == failed.Owner() &&
-			!t.mayMend(op, failed) {
+			!t.mayMend(op, failed) && !t.hasBegunRestart(op) {
 			rest = append(rest, id)
 		}
 	}

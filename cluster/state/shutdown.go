@@ -43,3 +43,21 @@ func (st State) IsDownFor(restart *Operation) bool {
 		return ok && stop.Kind == ForRestart && stop.Phase != Done
 	})
 }
+
+// hasBegunRestart reports whether a pending restart is under way all the same, because its guest's shutdown is.
+func (st State) hasBegunRestart(restart *Operation) bool {
+	return restart.WasOn && !slices.ContainsFunc(restart.After, func(id string) bool {
+		stop, ok := st.Operations.Get(id)
+		return ok && stop.Kind == ForRestart && stop.Phase == Pending
+	})
+}
+
+// withdrawShutdown withdraws what is pending of the shutdown ahead of a restart, and of the work in between. Whichever
+// of those is running starts the guest again when it ends.
+func (t *transition) withdrawShutdown(restart *Operation, reason string) {
+	for _, id := range restart.After {
+		if op, ok := t.Operations.Get(id); ok && op.Instance == restart.Instance && (op.Kind == ForRestart || op.WhileOff) {
+			t.withdrawOperation(id, reason)
+		}
+	}
+}

@@ -58,6 +58,9 @@ func (t *transition) withdrawOperation(id, reason string) int {
 	}
 	t.recordUnchecked(op)
 	t.endOperation(*op, Cancelled, reason)
+	if op.WasOn {
+		t.withdrawShutdown(op, reason)
+	}
 	return 1
 }
 

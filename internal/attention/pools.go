@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
@@ -160,9 +159,6 @@ func (f *finder) addMissingStorage(h *spec.Host, o *planner.HostObservation) {
 			item.Remedy = "`novaplan apply` lets it in again, once it isn't fenced and no guest in Ceph is active there"
 		} else if p.Why == observed.OtherStorage {
 			item.Remedy = p.Cure
-			if guests := f.findAutostarted(o, p.Path); len(guests) > 0 {
-				item.Problem += "; autostart may have started " + phrase.Addresses(guests) + " on them"
-			}
 		} else if p.Cure == "" {
 			item.Remedy = "mount the storage on the host; `novaplan doctor` checks it"
 		}
@@ -170,15 +166,4 @@ func (f *finder) addMissingStorage(h *spec.Host, o *planner.HostObservation) {
 			item.Severity = warning
 		}
 	}
-}
-
-// findAutostarted returns the guests of a host that run in a pool, and have libvirt's autostart.
-func (f *finder) findAutostarted(o *planner.HostObservation, dir string) (guests []spec.Address) {
-	for i := range o.Domains {
-		if d := &o.Domains[i]; d.Autostart && d.Power.Active() && d.Address != "" &&
-			slices.ContainsFunc(d.Disks, func(file string) bool { return path.Dir(file) == dir }) {
-			guests = append(guests, d.Address)
-		}
-	}
-	return guests
 }

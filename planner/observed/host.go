@@ -79,6 +79,8 @@ type Host struct {
 	// Written and Listed are like those of Fleet, for the host's local pools.
 	Written map[string]int64
 	Listed  []string
+	// Strays are the guests that are yet to be frozen as such; see state.Instance.Stray.
+	Strays []spec.Address `json:",omitempty"`
 	// Absent holds, by the path of a pool, the recorded files that aren't there.
 	Absent map[string]Absence
 	// Altered holds what was found altered in its local pools, and the sizes of its guests' disks wherever they are.

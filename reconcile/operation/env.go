@@ -90,6 +90,7 @@ type Env struct {
 	equal     sync.Map // set of comparison values that found no difference
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing
+	proofs    sync.Map // by sharing, the time at which probeSharedPool last succeeded
 
 	borrowing loop.Locks[fileKey] // held while a migration provides that file; see provideBorrowed
 }

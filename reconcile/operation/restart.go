@@ -15,8 +15,10 @@ func (r *Runner) checkCanStartAgain(ctx context.Context) error {
 	if !r.op.Restarts() || r.inst == nil || r.journal().HasSteps() || r.recordedStop() != nil {
 		return nil
 	}
-	if r.op.Kind == state.ForRestart && !r.resumed && !r.awaitsRestart() {
-		return fmt.Errorf("%w: %s is left running, because its restart was withdrawn", ErrInvalid, r.inst.Address)
+	if r.op.Kind == state.ForRestart && !r.resumed {
+		if err := r.prepareRestart(ctx); err != nil {
+			return err
+		}
 	}
 	h, err := r.host(ctx, r.inst.Host)
 	if err == nil {
@@ -31,7 +33,21 @@ func (r *Runner) checkCanStartAgain(ctx context.Context) error {
 	if p, unread := r.power(ctx, r.inst.Host); unread == nil && !p.Active() {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is left running, because it couldn't start again: %v", ErrInvalid, r.inst.Address, err)
+	return fmt.Errorf("%w: %s is left running, because it couldn't start again: %v; mend that, and try again",
+		ErrInvalid, r.inst.Address, err)
+}
+
+// prepareRestart fetches the image of a rebuild or a rescue before the guest is shut down for it.
+func (r *Runner) prepareRestart(ctx context.Context) (err error) {
+	switch next := r.findRestart(); {
+	case next == nil:
+		err = fmt.Errorf("%w: %s is left running, because its restart was withdrawn", ErrInvalid, r.inst.Address)
+	case next.Action == state.Rebuild && next.Kind == "":
+		_, err = r.ensureImageOn(ctx, r.inst.Host, next.Build.Image)
+	case next.Action == state.Rescue:
+		_, err = r.ensureImageOn(ctx, r.inst.Host, next.Build.Rescue)
+	}
+	return err
 }
 
 // checkStillOff fails if somebody has started a guest after the shutdown that precedes the operation. Its plan hasn't
@@ -46,24 +62,42 @@ func (r *Runner) checkStillOff(ctx context.Context) error {
 	return r.startedMeanwhileError()
 }
 
-// awaitsRestart reports whether the guest is shut down for a restart that is still to come. It reads all open
-// operations.
-func (r *Runner) awaitsRestart() bool {
+// findRestart returns the guest's open operation that has WasOn, or nil. It reads all open operations.
+func (r *Runner) findRestart() *state.Operation {
 	st := r.env.Record.State()
 	a := r.addressIn(st)
 	for op := range st.Open() {
-		if op.Instance == a && op.WasOn && (r.op.Kind == state.ForRestart || st.IsDownFor(op)) {
-			return true
+		if op.Instance == a && op.WasOn {
+			return op
 		}
 	}
-	return false
+	return nil
 }
 
 // restartAfterFailure starts a guest that was shut down for a restart, which fails or is withdrawn with this operation.
 func (r *Runner) restartAfterFailure(ctx context.Context) {
-	if r.inst == nil || r.isCommitted("was-on") || !r.awaitsRestart() {
+	if r.inst == nil || r.isCommitted("was-on") {
 		return
 	}
+	if next := r.findRestart(); next == nil {
+		r.restartIfWithdrawn(ctx)
+	} else if r.env.Record.State().IsDownFor(next) {
+		r.bootAgain(ctx)
+	}
+}
+
+// restartIfWithdrawn starts a guest that was shut down for a restart which has been withdrawn meanwhile.
+func (r *Runner) restartIfWithdrawn(ctx context.Context) {
+	if r.op.Kind != state.ForRestart && !r.op.WhileOff {
+		return
+	}
+	in, ok := r.instanceIn(r.env.Record.State())
+	if ok && !in.Stopped && r.shouldStart() && r.findRestart() == nil {
+		r.bootAgain(ctx)
+	}
+}
+
+func (r *Runner) bootAgain(ctx context.Context) {
 	if p, err := r.power(ctx, r.inst.Host); err != nil || p != hypervisor.PowerOff {
 		return
 	}

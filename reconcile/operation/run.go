@@ -96,6 +96,7 @@ func (r *Runner) runSteps(ctx context.Context, seq Sequence) Outcome {
 		}
 	}
 	r.saveFirmwareAtEnd(ctx)
+	r.restartIfWithdrawn(ctx)
 	return r.complete(Outcome{Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached})
 }
 

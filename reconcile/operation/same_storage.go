@@ -28,6 +28,16 @@ func sameStorageStep() Step {
 // probePatience is how long network storage may take to show a new file on another host.
 const probePatience = 5 * time.Second
 
+// proofLife is how long a probe counts for other guests. Each makes a host scan the pool, which a drain or an evacuation
+// can't afford for every guest.
+const proofLife = 20 * time.Second
+
+// sharing is the claim that two hosts have one storage under a path.
+type sharing struct {
+	path          string
+	maker, reader spec.Address
+}
+
 // checkSameStorage compares the times of each file at both ends. In a directory a new file decides, because a snapshot
 // of a share keeps all times, and the caches of a network file system may show different ones.
 func checkSameStorage(ctx context.Context, r *Runner) error {
@@ -69,7 +79,7 @@ func checkSameStorage(ctx context.Context, r *Runner) error {
 func (r *Runner) proveShared(
 	ctx context.Context, pool hypervisor.Pool, file string, before map[string]hypervisor.FileInfo, isAlike bool,
 ) error {
-	same, err := r.probeSharedPool(ctx, pool, r.op.To)
+	same, err := r.probeSharedPool(ctx, pool, r.op.To, isAlike)
 	if same && err == nil {
 		return nil
 	}
@@ -94,8 +104,15 @@ func (r *Runner) proveShared(
 		r.hostName(r.op.From), r.hostName(r.op.To), file, err)
 }
 
-// probeSharedPool reports whether another host sees a file that the journal's ProbeHost creates in a pool.
-func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool, other spec.Address) (bool, error) {
+// probeSharedPool reports whether another host sees a file that the journal's ProbeHost creates in a pool. If the
+// guest's files look alike on both, a recent proof is enough.
+func (r *Runner) probeSharedPool(
+	ctx context.Context, pool hypervisor.Pool, other spec.Address, isAlike bool,
+) (bool, error) {
+	key := sharing{pool.Path, r.journal().ProbeHost(), other}
+	if at, ok := r.env.proofs.Load(key); ok && isAlike && time.Since(at.(time.Time)) < proofLife {
+		return true, nil
+	}
 	token := hostwork.NewToken()
 	if err := r.commitStep(ctx, journal.StepProbe+token); err != nil {
 		return false, err
@@ -111,6 +128,9 @@ func (r *Runner) probeSharedPool(ctx context.Context, pool hypervisor.Pool, othe
 	}
 	if err != nil {
 		return false, err
+	}
+	if seen {
+		r.env.proofs.Store(key, time.Now())
 	}
 	return seen, r.deleteFile(ctx, probe)
 }

@@ -41,13 +41,13 @@ func checkSecondHost(ctx context.Context, r *Runner) error {
 			continue
 		}
 		asked[pool] = true
-		witness, err := r.findWitness(ctx, host, pool, file)
+		witness, isAlike, err := r.findWitness(ctx, host, pool, file)
 		if err != nil {
 			return err
 		} else if witness == "" {
 			continue
 		}
-		switch same, err := r.probeSharedPool(ctx, pool, witness); {
+		switch same, err := r.probeSharedPool(ctx, pool, witness, isAlike); {
 		case errors.Is(err, ErrLost), ctx.Err() != nil:
 			return err
 		case err != nil: // A full pool, or a witness that has just failed, must not keep a guest down.
@@ -79,13 +79,13 @@ func (r *Runner) mayHaveBeenElsewhere(file string) bool {
 // the one with the newest, so that a host with a mirror neither vouches for another nor holds up one with the original.
 func (r *Runner) findWitness(
 	ctx context.Context, host spec.Address, pool hypervisor.Pool, file string,
-) (witness spec.Address, _ error) {
+) (witness spec.Address, isAlike bool, _ error) {
 	own, err := r.access().StatFiles(ctx, host, file)
 	if _, exists := own[file]; !exists { // Later steps say what is missing.
 		if isUnanswered(err) {
-			return "", err
+			return "", false, err
 		}
-		return "", nil
+		return "", false, nil
 	}
 	newest := own[file].Modified - 1
 	for _, other := range r.listWitnesses(host, pool) {
@@ -95,7 +95,7 @@ func (r *Runner) findWitness(
 			witness, newest = other, theirs[file].Modified
 		}
 	}
-	return witness, nil
+	return witness, newest == own[file].Modified, nil
 }
 
 // listWitnesses returns some other hosts that were last seen to have a pool. Those with guests in it come first.

@@ -15,6 +15,7 @@ import (
 
 const (
 	readInterval = time.Second
+	strayTime    = 3 * time.Second // the longest that a host is asked for its strays
 	// silenceLimit is how long a host may fail to answer before a shutdown goes on without it.
 	silenceLimit = 20 * time.Second
 )
@@ -40,6 +41,9 @@ func (r *reading) isSilent() bool { return time.Since(r.at) > silenceLimit }
 
 // watch marks a host's boot and reads its domains until ctx ends.
 func (m *Manager) watch(ctx context.Context, h *host) {
+	looking, cancel := context.WithTimeout(ctx, strayTime)
+	_ = m.env.FreezeStrays(looking, h.address) // The shutdown is more urgent.
+	cancel()
 	for ctx.Err() == nil {
 		st, next, asked := m.state(), *h.last.Load(), time.Now()
 		var domains []hypervisor.Domain

@@ -30,6 +30,8 @@ type Env struct {
 	// Abort aborts a running operation, and ParkedCause says why one waits without a worker.
 	Abort       func(id string) bool
 	ParkedCause func(id string) error
+	// FreezeStrays looks for the guests of a host that run on hidden files. That can't be seen once they are off.
+	FreezeStrays func(context.Context, spec.Address) error
 }
 
 // Manager is safe for concurrent use.

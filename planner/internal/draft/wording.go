@@ -27,3 +27,6 @@ func At(s spec.Source) string {
 	}
 	return " (" + s.File + ":" + strconv.Itoa(s.Line) + ")"
 }
+
+// RestartDetail is in the line of a resize that shuts its guest down by itself.
+const RestartDetail = "its guest is shut down for that, and started again"

@@ -135,7 +135,7 @@ func (u *Updater) addResize(inst *fleet.Instance, at int) *draft.Job {
 		j.Change.Details = []string{"while it runs"}
 	default:
 		j.Change.Action, j.Change.Interrupts = plan.ActRestart, true
-		j.Change.Details = []string{"its guest is shut down for that, and started again"}
+		j.Change.Details = []string{draft.RestartDetail}
 		if u.hotResizeFailed(inst) {
 			j.Change.Details = append(j.Change.Details, "it couldn't be done while it runs")
 		}

@@ -48,19 +48,17 @@ func endsGuest(j *draft.Job) bool {
 
 // splitRestart adds a stop before some jobs of one guest, of which the last restarts it.
 func splitRestart(given *input.Given, out *draft.Draft, jobs []*draft.Job) {
-	first := jobs[0]
-	for _, j := range jobs {
-		if j.Op.Kind == state.Live { // The guest will be off by then.
-			j.Op.Kind, j.Change.Action, j.Change.Details = state.Cold, plan.ActMigrateCold, []string{"cold, already off"}
-		}
-	}
-	restart := jobs[len(jobs)-1]
+	first, restart := jobs[0], jobs[len(jobs)-1]
 	a, reason := restart.Op.Instance, restart.Op.Reason
 	reason.Message = "for its " + restart.Noun() + ", before anything is taken from it"
 	stop := &draft.Job{From: -1, To: -1, Occupant: first.Occupant, Op: state.Operation{
 		Action: state.Stop, Kind: state.ForRestart, Instance: a, From: first.Op.From, Reason: reason,
 		Block: restart.Op.Block, CutsPower: restart.Op.Action.ExchangesDisks(),
 	}}
+	if i := slices.IndexFunc(jobs, func(j *draft.Job) bool { return j.Op.Kind == state.Live }); i >= 0 {
+		restart = bootBeforeMove(given, out, stop, jobs[:i], jobs[i])
+		jobs = jobs[:i]
+	}
 	// The guest runs on while its restart has to wait for others.
 	for _, j := range jobs {
 		for _, before := range j.After {
@@ -71,10 +69,31 @@ func splitRestart(given *input.Given, out *draft.Draft, jobs []*draft.Job) {
 	}
 	first.WaitFor(stop)
 	restart.WaitFor(stop)
+	for _, j := range jobs {
+		if j.Takes {
+			restart.WaitFor(j)
+		}
+	}
 	restart.Op.WasOn = true
+	restart.Change.Details = slices.DeleteFunc(slices.Clone(restart.Change.Details), func(text string) bool {
+		return text == draft.RestartDetail
+	})
 	out.Add(stop, &plan.Change{
 		Address: a, Name: a.Short(), Action: plan.ActStop, From: hostOf(given, a), Reason: reason, Interrupts: true,
 	})
+}
+
+// bootBeforeMove adds a boot between the jobs of a guest that is off and its live move, which keeps the guest up while
+// its disks are copied.
+func bootBeforeMove(given *input.Given, out *draft.Draft, stop *draft.Job, jobs []*draft.Job, move *draft.Job) *draft.Job {
+	a, reason := stop.Op.Instance, state.Reason{Code: stop.Op.Reason.Code, Message: "so that it can move live"}
+	boot := out.Add(&draft.Job{From: -1, To: -1, Occupant: stop.Occupant, After: slices.Clone(jobs), Op: state.Operation{
+		Action: state.Reboot, Kind: state.Soft, Instance: a, From: stop.Op.From, Reason: reason, Block: stop.Op.Block,
+	}}, &plan.Change{
+		Address: a, Name: a.Short(), Action: plan.ActStart, From: hostOf(given, a), Reason: reason, Interrupts: true,
+	})
+	move.WaitFor(boot)
+	return boot
 }
 
 func hostOf(given *input.Given, a spec.Address) spec.Address {
@@ -87,6 +106,6 @@ func noteWhileOff(given *input.Given, j *draft.Job) {
 	j.Op.WhileOff = given.HasLevel(state.LevelDefaults)
 	if j.Op.Action != state.Detach {
 		j.Op.Block, j.Change.Interrupts = "", false
-		j.Change.Details = []string{"its guest finds that at its next start"}
+		j.Change.Details = []string{"while it is off"}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -14,9 +15,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
+// warnIdlePools reports the strays of a host, and its pools that are not ready for use.
+// It skips our own inactive pools, because a host
 // never starts those by itself, and those that HoldStalled reports.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
+	for _, a := range h.Observed.Strays {
+		out.Warn(plan.Message{Code: plan.CodeFrozen, Address: a, Summary: fmt.Sprintf("%s: %s", a, state.StrayReason),
+			Detail: []string{"The next apply freezes it. " + advise.Resolve(a) + "."}})
+	}
 	for _, path := range h.Observed.Unlistable {
 		out.Warn(plan.Message{
 			Code: plan.CodePoolCrowded, Address: h.Address(), Source: h.Spec.Source,

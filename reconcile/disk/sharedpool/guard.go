@@ -34,10 +34,11 @@ type Guard struct {
 	// Connect returns a host that isn't wrapped.
 	Connect func(context.Context, *spec.Host) (hypervisor.Host, error)
 
-	locks  loop.Locks[place]
-	leases sync.Map // an establishedLease for each place
-	sights sync.Map // the last sighting of each place
-	disks  sync.Map // the physicalVolumes of each place
+	locks   loop.Locks[place]
+	leases  sync.Map // an establishedLease for each place
+	sights  sync.Map // the last sighting of each place
+	disks   sync.Map // the physicalVolumes of each place
+	settled sync.Map // by the UUID of a guest, the boot of its host in which it was found to be no stray
 }
 
 // place is a path on the host with a URI, or on all hosts.

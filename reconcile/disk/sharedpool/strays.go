@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,6 +22,8 @@ type Straying struct {
 	IsStray bool
 	// Obstacle says why the guest isn't known to use only its shares, and what to do. It is "" if the guest is.
 	Obstacle string
+	// IsSettled is set if nothing more can be learnt in this boot of its host.
+	IsSettled bool
 }
 
 // mayStray reports whether libvirt may have started a guest that has a disk in a share with an identity.
@@ -38,40 +41,60 @@ func writtenFiles(in *state.Instance) (files []string) {
 	return files
 }
 
-// FreezeStrays freezes the strays of a host. It looks for them until one look in the host's boot has been conclusive.
-func (g *Guard) FreezeStrays(ctx context.Context, address spec.Address) error {
+// FindStrays returns the strays of a host that aren't frozen yet. It changes nothing. boot is the ID of the host's boot
+// if this look was the first conclusive one in it.
+func (g *Guard) FindStrays(ctx context.Context, host spec.Address) (strays []*state.Instance, boot string, err error) {
 	st := g.Record.State()
-	var guests []*state.Instance
-	for _, a := range st.Residents(address) {
-		if in, ok := st.Instances.Get(string(a)); ok && in.Host == address && mayStray(st, in) {
-			guests = append(guests, in)
-		}
-	}
+	guests := residentsWhere(st, host, func(in *state.Instance) bool { return mayStray(st, in) })
 	if len(guests) == 0 {
-		return nil
+		return nil, "", nil
 	}
-	boot, isChecked, err := g.readBoot(ctx, address)
+	boot, isChecked, err := g.readBoot(ctx, host)
 	if err != nil || isChecked {
-		return err
+		return nil, "", err
 	}
-	isConclusive := boot != ""
-	for _, in := range guests {
-		found, err := g.JudgeStraying(ctx, in)
-		now := g.Record.State()
-		if is, _ := now.Instances.Get(string(in.Address)); is != in || now.Busy(in.Address) != nil {
-			isConclusive = false // Its operation has looked by itself.
-			continue
+	found, errs := make([]Straying, len(guests)), make([]error, len(guests))
+	loop.Parallel(len(guests), parallelProbes, func(i int) {
+		if known, _ := g.settled.Load(guests[i].UUID); known == boot {
+			found[i].IsSettled = true
+		} else if found[i], errs[i] = g.JudgeStraying(ctx, guests[i]); found[i].IsSettled && boot != "" {
+			g.settled.Store(guests[i].UUID, boot)
 		}
-		if err == nil && found.IsStray {
-			err = g.freeze(ctx, in)
+	})
+	now := g.Record.State()
+	for i, in := range guests {
+		is, _ := now.Instances.Get(string(in.Address))
+		isUntouched := is == in && now.Busy(in.Address) == nil // An operation looks by itself.
+		if isUntouched && found[i].IsStray {
+			strays = append(strays, in)
 		}
-		if err != nil {
-			return err
+		if !isUntouched || !found[i].IsSettled {
+			boot = ""
 		}
-		isConclusive = isConclusive && found.Obstacle == ""
 	}
-	if isConclusive {
-		_, err = g.Record.Propose(ctx, state.Command{NoteCheckedBoot: &state.NoteCheckedBoot{Host: address, Boot: boot}})
+	return strays, boot, errors.Join(errs...)
+}
+
+// parallelProbes is how many guests of a host are looked at at once. Each look starts a small QEMU.
+const parallelProbes = 4
+
+func residentsWhere(st state.State, host spec.Address, fits func(*state.Instance) bool) (all []*state.Instance) {
+	for _, a := range st.Residents(host) {
+		if in, ok := st.Instances.Get(string(a)); ok && in.Host == host && fits(in) {
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+// FreezeStrays freezes the strays of a host. It looks for them until one look in the host's boot has been conclusive.
+func (g *Guard) FreezeStrays(ctx context.Context, host spec.Address) error {
+	strays, boot, err := g.FindStrays(ctx, host)
+	for _, in := range strays {
+		err = errors.Join(err, g.freeze(ctx, in))
+	}
+	if err == nil && boot != "" {
+		_, err = g.Record.Propose(ctx, state.Command{NoteCheckedBoot: &state.NoteCheckedBoot{Host: host, Boot: boot}})
 	}
 	return err
 }
@@ -120,24 +143,30 @@ func (g *Guard) readBoot(ctx context.Context, address spec.Address) (boot string
 	return boot, err == nil && ok && boot != "" && h.CheckedBoot == boot, err
 }
 
-// JudgeStraying finds out whether a guest runs on the files that its shares have.
+// JudgeStraying finds out whether a guest runs, or last ran, on the files that its shares have.
 func (g *Guard) JudgeStraying(ctx context.Context, in *state.Instance) (found Straying, err error) {
 	err = g.onHost(ctx, in.Host, func(ctx context.Context, block *spec.Host, conn hypervisor.Host) error {
 		d, err := conn.GetDomain(ctx, in.UUID)
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return err
 		}
-		st := g.Record.State()
-		for _, id := range identitiesOf(st, writtenFiles(in)...) {
+		st, files := g.Record.State(), writtenFiles(in)
+		found.IsSettled = true
+		for _, id := range identitiesOf(st, files...) {
 			seen, err := g.lookAt(ctx, block, conn, id)
+			if seen != sightSame {
+				found = Straying{Obstacle: fmt.Sprintf("%s doesn't see the original of %s: %s", block.Name, id.Path,
+					g.adviseOnOther(st.Whole(), id))}
+			}
 			switch {
-			case hypervisor.IsUnanswered(err):
-				return err
-			case seen != sightSame:
-				found = Straying{seen == sightOther && d.Power.Active(), fmt.Sprintf("%s doesn't see the original of %s: %s",
-					block.Name, id.Path, g.adviseOnOther(st.Whole(), id))}
-			case d.Power.Active():
-				found, err = judgeLock(ctx, block, conn, d, writtenFiles(in), id.Path)
+			case seen == sightOther && d.Power.Active():
+				found.IsStray = true
+			case seen == sightOther && d.Autostart: // It has run and gone off, if it has found its files.
+				var infos map[string]hypervisor.FileInfo
+				infos, err = conn.StatFiles(ctx, files)
+				found.IsStray = len(infos) == len(files)
+			case seen == sightSame && d.Power.Active():
+				found, err = judgeLock(ctx, block, conn, d, files, id.Path)
 			}
 			if hypervisor.IsUnanswered(err) {
 				return err
@@ -147,6 +176,7 @@ func (g *Guard) JudgeStraying(ctx context.Context, in *state.Instance) (found St
 		}
 		return nil
 	})
+	found.IsSettled = found.IsSettled && err == nil
 	return found, err
 }
 
@@ -157,10 +187,15 @@ func judgeLock(
 	i := slices.IndexFunc(files, func(file string) bool { return path.Dir(file) == dir && slices.Contains(d.Disks, file) })
 	prober, can := hypervisor.As[hypervisor.LockProber](conn)
 	if i < 0 || !can {
-		return Straying{}, nil
+		return Straying{IsSettled: true}, nil
 	}
-	if isLocked, err := prober.IsLocked(ctx, files[i]); err != nil || isLocked {
-		return Straying{}, err
+	shutDown := fmt.Sprintf("shut it down, from inside or with `virsh shutdown %s` on %s", d.Name, block.Name)
+	isLocked, err := prober.IsLocked(ctx, files[i])
+	if err != nil {
+		return Straying{Obstacle: fmt.Sprintf("it is unknown which files it runs on (%v): %s", err, shutDown),
+			IsSettled: errors.Is(err, hypervisor.ErrUnsupported)}, err
+	} else if isLocked {
+		return Straying{IsSettled: true}, nil
 	}
 	after, err := conn.GetDomain(ctx, d.UUID)
 	isWriter := func(d hypervisor.Domain) bool { // QEMU has no locks while it starts or migrates.
@@ -170,8 +205,7 @@ func judgeLock(
 	if err != nil || !isWriter(d) || !isWriter(after) {
 		return Straying{Obstacle: "its domain is starting or stopping: try again"}, err
 	}
-	return Straying{true, fmt.Sprintf("it still runs on files that %s hides: shut it down, from inside or with "+
-		"`virsh shutdown %s` on %s", dir, d.Name, block.Name)}, nil
+	return Straying{IsStray: true, Obstacle: fmt.Sprintf("it still runs on files that %s hides: %s", dir, shutDown)}, nil
 }
 
 // freeze also switches the guest's autostart off, or the next boot would give it the share's files unasked.

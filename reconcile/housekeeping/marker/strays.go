@@ -7,11 +7,30 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // FreezeStrays freezes the guests that libvirt has started on other files than those of their shares; see state.Instance.Stray.
 func (k *Keeper) FreezeStrays(ctx context.Context) error {
-	seen := k.LastObservation()
+	return k.onClaimedHosts(k.LastObservation(), func(host spec.Address) error { return k.Guard.FreezeStrays(ctx, host) })
+}
+
+// NoteStrays adds them to a new observation instead. Without a server, most commands can't write the record.
+func (k *Keeper) NoteStrays(ctx context.Context, seen *planner.Observed) {
+	_ = k.onClaimedHosts(seen, func(host spec.Address) error { // FreezeStrays reports errors.
+		if slices.ContainsFunc(seen.Hosts[host].Idle, func(p planner.IdlePool) bool { return p.Why != "" && !p.Guarded }) {
+			return nil // A look at a pool that hangs would only hold the command up.
+		}
+		strays, _, err := k.Guard.FindStrays(ctx, host)
+		for _, in := range strays {
+			seen.Hosts[host].Strays = append(seen.Hosts[host].Strays, in.Address)
+		}
+		return err
+	})
+}
+
+func (k *Keeper) onClaimedHosts(seen *planner.Observed, do func(spec.Address) error) error {
 	if seen == nil || k.Record.State().PoolIdentities.Len() == 0 {
 		return nil
 	}
@@ -19,7 +38,7 @@ func (k *Keeper) FreezeStrays(ctx context.Context) error {
 	errs := make([]error, len(hosts))
 	loop.Parallel(len(hosts), k.Parallel, func(i int) {
 		if h := seen.Hosts[hosts[i]]; h.Reachable && h.Claimed {
-			errs[i] = k.Guard.FreezeStrays(ctx, hosts[i])
+			errs[i] = do(hosts[i])
 		}
 	})
 	return errors.Join(errs...)

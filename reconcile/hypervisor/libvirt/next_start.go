@@ -14,7 +14,7 @@ import (
 // CheckStart implements hypervisor.DomainInspector. It looks for the devices of the host that the definition names,
 // and for the disks that a patch has added.
 func (h *host) CheckStart(ctx context.Context, id string) error {
-	action := "check the next start of domain " + id
+	const action = "look for its devices"
 	dom, err := domainRef(id)
 	var text string
 	if err == nil {

@@ -52,6 +52,9 @@ func (r *Resolver) Resolve(ctx context.Context, req wire.ResolveRequest) (*wire.
 		defer release()
 		defer r.Env.Rounds.Exclude(address)()
 	}
+	if in, ok := r.Record.State().Instances.Get(req.Address); ok && r.Record.State().Busy(address) == nil {
+		_, _ = r.Env.Shares.FreezeIfStray(ctx, in) // The survey reports a host that doesn't answer.
+	}
 	s, err := r.survey(ctx, address)
 	if err != nil {
 		return nil, err

@@ -68,7 +68,7 @@ func (t *planText) writeRow(s sign, label string, width int, text string) {
 const maxLabelWidth = 40
 
 func (t *planText) writeChanges() {
-	all := groupChanges(t.p.Changes, t.o)
+	all := inTrueOrder(groupChanges(t.p.Changes, t.o), t.p.Operations)
 	width := 0
 	for _, g := range all {
 		for _, label := range t.labels(g) {
