@@ -40,7 +40,7 @@ var scenarios = []scenario{
 	{"cold local", false, stoppedGuests, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 0},
 	{"stop", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Stopped) }, 0},
 	{"start", true, stoppedGuests, func(l *lab) { l.setPower(spec.Running) }, 3},
-	{"deliver a key", true, withKey, func(l *lab) { l.wantKey("debian", "ssh-ed25519 NEW") }, 1},
+	{"deliver a key", true, withKey, func(l *lab) { l.wantKey("debian", secondKey) }, 1},
 	{"pause", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Paused) }, 0},
 	{"resume", true, func(l *lab) { l.wantInstances(2); l.setPower(spec.Paused) }, func(l *lab) {
 		l.setPower(spec.Running)
