@@ -21,7 +21,7 @@ func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.D
 	if !l.CheckAtBoot(in, h) {
 		return nil, nil, false
 	}
-	for _, at := range bootFirst(in.Attach) {
+	for _, at := range l.renamedLast(bootFirst(in.Attach)) {
 		v := l.entries[at.Volume]
 		l.createOrGrow(v, h)
 		if at.Boot {

@@ -106,7 +106,7 @@ func (l *Ledger) Reconcile(kept []*fleet.Instance) {
 		return
 	}
 	for _, inst := range kept {
-		for _, at := range inst.Want.Attach {
+		for _, at := range l.renamedLast(inst.Want.Attach) {
 			if v := l.entries[at.Volume]; inst.Want.Ignores("attach") || !l.refuseSerialClash(inst.Want, v) {
 				l.attach(inst, v)
 			}

@@ -76,11 +76,31 @@ func (l *Ledger) refuseSerialClash(in *spec.Instance, v *entry) bool {
 	return true
 }
 
+// renamedLast moves the renamed volumes that share a serial number with another to the end. The first volume to join a
+// guest keeps the serial number, and that must be the one that has it as its name.
+func (l *Ledger) renamedLast(all []spec.Attach) []spec.Attach {
+	var first, last []spec.Attach
+	for _, at := range all {
+		v := l.entries[at.Volume]
+		isRenamed := v != nil && v.have != nil && v.want != nil &&
+			state.VolumeSerial(v.want.Name, v.have.UUID) != v.have.Serial
+		if isRenamed && !at.Boot && slices.ContainsFunc(all, func(o spec.Attach) bool {
+			other := l.entries[o.Volume]
+			return other != nil && other != v && l.serialOf(other) == v.have.Serial
+		}) {
+			last = append(last, at)
+		} else {
+			first = append(first, at)
+		}
+	}
+	return append(first, last...)
+}
+
 // namesake returns the volume that has a serial number in a guest before v joins it, or "". If that one leaves the
 // guest in this plan, v waits for it instead.
 func (l *Ledger) namesake(in *spec.Instance, v *entry, serial string) spec.Address {
 	isBefore := true
-	for _, at := range bootFirst(in.Attach) {
+	for _, at := range l.renamedLast(bootFirst(in.Attach)) {
 		other := l.entries[at.Volume]
 		isBefore = isBefore && other != v
 		if other != nil && other != v && l.serialOf(other) == serial &&
