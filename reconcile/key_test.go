@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -175,6 +176,86 @@ func TestConfigDriveGetsTheDeliveredKey(t *testing.T) {
 		l.wantKey("debian", firstKey)
 		l.apply()
 		checkDrive(firstKey, secondKey)
+	})
+}
+
+func (l *lab) driveHas(text string) bool {
+	_, drive := l.configDrive("kvm1")
+	return bytes.Contains(drive, []byte(text))
+}
+
+var rebootVM = planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}
+
+func TestStartWritesAKeyOnlyWhileItIsOwed(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		l.setPower(spec.Stopped)
+		l.apply()
+		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
+		l.setPower(spec.Running)
+		l.wantKey("debian", secondKey)
+		l.apply()
+		if op := l.lastOperation(state.StartUp); op.Phase != state.Done {
+			t.Errorf("the key keeps the guest off: %s", op.Error)
+		}
+		heal()
+		if l.apply(); !l.driveHas(secondKey) {
+			t.Error("the next apply doesn't make up for the config drive")
+		}
+		l.spec.Instances[0].Metadata = map[string]string{"edit": "afterwards"}
+		l.spec.Keypairs = []spec.Keypair{{Address: "keypair.me", Name: "me", PublicKey: secondKey + " afterwards"}}
+		l.apply()
+		if l.do(rebootVM); l.driveHas("afterwards") {
+			t.Error("a later start has rewritten the config drive")
+		}
+	})
+}
+
+func TestKeyBringsNoEditedUserData(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, check func(string, ...string)) {
+		l.spec.Instances[0].UserData = l.userData("#cloud-config\n# edited")
+		l.wantKey("debian", secondKey)
+		l.apply()
+		l.do(rebootVM)
+		if check("debian", secondKey); !l.driveHas(firstKey) {
+			t.Error("the config drive was rewritten")
+		}
+	})
+}
+
+func TestUnusableKeyStaysOffTheConfigDrive(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		l.wantKey("", secondKey[:60])
+		l.spec.Networks = slices.Clone(l.spec.Networks)
+		l.spec.Networks[0].DNS = []string{"10.0.0.53"}
+		l.apply()
+		if p := l.plan(); !l.driveHas(firstKey) || len(p.Operations) > 0 {
+			t.Errorf("an edit of its network doesn't wait: %+v", p.Operations)
+		}
+		l.spec.Instances[0].NICs = []spec.NIC{{Network: "network.lan"}, {Network: "network.lan"}}
+		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "log in") {
+			t.Errorf("for another NIC, the plan has %+v and the errors %+v", p.Operations, p.Errors)
+		}
+		l.wantKey("", firstKey)
+		if l.apply(); !l.driveHas("10.0.0.53") {
+			t.Error("the edit doesn't arrive once the key is mended")
+		}
+	})
+}
+
+func TestStaleDriveGetsNoUnusableKey(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		l.deleteByHand("*-config-*")
+		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume"})
+		l.apply()
+		heal()
+		if l.do(rebootVM); !l.only().StaleDrive || !l.driveHas(firstKey) {
+			t.Fatalf("the start has not written a stale drive\n%s", l.dump())
+		}
+		l.wantKey("", secondKey[:60])
+		l.apply()
+		if l.do(rebootVM); !l.driveHas(firstKey) || l.lastOperation(state.Reboot).Phase != state.Done {
+			t.Errorf("it has lost its key, or stays off\n%s", l.dump())
+		}
 	})
 }
 

@@ -238,3 +238,14 @@ func (d *Desired) KeyProblem(want *spec.Instance) string {
 	}
 	return spec.PublicKeyProblem(k.PublicKey)
 }
+
+// WouldLockOut reports whether a guest's config drive, if it were written anew, would lose a key for an unusable one.
+func (d *Desired) WouldLockOut(in *Instance, want *spec.Instance) bool {
+	hasKeys := func(disk Disk) bool { return disk.Role == "config" && disk.Layout != spec.Ignition }
+	if want == nil || !slices.ContainsFunc(in.Disks, hasKeys) || d.KeyProblem(want) == "" {
+		return false
+	}
+	key := &DeliveredKey{Key: d.keyFingerprint(want.Keypair)}
+	isForWinRM := want.KeypairUser == "" && d.Index.Keypairs[want.Keypair].Certificate() != nil
+	return !isForWinRM && key.Key != in.bootKey() && len(in.WithKey(key).Former) > 0
+}

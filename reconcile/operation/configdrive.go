@@ -147,16 +147,31 @@ func (r *Runner) rewriteConfigDriveOn(ctx context.Context, host spec.Address) er
 	return err
 }
 
-// refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it or
-// it may have a replaced key. A drive that the spec can't describe any more doesn't keep the guest off.
-func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
-	getsNewFile := r.op.Action == state.Migrate && host == r.op.To &&
-		slices.ContainsFunc(r.journal().Disks(hypervisor.DiskConfig), r.journal().IsCopied)
-	if !r.inst.StaleDrive && !r.mayHaveOtherKeyOnDrive() || getsNewFile {
-		return nil
+// updateConfigDrive is rewriteConfigDrive for a drive whose key is worth keeping.
+func updateConfigDrive(ctx context.Context, r *Runner) error {
+	return r.updateConfigDriveOn(ctx, r.inst.Host)
+}
+
+func (r *Runner) updateConfigDriveOn(ctx context.Context, host spec.Address) error {
+	if want := r.desired.Index.Instances[r.inst.Address]; r.desired.WouldLockOut(r.inst, want) {
+		return fmt.Errorf("%w: config drive: nobody can log in with %s", ErrInvalid, want.Keypair)
 	}
-	if err := r.rewriteConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {
-		return err
+	return r.rewriteConfigDriveOn(ctx, host)
+}
+
+// refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it or
+// the guest is yet to get its key. Neither the key nor a drive that the spec can't describe keeps the guest off.
+func (r *Runner) refreshStaleDrive(ctx context.Context, host spec.Address) error {
+	if r.op.Action == state.Migrate && host == r.op.To &&
+		slices.ContainsFunc(r.journal().Disks(hypervisor.DiskConfig), r.journal().IsCopied) {
+		return nil // It gets a new file.
+	}
+	if r.inst.StaleDrive {
+		if err := r.updateConfigDriveOn(ctx, host); !errors.Is(err, ErrInvalid) {
+			return err
+		}
+	} else if err := r.writeOwedKey(ctx, host); err != nil {
+		r.warn(fmt.Sprintf(earlierKeyReturns, err))
 	}
 	return nil
 }

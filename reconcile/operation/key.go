@@ -232,31 +232,32 @@ func (g *guestKeys) revoke(ctx context.Context, user string, isUnwanted func(str
 	}
 }
 
-// putKeyOnDrive keeps a reboot from bringing the former key back. If it fails, the next start writes the drive too.
+const earlierKeyReturns = "a system that reads its keys at each boot may get the earlier key back: %v"
+
+// putKeyOnDrive keeps a reboot from bringing the former key back. If it fails, so does the delivery, and the key stays
+// owed.
 func putKeyOnDrive(ctx context.Context, r *Runner) error {
-	if !r.mayHaveOtherKeyOnDrive() {
-		return nil
-	}
-	err := rewriteConfigDrive(ctx, r)
+	err := r.writeOwedKey(ctx, r.inst.Host)
 	if errors.Is(err, ErrInvalid) {
-		r.warn(fmt.Sprintf("a system that reads its keys at each boot will get the earlier key back: %v", err))
+		r.warn(fmt.Sprintf(earlierKeyReturns, err))
 		return nil
 	}
 	return err
 }
 
-// mayHaveOtherKeyOnDrive reports whether the guest's block has keypair_user, and a usable key that its config drive may
-// lack. An adopted guest's drive isn't ours.
-func (r *Runner) mayHaveOtherKeyOnDrive() bool {
+// writeOwedKey rewrites the config drive of a guest that is yet to be delivered a usable key. An adopted guest's drive
+// isn't ours. The record lacks the user data of the first boot, so a drive stays as it is once that has been edited.
+func (r *Runner) writeOwedKey(ctx context.Context, host spec.Address) error {
 	want := r.desired.Index.Instances[r.inst.Address]
 	key := r.desired.WantedKey(want)
-	if key == nil || r.inst.Found != nil || r.op.Action == state.Create || r.desired.KeyProblem(want) != "" {
-		return false
+	if key == nil || r.inst.HasKey(key) || r.inst.Found != nil || r.op.Action == state.Create || want.Locked != "" ||
+		r.desired.KeyProblem(want) != "" || len(r.journal().Disks(hypervisor.DiskConfig)) == 0 {
+		return nil
 	}
-	if r.inst.HasKey(key) {
-		return r.inst.DeliveredKey != nil && len(r.inst.DeliveredKey.Former) > 0
+	if slices.Contains(r.env.Record.State().NewOutdatedFinder().BootData(r.inst, want), "user_data") {
+		return fmt.Errorf("%w: the config drive isn't rewritten, because the edited user_data needs a rebuild", ErrInvalid)
 	}
-	return want.Locked == ""
+	return r.rewriteConfigDriveOn(ctx, host)
 }
 
 // linesWith returns the lines of an authorized_keys file that have one of some keys, whatever their options and
@@ -274,8 +275,9 @@ func linesWith(lines []string, keys []state.Fingerprint) (found []string) {
 }
 
 func hasKeyForRescue(_ context.Context, r *Runner) (bool, error) {
+	want := r.desired.Index.Instances[r.inst.Address]
 	return r.isCommitted(state.StepRewritten) || r.op.Phase == state.Revoking ||
-		!r.env.Record.State().HasEditedKey(r.inst, r.desired.Index.Instances[r.inst.Address]), nil
+		!r.env.Record.State().HasEditedKey(r.inst, want) || r.desired.WouldLockOut(r.inst, want), nil
 }
 
 // writeKeyForRescue lets somebody who has lost the guest's key log in to the rescue system. The guest's own system has

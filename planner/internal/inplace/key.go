@@ -50,6 +50,19 @@ func (u *Updater) refuseUnusableKey(inst *fleet.Instance, key *state.DeliveredKe
 	return true
 }
 
+// refuseLockout refuses a change of NICs, which would put an unusable key on the config drive.
+func (u *Updater) refuseLockout(inst *fleet.Instance) bool {
+	if !u.given.Desired.WouldLockOut(inst.Have, inst.Want) {
+		return false
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodeFirstBoot, Address: inst.Address(),
+		Source: u.given.Index.Keypairs[inst.Want.Keypair].Source,
+		Summary: fmt.Sprintf("%s can't %s: its config drive would get %s, with which nobody can log in",
+			inst.Address(), changeNICs, inst.Want.Keypair),
+		Detail: []string{u.given.Desired.KeyProblem(inst.Want)}})
+	return true
+}
+
 // DeliverKeysAfterRestores has a guest get its block's key right after a restore whose system has another one.
 func (u *Updater) DeliverKeysAfterRestores() {
 	isDelivery := func(j *draft.Job) bool { return j.Op.Action == state.DeliverKey }

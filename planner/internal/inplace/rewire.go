@@ -45,7 +45,7 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 	}
 	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "a change of its NICs") ||
 		guard.RefuseRescued(u.draft, inst, changeNICs) || guard.RefuseUnconfirmed(u.draft, inst, changeNICs) ||
-		!isWired && u.refuseUnfitHost(inst) || u.refuseSlots(inst) {
+		!isWired && u.refuseUnfitHost(inst) || u.refuseSlots(inst) || u.refuseLockout(inst) {
 		return false
 	}
 	build := u.ports.Rewire(inst.Want, inst.Have, from)
@@ -87,7 +87,8 @@ func (u *Updater) rewire(inst *fleet.Instance) bool {
 func (u *Updater) canRefreshDrive(inst *fleet.Instance) bool {
 	have, want := inst.Have, inst.Want
 	if have.NetworkEdited == 0 || inst.Rebuilt || inst.Domain == nil || inst.Domain.Power == observed.PowerSaved ||
-		have.Rescued() || want.State == spec.Rescued || have.Kept != nil || want.Locked != "" || want.Ignores("nic") {
+		have.Rescued() || want.State == spec.Rescued || have.Kept != nil || want.Locked != "" || want.Ignores("nic") ||
+		u.given.Desired.WouldLockOut(have, want) {
 		return false
 	}
 	h := u.future.Hosts[inst.Host.Ordinal]
