@@ -361,7 +361,9 @@ func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 		f, diags = hclsyntax.ParseConfig(src, name, hcl.InitialPos)
 	}
 	whole := !diags.HasErrors()
-	if !isJSON && !whole {
+	if isJSON && !whole {
+		f, diags = locateJSONMistake(name, src, f, diags)
+	} else if !whole {
 		cr := correctSyntax(name, src, f, diags, ld.ev.lim)
 		whole = cr.complete
 		src, f, diags = cr.source(), cr.file, cr.diags
