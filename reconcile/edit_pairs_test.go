@@ -41,19 +41,22 @@ var pairedEdits = map[string]func(*lab){
 	"attach": func(l *lab) {
 		l.spec.Instances[0].Attach = append(slices.Clip(l.spec.Instances[0].Attach), spec.Attach{Volume: "volume.more"})
 	},
-	"delete a volume": func(l *lab) { l.dropFirstAttach(); l.spec.Volumes = l.spec.Volumes[1:] },
-	"detach":          (*lab).dropFirstAttach,
-	"eject":           func(l *lab) { l.spec.Instances[0].CDROMs = []spec.CDROM{{}} },
-	"grow a volume":   func(l *lab) { l.spec.Volumes[0].Size *= 2 },
-	"move":            func(l *lab) { l.spec.Instances[0].Host = "host.kvm2" },
-	"pause":           func(l *lab) { l.setPower(spec.Paused) },
-	"rebuild":         (*lab).newImageBesideDVD,
-	"remove a NIC":    func(l *lab) { l.spec.Instances[0].NICs = l.spec.Instances[0].NICs[:1] },
-	"rescue":          func(l *lab) { l.setPower(spec.Rescued) },
-	"resize":          (*lab).grow,
-	"shelve":          func(l *lab) { l.setPower(spec.Shelved) },
-	"stop":            func(l *lab) { l.setPower(spec.Stopped) },
-	"suspend":         func(l *lab) { l.setPower(spec.Suspended) },
+	"delete a volume": func(l *lab) {
+		l.dropFirstAttach()
+		l.spec.Volumes, l.spec.Removed = l.spec.Volumes[1:], []spec.Removed{{From: "volume.data", Destroy: true}}
+	},
+	"detach":        (*lab).dropFirstAttach,
+	"eject":         func(l *lab) { l.spec.Instances[0].CDROMs = []spec.CDROM{{}} },
+	"grow a volume": func(l *lab) { l.spec.Volumes[0].Size *= 2 },
+	"move":          func(l *lab) { l.spec.Instances[0].Host = "host.kvm2" },
+	"pause":         func(l *lab) { l.setPower(spec.Paused) },
+	"rebuild":       (*lab).newImageBesideDVD,
+	"remove a NIC":  func(l *lab) { l.spec.Instances[0].NICs = l.spec.Instances[0].NICs[:1] },
+	"rescue":        func(l *lab) { l.setPower(spec.Rescued) },
+	"resize":        (*lab).grow,
+	"shelve":        func(l *lab) { l.setPower(spec.Shelved) },
+	"stop":          func(l *lab) { l.setPower(spec.Stopped) },
+	"suspend":       func(l *lab) { l.setPower(spec.Suspended) },
 }
 
 func (l *lab) dropFirstAttach() {

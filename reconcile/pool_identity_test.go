@@ -249,3 +249,30 @@ func TestNoRestartShutsDownWhatCannotStart(t *testing.T) {
 		})
 	}
 }
+
+// No other host contradicts one that has booted on an old copy, where autostart has started a guest that writes.
+func TestAStrayRenewsNoIdentity(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.spec.Instances[0].Autostart = true
+		l.apply()
+		l.must(l.c.Housekeeping(t.Context()))
+		was := l.identity()
+		for _, line := range []string{"down kvm1", "stale kvm1 /srv/vms", "up kvm1"} {
+			l.must(l.world.Do(line))
+		}
+		for range 2 {
+			time.Sleep(time.Minute)
+			time.AfterFunc(time.Second, func() { l.workByHand("kvm1", l.only().UUID, 8) })
+			l.must(l.c.Housekeeping(t.Context()))
+		}
+		time.Sleep(time.Minute)
+		if !was.Binds() || l.identity().Changed != was.Changed || !l.only().Stray {
+			t.Errorf("the identity %+v is now %+v\n%s", was, l.identity(), l.dump())
+		}
+	})
+}

@@ -27,6 +27,12 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 		}
 		checks = append(checks, newCheck(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
+	for _, p := range seen.Inventory.Pools {
+		if seen.LooksUnmounted(p.Path) {
+			checks = append(checks, newCheck(s, "pool "+p.Path, statusOf(attention.DiskLost), "none of its disks is there",
+				"mount "+p.Path+"; if its data is lost, `novaplan plan` says how to restore it"))
+		}
+	}
 	for _, lapse := range seen.LapsingPools {
 		checks = append(checks, checkLapse(s, "pool "+lapse.Path, lapse))
 	}

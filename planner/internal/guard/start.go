@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -53,24 +54,28 @@ func RefuseOneWayJobs(given *input.Given, out *draft.Draft) {
 }
 
 // RefuseRestartsWithoutPool drops the jobs that would shut a guest down on a host that then couldn't start it, because
-// a directory with one of its disks is unusable there. A move may be the way out of that.
+// a directory with one of its disks is unusable there.
 func RefuseRestartsWithoutPool(given *input.Given, out *draft.Draft) {
 	for _, j := range out.Jobs {
-		if j.Approved || j.Dropped || !j.Op.Restarts() || j.Op.Action == state.Migrate || j.Change == nil ||
-			!j.Change.Interrupts {
+		if j.Approved || j.Dropped || !j.Op.Restarts() || j.Change == nil || !j.Change.Interrupts {
 			continue
 		}
 		in, ok := given.State.Instances.Get(string(j.Op.Instance))
 		for i := 0; ok && given.Observed.Hosts[in.Host] != nil && i < len(in.Disks) && !j.Dropped; i++ {
-			pool := in.PoolOf(in.Disks[i])
-			p := given.Observed.Hosts[in.Host].PoolProblem(pool.Dir())
-			if p == nil || !pool.Traits().Files || !p.Guarded && !p.Lost {
+			pool, seen := in.PoolOf(in.Disks[i]), given.Observed.Hosts[in.Host]
+			m := plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Blocks: len(given.Options.Asks) > 0,
+				Summary: fmt.Sprintf("%s is left running, because it couldn't start again: pool %s of %s ",
+					in.Address, pool.Dir(), given.HostName(in.Host))}
+			isReplaced := j.Op.Action == state.Rebuild && given.AskFor(in.Address) != nil
+			switch p := seen.PoolProblem(pool.Dir()); {
+			case p != nil && pool.Traits().Files && (p.Guarded || p.Lost):
+				m.Summary, m.Detail = m.Summary+p.Clause(), []string{"To mend it, " + p.Fix("")}
+			case seen.LooksUnmounted(pool.Dir()) && !isReplaced:
+				m.Summary += observed.UnmountedClause
+			default:
 				continue
 			}
-			out.Fail(plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Blocks: len(given.Options.Asks) > 0,
-				Summary: fmt.Sprintf("%s is left running, because it couldn't start again: pool %s of %s %s",
-					in.Address, p.Path, given.HostName(in.Host), p.Clause()),
-				Detail: []string{"To mend it, " + p.Fix("")}})
+			out.Fail(m)
 			dropWithFollowers(out, j)
 		}
 	}

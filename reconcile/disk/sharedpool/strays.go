@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
@@ -73,6 +74,23 @@ func (g *Guard) FindStrays(ctx context.Context, host spec.Address) (strays []*st
 		}
 	}
 	return strays, boot, errors.Join(errs...)
+}
+
+// DoubtedFiles returns the disks of those guests of a host that are strays, or may be.
+func (g *Guard) DoubtedFiles(ctx context.Context, host spec.Address) map[string]bool {
+	files := map[string]bool{}
+	isChecked := sync.OnceValue(func() bool {
+		_, isChecked, _ := g.readBoot(ctx, host)
+		return isChecked
+	})
+	for _, in := range residentsWhere(g.Record.State(), host, func(in *state.Instance) bool {
+		return in.Stray || in.HasAutostart() && !isChecked()
+	}) {
+		for _, d := range in.Disks {
+			files[d.Path] = true
+		}
+	}
+	return files
 }
 
 // parallelProbes is how many guests of a host are looked at at once. Each look starts a small QEMU.

@@ -255,7 +255,7 @@ func (p *sharedFolder) read(ctx context.Context, host spec.Address, id state.Poo
 
 // followWrites gives the pool a new identity on a host where a running guest is seen to write to its disk, if all
 // hosts see the same marker there. So a marker that was deleted, or changed by chown or a hard link, needs nobody's word.
-// The writes alone prove too little, because libvirt's autostart may have started the guest on an old copy.
+// Only a guest counts that novaplan has started or checked, because libvirt's autostart may start one on an old copy.
 func (p *sharedFolder) followWrites(ctx context.Context) error {
 	hosts := slices.Sorted(maps.Keys(p.seen.Hosts))
 	writes := make([]bool, len(hosts))
@@ -292,7 +292,8 @@ func (p *sharedFolder) isSeenByAll(ctx context.Context, id state.PoolIdentity) b
 
 func (p *sharedFolder) isWrittenOn(ctx context.Context, host spec.Address) bool {
 	_, open := p.disksOn(host)
-	if len(open) == 0 {
+	doubted := p.k.Guard.DoubtedFiles(ctx, host)
+	if open = slices.DeleteFunc(open, func(file string) bool { return doubted[file] }); len(open) == 0 {
 		return false
 	}
 	h, err := p.k.OpenClaimed(ctx, p.st, host)
