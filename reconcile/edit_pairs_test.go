@@ -85,7 +85,9 @@ func TestEveryPairOfEdits(t *testing.T) {
 		}
 	}
 	for _, last := range []string{"resize", "stop"} {
-		t.Run("all and "+last, func(t *testing.T) { checkEdits(t, "attach", "detach", "eject", "remove a NIC", "move", last) })
+		t.Run("all and "+last, func(t *testing.T) {
+			checkEdits(t, "attach", "detach", "eject", "remove a NIC", "move", last)
+		})
 	}
 }
 
@@ -95,7 +97,8 @@ func checkEdits(t *testing.T, names ...string) {
 		l.spec.Instances, l.spec.Images = l.spec.Instances[:1], append(l.spec.Images, dvd)
 		l.spec.Instances[0].CDROMs = []spec.CDROM{{Image: dvd.Address}}
 		l.volumes(1024, 0)
-		l.spec.Volumes = append(l.spec.Volumes, spec.Volume{Address: "volume.more", Name: "more", Size: 512, Pool: "pool.vms"})
+		l.spec.Volumes = append(l.spec.Volumes,
+			spec.Volume{Address: "volume.more", Name: "more", Size: 512, Pool: "pool.vms"})
 		l.applyOnFirst()
 		for _, name := range names {
 			pairedEdits[name](l)
@@ -131,7 +134,8 @@ func checkLinesInOrder(t *testing.T, plan *planner.Plan) {
 	for _, op := range plan.Operations {
 		for _, id := range op.After {
 			if line, isShown := lineOf[op.ID]; isShown && lineOf[id] > line {
-				t.Errorf("%s is shown before %s, which it waits for", plan.Changes[line].Action, plan.Changes[lineOf[id]].Action)
+				t.Errorf("%s is shown before %s, which it waits for",
+					plan.Changes[line].Action, plan.Changes[lineOf[id]].Action)
 			}
 		}
 	}
@@ -215,7 +219,8 @@ func TestGuestRunsAgainIfItsSplitRestartIsWithdrawn(t *testing.T) {
 			l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 				for op := range l.rec.State().Open() {
 					if op.WasOn && step == during && when == operation.Before {
-						_, err := l.rec.Propose(t.Context(), state.Command{Cancel: &state.Cancel{Operations: []string{op.ID}}})
+						_, err := l.rec.Propose(t.Context(),
+							state.Command{Cancel: &state.Cancel{Operations: []string{op.ID}}})
 						l.must(err)
 					}
 				}

@@ -166,7 +166,8 @@ func TestConfigDriveGetsTheDeliveredKey(t *testing.T) {
 	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
 		checkDrive := func(want, gone string) {
 			t.Helper()
-			if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte(want)) || bytes.Contains(drive, []byte(gone)) {
+			if _, drive := l.configDrive("kvm1"); !bytes.Contains(drive, []byte(want)) ||
+				bytes.Contains(drive, []byte(gone)) {
 				t.Errorf("the config drive lacks %s, or has %s", want, gone)
 			}
 		}
@@ -232,7 +233,8 @@ func TestUnusableKeyStaysOffTheConfigDrive(t *testing.T) {
 			t.Errorf("an edit of its network doesn't wait: %+v", p.Operations)
 		}
 		l.spec.Instances[0].NICs = []spec.NIC{{Network: "network.lan"}, {Network: "network.lan"}}
-		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "log in") {
+		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 ||
+			!strings.Contains(p.Errors[0].Summary, "log in") {
 			t.Errorf("for another NIC, the plan has %+v and the errors %+v", p.Operations, p.Errors)
 		}
 		l.wantKey("", firstKey)

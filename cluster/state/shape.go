@@ -133,7 +133,8 @@ func (s *Shape) addNICs(nics []NIC, want *spec.Instance) {
 		}
 	}
 	for _, n := range nics {
-		for _, setting := range [][2]string{{"allowed_addresses", n.Allowed}, {"allow", n.Allow}, {"extra_ips", n.Extra}} {
+		for _, setting := range [][2]string{{"allowed_addresses", n.Allowed}, {"allow", n.Allow},
+			{"extra_ips", n.Extra}} {
 			if setting[1] != "" {
 				s.leaveOut("%s of %s (%s)", setting[0], n.Name, setting[1])
 			}

@@ -206,7 +206,8 @@ var usualElements = strings.Fields(`name uuid title description metadata memory 
 	console channel input graphics audio video memballoon rng panic tpm watchdog`)
 
 func (s *Shape) nameTheRest(domain *xmlpatch.Element) {
-	for _, e := range slices.Concat(domain.Children(), domain.Child("devices").Children(), domain.Child("cpu").All("numa"),
+	for _, e := range slices.Concat(domain.Children(), domain.Child("devices").Children(),
+		domain.Child("cpu").All("numa"),
 		domain.Child("os").All("kernel")) {
 		if !slices.Contains(usualElements, e.Local) {
 			s.leaveOut("its <%s>", e.Local)

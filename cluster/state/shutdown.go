@@ -56,7 +56,8 @@ func (st State) hasBegunRestart(restart *Operation) bool {
 // of those is running starts the guest again when it ends.
 func (t *transition) withdrawShutdown(restart *Operation, reason string) {
 	for _, id := range restart.After {
-		if op, ok := t.Operations.Get(id); ok && op.Instance == restart.Instance && (op.Kind == ForRestart || op.WhileOff) {
+		if op, ok := t.Operations.Get(id); ok && op.Instance == restart.Instance &&
+			(op.Kind == ForRestart || op.WhileOff) {
 			t.withdrawOperation(id, reason)
 		}
 	}

@@ -168,7 +168,8 @@ func (t *transition) passStop(op *Operation, passed *RecordedStop) {
 		return
 	}
 	stop := t.stopOnRestored(op.Backup)
-	if want := t.Desired.Index.Volumes[op.Volume.Address]; want != nil && op.Action == CreateVolume && op.Kind != Undelete {
+	if want := t.Desired.Index.Volumes[op.Volume.Address]; want != nil && op.Action == CreateVolume &&
+		op.Kind != Undelete {
 		stop = cmp.Or(stop, t.stopOnSource(cmp.Or(want.Snapshot, want.SourceVolume, want.Image)))
 	}
 	if stop != nil {

@@ -33,7 +33,8 @@ func (f *finder) addGuests() {
 			why := strings.ReplaceAll(in.Why, "; "+advise.Resolve(a), "")
 			f.add(keyOf(Frozen, a, ""), "frozen: "+why, advise.Command("resolve %s", a)+" shows its copies")
 		} else if o != nil && slices.Contains(o.Strays, a) {
-			f.add(keyOf(Frozen, a, ""), state.StrayReason, advise.Command("resolve %s", a)+" freezes it, and shows the choice")
+			f.add(keyOf(Frozen, a, ""), state.StrayReason,
+				advise.Command("resolve %s", a)+" freezes it, and shows the choice")
 		}
 		f.addStartObstacles(in)
 		wanted := f.shouldRun(a)

@@ -29,7 +29,8 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 	}
 	for _, p := range seen.Inventory.Pools {
 		if seen.LooksUnmounted(p.Path) {
-			checks = append(checks, newCheck(s, "pool "+p.Path, statusOf(attention.DiskLost), "none of its disks is there",
+			checks = append(checks, newCheck(s, "pool "+p.Path, statusOf(attention.DiskLost),
+				"none of its disks is there",
 				"mount "+p.Path+"; if its data is lost, `novaplan plan` says how to restore it"))
 		}
 	}

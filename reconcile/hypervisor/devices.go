@@ -76,7 +76,8 @@ func (all Mounts) CheckReadOnly(folder string) DeviceProblem {
 	for _, m := range all.Reaching(folder) {
 		if !slices.Contains(m.Options, "ro") {
 			return DeviceProblem{
-				Why: fmt.Sprintf("libvirt before 11.0 can't make %s read-only, and %s is mounted writable", folder, m.Path),
+				Why: fmt.Sprintf("libvirt before 11.0 can't make %s read-only, and %s is mounted writable",
+					folder, m.Path),
 				Cure: fmt.Sprintf("Run `mount --mkdir -o bind,ro %s %s` on the host, put that mount into /etc/fstab, and "+
 					"name the new folder in the device block.", advise.Quote(folder), advise.Quote(folder+"-ro")),
 			}

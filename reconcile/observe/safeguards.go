@@ -116,7 +116,8 @@ func (ob Observer) readSafeguards(ctx context.Context, v *visit) {
 	}
 	folders := ob.Reliances.folders
 	seen.Folders = findLaxFolders(ctx, host, slices.Concat(folders[""], folders[v.block.Address]))
-	seen.Devices = findUnfitDevices(ctx, v, slices.Concat(ob.Reliances.devices[""], ob.Reliances.devices[v.block.Address]))
+	seen.Devices = findUnfitDevices(ctx, v,
+		slices.Concat(ob.Reliances.devices[""], ob.Reliances.devices[v.block.Address]))
 	for i := range v.pools {
 		s := &v.pools[i]
 		if s.doubt != "" || !s.pool.Traits().Files || s.pool.AllowWorldReadable {

@@ -255,7 +255,8 @@ func (r *Runner) writeOwedKey(ctx context.Context, host spec.Address) error {
 		return nil
 	}
 	if slices.Contains(r.env.Record.State().NewOutdatedFinder().BootData(r.inst, want), "user_data") {
-		return fmt.Errorf("%w: the config drive isn't rewritten, because the edited user_data needs a rebuild", ErrInvalid)
+		return fmt.Errorf("%w: the config drive isn't rewritten, because the edited user_data needs a rebuild",
+			ErrInvalid)
 	}
 	return r.rewriteConfigDriveOn(ctx, host)
 }

@@ -106,8 +106,9 @@ func (r *Runner) bootAgain(ctx context.Context) {
 	}
 }
 
-// checkNotStray keeps an operation from a guest that libvirt has started on old files; see state.Instance.Stray. A restart or a
-// move would drop what it has written there, and a backup would pass the old files off as its disks. It may be stopped.
+// checkNotStray keeps an operation from a guest that libvirt has started on old files; see state.Instance.Stray. A
+// restart or a move would drop what it has written there, and a backup would pass the old files off as its disks. It
+// may be stopped.
 func (r *Runner) checkNotStray(ctx context.Context) error {
 	in, ok := r.instanceIn(r.env.Record.State())
 	if !ok || r.resumed || r.op.Kind.FromDead() || r.env.Shares == nil {

@@ -22,7 +22,8 @@ func newProblem(a spec.Address, outcome, format string, args ...any) state.SiteP
 // gravest returns as many problems as the record keeps, the gravest first.
 func gravest(lists ...[]state.SiteProblem) []state.SiteProblem {
 	order := []string{
-		state.SiteUnreached, state.SiteRunning, state.SiteServer, state.SiteAutostart, state.SiteForced, state.SiteForeign,
+		state.SiteUnreached, state.SiteRunning, state.SiteServer, state.SiteAutostart,
+		state.SiteForced, state.SiteForeign,
 	}
 	all := slices.Concat(lists...)
 	slices.SortFunc(all, func(a, b state.SiteProblem) int {

@@ -19,7 +19,8 @@ func locateJSONMistake(name string, src []byte, f *hcl.File, diags hcl.Diagnosti
 	before := src[:mistake.Offset-1]
 	start := hcl.Pos{Byte: len(before), Line: bytes.Count(before, []byte("\n")) + 1,
 		Column: len(bytes.Runes(before[bytes.LastIndexByte(before, '\n')+1:])) + 1}
-	last := bytes.Count(bytes.TrimRight(before, " \t\r\n"), []byte("\n")) + 1 // A comma too many is at the end of that line.
+	// A comma too many is at the end of the last line before the mistake.
+	last := bytes.Count(bytes.TrimRight(before, " \t\r\n"), []byte("\n")) + 1
 	if slices.ContainsFunc(diags, func(d *hcl.Diagnostic) bool {
 		return d.Subject != nil && d.Subject.Start.Line >= last && d.Subject.Start.Line <= start.Line
 	}) {

@@ -44,7 +44,8 @@ func (c *Creator) formerMachine(in *spec.Instance, h *fleet.Host, wanted string)
 		return ""
 	} else if b, ok := c.given.State.Backups.Get(c.given.Options.EmptyFor); ok {
 		shape = b.Guest.Shape
-	} else if s, _ := c.given.State.SnapshotIn(in.Address.Tenant(), c.given.Options.EmptyFor); s != nil && s.Guest != nil {
+	} else if s, _ := c.given.State.SnapshotIn(in.Address.Tenant(), c.given.Options.EmptyFor); s != nil &&
+		s.Guest != nil {
 		shape = s.Guest.Shape
 	}
 	offered := compat.MachineTypes(compat.Capability(h.Inventory(), h.Spec, compat.CapabilityMachineTypes))

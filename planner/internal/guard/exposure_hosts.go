@@ -86,7 +86,8 @@ func (e exposures) checkFit(in *spec.Instance, d spec.Device, h *fleet.Host) {
 		return
 	}
 	m := plan.Message{Code: plan.CodeHardware, Address: in.Address, Source: in.Source, Detail: []string{unfit.Cure}}
-	if have, ok := e.given.State.Instances.Get(string(in.Address)); ok && slices.Contains(have.Setup.OrNone().Devices, d) {
+	if have, ok := e.given.State.Instances.Get(string(in.Address)); ok &&
+		slices.Contains(have.Setup.OrNone().Devices, d) {
 		m.Summary = fmt.Sprintf("%s can't start again on %s: %s", in.Address, h.Name(), unfit.Why)
 		e.out.WarnUnreached(m)
 	} else if len(e.given.Options.Asks) == 0 {

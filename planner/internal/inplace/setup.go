@@ -52,9 +52,10 @@ func (u *Updater) updateSetup(inst *fleet.Instance) {
 	j := u.redefinition(inst, state.Reason{Code: plan.ReasonHardware, Message: "its virtual hardware changed"})
 	j.Op.Setup = want
 	// New filters in the same job may be meant to cut the guest off, so they never wait for a shutdown.
-	j.Takes = inst.Domain.Power.Active() && j.Op.Build == nil && slices.ContainsFunc(have.Drives, func(d state.Drive) bool {
-		return !d.IsEmpty() && !slices.Contains(want.Drives, d)
-	})
+	j.Takes = inst.Domain.Power.Active() && j.Op.Build == nil &&
+		slices.ContainsFunc(have.Drives, func(d state.Drive) bool {
+			return !d.IsEmpty() && !slices.Contains(want.Drives, d)
+		})
 	j.Change.Attributes = append(j.Change.Attributes, diffs...)
 	if inst.Domain.Power.Active() {
 		j.Change.Details = append(j.Change.Details, describeReach(&have, want))

@@ -85,7 +85,9 @@ func splitRestart(given *input.Given, out *draft.Draft, jobs []*draft.Job) {
 
 // bootBeforeMove adds a boot between the jobs of a guest that is off and its live move, which keeps the guest up while
 // its disks are copied.
-func bootBeforeMove(given *input.Given, out *draft.Draft, stop *draft.Job, jobs []*draft.Job, move *draft.Job) *draft.Job {
+func bootBeforeMove(
+	given *input.Given, out *draft.Draft, stop *draft.Job, jobs []*draft.Job, move *draft.Job,
+) *draft.Job {
 	a, reason := stop.Op.Instance, state.Reason{Code: stop.Op.Reason.Code, Message: "so that it can move live"}
 	boot := out.Add(&draft.Job{From: -1, To: -1, Occupant: stop.Occupant, After: slices.Clone(jobs), Op: state.Operation{
 		Action: state.Reboot, Kind: state.Soft, Instance: a, From: stop.Op.From, Reason: reason, Block: stop.Op.Block,

@@ -68,7 +68,8 @@ func (l *Ledger) refuseSerialClash(in *spec.Instance, v *entry) bool {
 		l.draft.Warn(m)
 		return false
 	}
-	m.Summary = fmt.Sprintf("%s can't have %s: %s has the serial number %s too", in.Address, v.want.Address, other, serial)
+	m.Summary = fmt.Sprintf("%s can't have %s: %s has the serial number %s too",
+		in.Address, v.want.Address, other, serial)
 	m.Detail = []string{fmt.Sprintf("Write another name into the block of %s, such as name = %q.",
 		v.want.Address, serial+"2")}
 	l.draft.Fail(m)

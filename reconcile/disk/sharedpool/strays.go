@@ -58,7 +58,10 @@ func (g *Guard) FindStrays(ctx context.Context, host spec.Address) (strays []*st
 	loop.Parallel(len(guests), parallelProbes, func(i int) {
 		if known, _ := g.settled.Load(guests[i].UUID); known == boot {
 			found[i].IsSettled = true
-		} else if found[i], errs[i] = g.JudgeStraying(ctx, guests[i]); found[i].IsSettled && boot != "" {
+			return
+		}
+		found[i], errs[i] = g.JudgeStraying(ctx, guests[i])
+		if found[i].IsSettled && boot != "" {
 			g.settled.Store(guests[i].UUID, boot)
 		}
 	})
@@ -202,7 +205,9 @@ func (g *Guard) JudgeStraying(ctx context.Context, in *state.Instance) (found St
 func judgeLock(
 	ctx context.Context, block *spec.Host, conn hypervisor.Host, d hypervisor.Domain, files []string, dir string,
 ) (Straying, error) {
-	i := slices.IndexFunc(files, func(file string) bool { return path.Dir(file) == dir && slices.Contains(d.Disks, file) })
+	i := slices.IndexFunc(files, func(file string) bool {
+		return path.Dir(file) == dir && slices.Contains(d.Disks, file)
+	})
 	prober, can := hypervisor.As[hypervisor.LockProber](conn)
 	if i < 0 || !can {
 		return Straying{IsSettled: true}, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// FreezeStrays freezes the guests that libvirt has started on other files than those of their shares; see state.Instance.Stray.
+// FreezeStrays freezes the guests that libvirt has started on other files than those of their shares; see
+// state.Instance.Stray.
 func (k *Keeper) FreezeStrays(ctx context.Context) error {
 	return k.onClaimedHosts(k.LastObservation(), func(host spec.Address) error { return k.Guard.FreezeStrays(ctx, host) })
 }
@@ -19,7 +20,8 @@ func (k *Keeper) FreezeStrays(ctx context.Context) error {
 // NoteStrays adds them to a new observation instead. Without a server, most commands can't write the record.
 func (k *Keeper) NoteStrays(ctx context.Context, seen *planner.Observed) {
 	_ = k.onClaimedHosts(seen, func(host spec.Address) error { // FreezeStrays reports errors.
-		if slices.ContainsFunc(seen.Hosts[host].Idle, func(p planner.IdlePool) bool { return p.Why != "" && !p.Guarded }) {
+		isFaulty := func(p planner.IdlePool) bool { return p.Why != "" && !p.Guarded }
+		if slices.ContainsFunc(seen.Hosts[host].Idle, isFaulty) {
 			return nil // A look at a pool that hangs would only hold the command up.
 		}
 		strays, _, err := k.Guard.FindStrays(ctx, host)

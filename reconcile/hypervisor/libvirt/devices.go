@@ -75,7 +75,8 @@ func (h *host) refuseDevice(ctx context.Context, action string, d spec.Device) e
 		return h.failAs(action, hypervisor.ErrRefused, "%s. %s", problem.Why, problem.Cure)
 	case problem.Why != "":
 		return h.failAs(action, hypervisor.ErrRefused, "%s", problem.Why)
-	case !d.ReadOnly && (reply.Is(err) || errors.Is(err, hypervisor.ErrNotFound) || hypervisor.FailedSubdriver(err) != ""):
+	case !d.ReadOnly &&
+		(reply.Is(err) || errors.Is(err, hypervisor.ErrNotFound) || hypervisor.FailedSubdriver(err) != ""):
 		return nil
 	}
 	return err
