@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -63,12 +64,16 @@ func (l *lab) detachFirstVolume() {
 }
 
 func TestDrainCombinesWithEveryEdit(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	sets := [][]string{{"grow a volume", "move a volume", "attach", "attach a new volume", "flavor", "pool", "NICs"}}
 	for _, name := range slices.Sorted(maps.Keys(guestEdits)) {
 		sets = append(sets, []string{name})
 	}
 	for _, edits := range sets {
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
+			if power == spec.Stopped && len(edits) == 1 && tier.Samples(t, tier.CI) {
+				continue
+			}
 			for _, shared := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%s/shared=%t", edits, power, shared), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { drainAndEdit(newLab(t, 3, shared), power, edits) })

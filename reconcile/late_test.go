@@ -415,12 +415,13 @@ func TestSourceKeepsItsDefinition(t *testing.T) {
 // TestMigrationComesLate lets migrations take effect after their timeout: during the retry, during the undo, and later.
 // The record must follow the guests and their disks.
 func TestMigrationComesLate(t *testing.T) {
+	tier.Of(t, tier.Quick, tier.CI)
 	for _, after := range []time.Duration{
 		time.Millisecond, 5 * time.Millisecond, 15 * time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond,
 		700 * time.Millisecond,
 		2 * time.Second, 20 * time.Second, time.Minute,
 	} {
-		for times := range 6 {
+		for times := 0; times < 6; times += stepsApart(t, 3) {
 			t.Run(fmt.Sprintf("%s/%d", after, times+1), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 2, false)
