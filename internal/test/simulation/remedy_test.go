@@ -3,9 +3,11 @@ package simulation
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -46,6 +48,19 @@ func (s *simulation) hasFormerDisk(in *state.Instance) bool {
 	})
 }
 
+// isSentToResolve reports whether a guest's domain is gone, and an operation on it has failed and named resolve.
+func (s *simulation) isSentToResolve(in *state.Instance) bool {
+	if _, ok := s.domainOf(s.world.Truth(), in); ok || !s.isIdle(in) {
+		return false
+	}
+	for _, op := range s.newestRecord().Operations.All() {
+		if op.Phase == state.Failed && op.Instance == in.Address && strings.Contains(op.Error, advise.Resolve(in.Address)) {
+			return true
+		}
+	}
+	return false
+}
+
 // resolveWhere runs novaplan resolve for the instances that need it. Nothing else is tried for a frozen guest, so one
 // that it leaves frozen keeps the fleet from converging.
 func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {
@@ -73,7 +88,10 @@ func (s *simulation) chooseCopy(in *state.Instance, all *wire.Copies) wire.Copy 
 	rank := func(c wire.Copy) int {
 		views := s.viewCopy(c)
 		isCurrent := c.Refusal == "" && len(views) > 0 && s.hasLastWrites(in.UUID, views)
-		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "", true}, true)
+		isHalfCopied := c.Integrity == wire.CopyUnknown && slices.ContainsFunc(views, func(v sim.DiskView) bool {
+			return slices.Contains(v.Data[:], sim.Residue)
+		})
+		return slices.Index([]bool{c.Newest, isCurrent, c.Refusal == "" && !isHalfCopied, true}, true)
 	}
 	return slices.MinFunc(all.Copies, func(a, b wire.Copy) int { return rank(a) - rank(b) })
 }

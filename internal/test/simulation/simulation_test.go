@@ -323,6 +323,7 @@ func (s *simulation) converge() {
 	for round := range int(maxLateDelay/time.Minute) + 1 { // The last apply comes after every late call.
 		if round >= 3 {
 			s.resolveWhere(isFrozen)
+			s.resolveWhere(s.isSentToResolve)
 			s.takeOverRestamped()
 			s.detachLateVolumes()
 			s.recoverWiped()
