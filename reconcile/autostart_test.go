@@ -182,3 +182,30 @@ func TestAdoptedGuestStaysOffWithItsSite(t *testing.T) {
 		l.checkPower("after the start and another boot", hypervisor.PowerRunning, hypervisor.PowerOff)
 	})
 }
+
+func TestNoAutostartOnAnImageThatIsHalfBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.spec.Instances[0].Autostart, l.spec.Instances[1].Autostart = true, true
+		l.apply()
+		check := func(when string, want bool) {
+			t.Helper()
+			for i := range l.spec.Instances {
+				in, _ := l.vm(i)
+				if d, err := l.openHost(1).GetDomain(t.Context(), in.UUID); err != nil || d.Autostart != want {
+					t.Errorf("%s, the autostart of %s is %t: %v", when, in.Address, d.Autostart, err)
+				}
+			}
+		}
+		l.deleteByHand("np-image-*")
+		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Err: hypervisor.ErrRefused})
+		l.tryToApply(10 * time.Minute)
+		check("on a part of the image", false)
+		heal()
+		l.apply()
+		check("on the whole image", true)
+	})
+}

@@ -50,11 +50,18 @@ func (c *Controller) switchAutostart(ctx context.Context, in *state.Instance) er
 	} else if err != nil {
 		return err
 	}
+	var partial error
+	if !d.Autostart {
+		partial = operation.CheckImagesWhole(ctx, st, h, in)
+	}
 	if st = c.rec.State(); !isIdle(st) || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
 		d.Stamp.Generation > in.Generation || d.Migrating {
 		return c.checkLeader()
 	}
 	on := st.WantsAutostart(in)
+	if on && partial != nil {
+		return partial
+	}
 	if d.Autostart != on {
 		if err = c.checkLeader(); err == nil {
 			err = h.SetAutostart(ctx, in.UUID, on)

@@ -43,6 +43,22 @@ func IsIntact(ctx context.Context, host Host, at Ref) (bool, error) {
 	return state == slotComplete || state == slotRetired && v.Name != "", err
 }
 
+// FindLostImage returns the cached image that an overlay stands on, unless that is intact.
+func FindLostImage(ctx context.Context, h hypervisor.Host, overlay Ref) (Ref, error) {
+	v, err := overlay.Get(ctx, h)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return Ref{}, nil
+	}
+	base := overlay.Backing(v)
+	if digest, _ := KeyOf(base.Name); err != nil || digest == "" || base.Pool != overlay.Pool {
+		return Ref{}, err
+	}
+	if intact, err := IsIntact(ctx, h, base); err != nil || intact {
+		return Ref{}, err
+	}
+	return base, nil
+}
+
 // PutBack fills the volume of a cached image again, unless it is intact. It may be repeated after any failure. Errors
 // of the source wrap ErrImage.
 func (i *Images) PutBack(ctx context.Context, host hypervisor.Host, at Ref, from Original, progress Progress) error {

@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -22,18 +21,7 @@ func (a *Access) FindLostImage(ctx context.Context, overlay disk.Ref) (disk.Ref,
 	if err != nil {
 		return disk.Ref{}, err
 	}
-	v, err := overlay.Get(ctx, h)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return disk.Ref{}, nil
-	}
-	base := overlay.Backing(v)
-	if digest, _ := disk.KeyOf(base.Name); err != nil || digest == "" || base.Pool != overlay.Pool {
-		return disk.Ref{}, err
-	}
-	if intact, err := disk.IsIntact(ctx, h, base); err != nil || intact {
-		return disk.Ref{}, err
-	}
-	return base, nil
+	return disk.FindLostImage(ctx, h, overlay)
 }
 
 // PutImageBack tries the sources of the image that backs d, and then its copies in other pools.
