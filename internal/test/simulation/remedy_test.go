@@ -3,11 +3,9 @@ package simulation
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -48,13 +46,14 @@ func (s *simulation) hasFormerDisk(in *state.Instance) bool {
 	})
 }
 
-// isSentToResolve reports whether a guest's domain is gone, and an operation on it has failed and named resolve.
+// isSentToResolve reports whether a guest's domain is gone and couldn't be restored. If its disks are the cause, the
+// error names resolve.
 func (s *simulation) isSentToResolve(in *state.Instance) bool {
 	if _, ok := s.domainOf(s.world.Truth(), in); ok || !s.isIdle(in) {
 		return false
 	}
 	for _, op := range s.newestRecord().Operations.All() {
-		if op.Phase == state.Failed && op.Instance == in.Address && strings.Contains(op.Error, advise.Resolve(in.Address)) {
+		if op.Phase == state.Failed && op.Instance == in.Address && op.Action == state.RestoreDomain {
 			return true
 		}
 	}

@@ -290,6 +290,7 @@ func (w *hasher) setup(s *state.Setup) {
 	for _, d := range s.Devices {
 		w.strings([]string{"device", d.Name, d.String()})
 		w.flag("allow_setuid", d.AllowSetuid)
+		w.flag("port "+d.Port, d.Port != "")
 	}
 	w.count(len(s.Drives))
 	for _, d := range s.Drives {
