@@ -256,7 +256,12 @@ func TestInterruptedResolveIsRepeated(t *testing.T) {
 				l.world.ClearFaults("*")
 				l.record = nil
 				l.startController()
-				l.passDays(2)                                                       // The trash must outlast its retention.
+				l.passDays(2) // The trash must outlast its retention.
+				for _, op := range l.rec.State().Operations.All() {
+					if len(op.Steps) > 100 {
+						t.Errorf("operation %s has gathered %d steps while it waited", op.ID, len(op.Steps))
+					}
+				}
 				if all = l.copiesOf(l.only().Address); all.Find(chosen.ID) == nil { // Its merge has succeeded.
 					chosen = all.Copies[slices.IndexFunc(all.Copies, func(c wire.Copy) bool { return c.Domain != "none" })]
 				}

@@ -113,12 +113,12 @@ func (r *Runner) probeSharedPool(
 	if at, ok := r.env.proofs.Load(key); ok && isAlike && time.Since(at.(time.Time)) < proofLife {
 		return true, nil
 	}
-	token := hostwork.NewToken()
-	if err := r.commitStep(ctx, journal.StepProbe+token); err != nil {
+	token, err := r.takeProbeToken(ctx)
+	if err != nil {
 		return false, err
 	}
 	probe := disk.Named(r.journal().ProbeHost(), pool, r.journal().ProbeName(token))
-	err := r.createEmpty(ctx, probe, disk.FileFormat, 512)
+	err = r.createEmpty(ctx, probe, disk.FileFormat, 512)
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
 		_, err = r.readFile(ctx, disk.Named(other, pool, probe.Name))
@@ -133,6 +133,17 @@ func (r *Runner) probeSharedPool(
 		r.env.proofs.Store(key, time.Now())
 	}
 	return seen, r.deleteFile(ctx, probe)
+}
+
+// takeProbeToken commits a new token. An operation that waits is run again and again, and each run looks for all
+// earlier probes, so after a few it keeps the last one.
+func (r *Runner) takeProbeToken(ctx context.Context) (string, error) {
+	const maxTokens = 8
+	if used := r.journal().StepsWith(journal.StepProbe); len(used) >= maxTokens {
+		return used[len(used)-1], nil
+	}
+	token := hostwork.NewToken()
+	return token, r.commitStep(ctx, journal.StepProbe+token)
 }
 
 func deleteSharedProbes(ctx context.Context, r *Runner) error {
