@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -28,6 +29,9 @@ func (h *host) CheckStart(ctx context.Context, id string) error {
 		return h.failRead(action, err)
 	}
 	for _, file := range next.PatchedDisks {
+		if strings.HasPrefix(file, "/dev/") { // readImage finds only files.
+			continue
+		}
 		if _, err := h.readImage(ctx, file, "raw"); isFileMissing(err) {
 			return h.failAs(action, hypervisor.ErrRefused, "the host lacks %s", file)
 		}
