@@ -3,6 +3,7 @@ package planner
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,6 +14,6 @@ type AddressRules = port.Rules
 type AddressUse = port.Use
 
 // NewAddressRules returns the rules for the networks of s, the spec of the whole fleet. obs must not be nil.
-func NewAddressRules(st state.State, s *spec.Spec, obs *Observed) *AddressRules {
+func NewAddressRules(st state.State, s *spec.Spec, obs *observed.Fleet) *AddressRules {
 	return port.NewRules(st, s, obs)
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,8 +31,8 @@ func TestAddressThatBecameReservedIsKept(t *testing.T) {
 			t.Errorf("%s has %s, want %s", address, in.NICs[0].IP, want)
 		}
 	}
-	p = w.plan(edit(narrow, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("c", "small")) }), Options{})
-	if len(p.Errors) != 1 || p.Errors[0].Code != CodeNoAddress {
+	p = w.plan(edit(narrow, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("c", "small")) }), plan.Options{})
+	if len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeNoAddress {
 		t.Errorf("the broadcast address was given to a third: %+v", p)
 	}
 }
@@ -38,7 +40,7 @@ func TestAddressThatBecameReservedIsKept(t *testing.T) {
 // wantNoAddress checks that the plan of s refuses an address with the words.
 func (w *testFleet) wantNoAddress(t *testing.T, s *spec.Spec, says string) {
 	t.Helper()
-	if p := w.plan(s, Options{}); !strings.Contains(messageText(p.Errors, CodeAddressTaken), says) {
+	if p := w.plan(s, plan.Options{}); !strings.Contains(messageText(p.Errors, plan.CodeAddressTaken), says) {
 		t.Errorf("want %q, got %+v", says, p.Errors)
 	}
 }
@@ -46,8 +48,8 @@ func (w *testFleet) wantNoAddress(t *testing.T, s *spec.Spec, says string) {
 // wantAddressKept checks that the plan of s does nothing, and warns of an address with the words.
 func (w *testFleet) wantAddressKept(t *testing.T, s *spec.Spec, says string) {
 	t.Helper()
-	p := w.plan(s, Options{})
-	if len(p.Errors)+len(p.Operations) > 0 || !strings.Contains(messageText(p.Warnings, CodeAddressTaken), says) {
+	p := w.plan(s, plan.Options{})
+	if len(p.Errors)+len(p.Operations) > 0 || !strings.Contains(messageText(p.Warnings, plan.CodeAddressTaken), says) {
 		t.Errorf("want a warning with %q, got %+v", says, p)
 	}
 }
@@ -74,7 +76,7 @@ func TestTenantGetsAddressesOfThePoolOnly(t *testing.T) {
 		w.wantNoAddress(t, shopWith(nic), says)
 	}
 	p := w.converge(shopWith(spec.NIC{Network: n.Address, FixedIP: "10.1.0.100", ExtraIPs: []string{"10.1.0.110"}}))
-	if text := messageText(append(p.Errors, p.Warnings...), CodeAddressTaken); text != "" {
+	if text := messageText(append(p.Errors, p.Warnings...), plan.CodeAddressTaken); text != "" {
 		t.Error(text)
 	}
 }
@@ -86,7 +88,7 @@ func TestNobodyGetsAHostsAddress(t *testing.T) {
 		return s
 	}
 	w := newTestFleet(t, with(onN))
-	links := []Link{{Device: "br0", Addresses: []string{"10.0.0.4"}}, {Device: "br9", Addresses: []string{"10.0.0.5"}}}
+	links := []observed.Link{{Device: "br0", Addresses: []string{"10.0.0.4"}}, {Device: "br9", Addresses: []string{"10.0.0.5"}}}
 	w.obs.Hosts["host.h1"].Links = links
 	if w.converge(with(onN)); w.nicsOfA()[0].IP != "10.0.0.5" {
 		t.Errorf("got %+v", w.nicsOfA())
@@ -108,7 +110,7 @@ func TestAddressIsUniqueOnItsWire(t *testing.T) {
 		}
 		w := newTestFleet(t, with(""))
 		h := w.obs.Hosts["host.h1"]
-		h.Links, h.Inventory.Networks = []Link{{Device: "br0", Network: "lan"}}, []string{"lan"}
+		h.Links, h.Inventory.Networks = []observed.Link{{Device: "br0", Network: "lan"}}, []string{"lan"}
 		w.recordHost("host.h1")
 		w.wantNoAddress(t, with("10.0.0.9"), "by instance.a")
 		if w.converge(with("")); w.nicsOfA()[1].IP != "10.0.0.3" { // after the other block's gateway and guest

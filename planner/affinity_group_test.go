@@ -11,6 +11,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,7 +83,7 @@ func TestDrainMovesAGroupAsAWhole(t *testing.T) {
 	w.converge(s)
 	w.obs.Hosts["host.h2"].Inventory.Foreign = state.Usage{MemoryMiB: 14 << 10} // room for two of three
 	w.recordHost("host.h2")
-	p := w.approve(drain(s, "h1", spec.ModeDrain), Options{})
+	p := w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{})
 	if len(p.Operations) != 3 || len(p.Errors) != 0 {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
@@ -147,7 +149,7 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 		"one is suspended": {
 			change: func(w *testFleet, s *spec.Spec) *spec.Spec {
 				in, _ := w.st.Instances.Get("instance.db[1]")
-				w.domain(in).Power = PowerSaved
+				w.domain(in).Power = observed.PowerSaved
 				return edit(s, func(s *spec.Spec) { s.Instances[1].State = spec.Suspended })
 			},
 			want: []string{
@@ -194,7 +196,7 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 		},
 	} {
 		w, s := affinityFleet(t, 3, 2, "small")
-		p := w.plan(drain(test.change(w, s), "h1", spec.ModeDrain), Options{Hold: test.hold})
+		p := w.plan(drain(test.change(w, s), "h1", spec.ModeDrain), plan.Options{Hold: test.hold})
 		if len(p.Operations) != 0 || len(p.Errors) != 1 {
 			t.Fatalf("%s: %+v %+v", name, p.Operations, p.Errors)
 		}
@@ -229,23 +231,23 @@ func TestAPinTakesTheGroupAlong(t *testing.T) {
 	if len(p.Operations) != 3 || w.places(s) != "h3 h3 h3" {
 		t.Errorf("%s: %+v", w.places(s), p.Operations)
 	}
-	if p.Operations[0].Reason.Code != ReasonGroupMove || p.Operations[1].Reason.Code != ReasonPinChanged {
+	if p.Operations[0].Reason.Code != plan.ReasonGroupMove || p.Operations[1].Reason.Code != plan.ReasonPinChanged {
 		t.Errorf("%+v", p.Operations)
 	}
 	w.converge(pin(s, "host.h2", "host.h2", "host.h2"))
 	if w.places(s) != "h2 h2 h2" {
 		t.Error(w.places(s))
 	}
-	p = w.plan(pin(s, "host.h1", "host.h3", ""), Options{})
+	p = w.plan(pin(s, "host.h1", "host.h3", ""), plan.Options{})
 	if len(p.Operations) != 0 || len(p.Unplaced) != 2 {
 		t.Errorf("pins that contradict each other: %+v %+v", p.Operations, p.Unplaced)
 	}
-	p = w.plan(pin(without(s), "host.h1", "host.h1", "host.h1"), Options{})
-	if len(p.Operations) != 0 || len(p.Unplaced) != 3 || p.Unplaced[0].Reason.Code != CodeGroupTogether {
+	p = w.plan(pin(without(s), "host.h1", "host.h1", "host.h1"), plan.Options{})
+	if len(p.Operations) != 0 || len(p.Unplaced) != 3 || p.Unplaced[0].Reason.Code != plan.CodeGroupTogether {
 		t.Errorf("without the word: %+v %+v", p.Operations, p.Unplaced)
 	}
 	locked := edit(pin(s, "host.h1", "host.h1"), func(s *spec.Spec) { s.Instances[2].Locked = "audit" })
-	if p = w.plan(locked, Options{}); len(p.Operations) != 0 ||
+	if p = w.plan(locked, plan.Options{}); len(p.Operations) != 0 ||
 		!strings.Contains(p.Unplaced[0].Reason.Message, "instance.db[2] is locked (audit)") {
 		t.Errorf("with a locked one: %+v %+v", p.Operations, p.Unplaced)
 	}
@@ -262,7 +264,7 @@ func TestASingleMemberMovesWithoutTheWord(t *testing.T) {
 func TestAFailureOfTheFirstLeavesTheGroupTogether(t *testing.T) {
 	w, s := affinityFleet(t, 3, 3, "small")
 	draining := drain(s, "h1", spec.ModeDrain)
-	p := w.approve(draining, Options{})
+	p := w.approve(draining, plan.Options{})
 	if r := w.start(p.Operations[1].ID); r == nil {
 		t.Error("the second leaves before the first has arrived")
 	}
@@ -273,7 +275,7 @@ func TestAFailureOfTheFirstLeavesTheGroupTogether(t *testing.T) {
 	if w.places(s) != "h1 h1 h1" || len(w.pending()) != 0 {
 		t.Errorf("%s, pending %v", w.places(s), w.pending())
 	}
-	if p = w.approve(draining, Options{}); len(p.Operations) != 3 || p.Operations[0].To != "host.h3" {
+	if p = w.approve(draining, plan.Options{}); len(p.Operations) != 3 || p.Operations[0].To != "host.h3" {
 		t.Errorf("the next try goes elsewhere: %+v", p.Operations)
 	}
 }
@@ -319,13 +321,13 @@ func TestASplitGroupIsBroughtTogether(t *testing.T) {
 		}, want: "h1 h1 h1"},
 	} {
 		w, s := affinityFleet(t, 3, 3, "small")
-		p := w.approve(drain(s, "h1", spec.ModeDrain), Options{})
+		p := w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{})
 		w.moves(p.Operations[0].ID)
 		for _, op := range p.Operations[1:] {
 			w.fails(op.ID)
 		}
 		s = test.next(w, s)
-		p = w.approve(s, Options{})
+		p = w.approve(s, plan.Options{})
 		if test.error == "" && len(p.Errors) > 0 ||
 			test.error != "" && !strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), test.error) {
 			t.Errorf("%s: %+v", name, p.Errors)
@@ -359,14 +361,14 @@ func TestAPendingMoveOfAGroupFollowsTheSpec(t *testing.T) {
 	} {
 		w, s := affinityFleet(t, 3, 2, "small", pinned("web", "host.h1"))
 		s.Instances[2].Host = ""
-		w.approve(drain(s, "h1", spec.ModeDrain), Options{})
+		w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{})
 		for _, id := range w.pending() { // only the group's are left
 			if op, _ := w.st.Operations.Get(id); op.Unit == "" {
 				w.must(state.Command{Cancel: &state.Cancel{Operations: []string{id}}})
 			}
 		}
 		s = drain(test.next(s), "h1", spec.ModeDrain)
-		p := w.approve(s, Options{AllowPartial: true})
+		p := w.approve(s, plan.Options{AllowPartial: true})
 		if len(p.Cancel) != test.cancel {
 			t.Errorf("%s: %v cancelled", name, p.Cancel)
 		}
@@ -380,7 +382,7 @@ func TestAPendingMoveOfAGroupFollowsTheSpec(t *testing.T) {
 func TestTheOldRecordKnowsNoSplit(t *testing.T) {
 	w, s := affinityFleet(t, 2, 2, "small")
 	w.st.Level = state.LevelMain
-	p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+	p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
 	if len(p.Operations) != 0 || len(p.Unplaced) != 2 || !strings.Contains(p.Unplaced[0].Reason.Message, "level") {
 		t.Errorf("%+v %+v", p.Operations, p.Unplaced)
 	}
@@ -398,7 +400,7 @@ func TestNoSwapOfHalfAGroup(t *testing.T) {
 			w.obs.Hosts[h].Inventory.Foreign = state.Usage{MemoryMiB: c.foreign}
 			w.recordHost(h)
 		}
-		p := w.plan(swap, Options{})
+		p := w.plan(swap, plan.Options{})
 		if len(p.Operations) != c.operations || len(p.Unplaced) != c.un {
 			t.Errorf("%d MiB foreign: %+v %+v", c.foreign, p.Operations, p.Unplaced)
 		}
@@ -428,7 +430,7 @@ func TestGroupsMoveSafely(t *testing.T) {
 						[]spec.Mode{spec.ModeActive, spec.ModeActive, spec.ModeDrain}).Draw(r, "mode")
 				}
 			})
-			w.approve(s, Options{AllowPartial: rapid.Bool().Draw(r, "partial")})
+			w.approve(s, plan.Options{AllowPartial: rapid.Bool().Draw(r, "partial")})
 			w.failures = rapid.Bool().Draw(r, "failures")
 			w.runAtRandom(r, rapid.IntRange(0, 10).Draw(r, "steps"))
 		}
@@ -444,7 +446,7 @@ func TestGroupsMoveSafely(t *testing.T) {
 			}
 		})
 		for range 4 {
-			w.approve(s, Options{})
+			w.approve(s, plan.Options{})
 			w.runAtRandom(r, forever)
 		}
 		if p := w.replan(); !p.Empty() {
@@ -471,8 +473,8 @@ func TestScatteredGroup(t *testing.T) {
 		w.converge(s)
 		p := w.plan(edit(s, func(s *spec.Spec) {
 			s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.Affinity}}
-		}), Options{})
-		if !slices.Equal(codes(p.Warnings), []string{CodeGroupImpossible}) ||
+		}), plan.Options{})
+		if !slices.Equal(codes(p.Warnings), []string{plan.CodeGroupImpossible}) ||
 			!strings.Contains(p.Warnings[0].Detail[1], says) {
 			t.Errorf("%d hosts: %+v", hosts, p.Warnings)
 		}

@@ -74,7 +74,7 @@ type Verdict struct {
 // What the spec will do to a guest that is busy now counts as if the plan did it; see Plan.Deferred.
 //
 // A plan with errors may still be carried out as far as it goes, unless an error blocks; see Plan.Blocked.
-func Judge(p *Plan, policy Policy) Verdict {
+func Judge(p *plan.Plan, policy Policy) Verdict {
 	v := judgeBesidesMemory(p, policy)
 	if names := overcommitting(p); len(names) > 0 {
 		v.Auto, v.Why = false, append(v.Why,
@@ -84,7 +84,7 @@ func Judge(p *Plan, policy Policy) Verdict {
 }
 
 // overcommitting lists the blocks of the changes that have Overcommits.
-func overcommitting(p *Plan) (names []string) {
+func overcommitting(p *plan.Plan) (names []string) {
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; ch.Overcommits {
 			names = append(names, string(ch.Address.Block()))
@@ -95,7 +95,7 @@ func overcommitting(p *Plan) (names []string) {
 }
 
 // judgeBesidesMemory is Judge without regard to Change.Overcommits.
-func judgeBesidesMemory(p *Plan, policy Policy) Verdict {
+func judgeBesidesMemory(p *plan.Plan, policy Policy) Verdict {
 	p = withDeferred(p)
 	var reasons []string
 	if m := p.Blocked(); m != nil {
@@ -110,7 +110,7 @@ func judgeBesidesMemory(p *Plan, policy Policy) Verdict {
 	default:
 		reasons = append(reasons, describeUnsafe(p)...)
 	}
-	if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeRestored }) {
+	if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeRestored }) {
 		reasons = append(reasons, "the record was restored, and guests may have changed on purpose since")
 	}
 	if i := slices.IndexFunc(p.Changes, isRefill); i >= 0 {
@@ -123,7 +123,7 @@ func judgeBesidesMemory(p *Plan, policy Policy) Verdict {
 	if limit, n := policy.Cap.Of(of), countCapped(p); n > limit && !policy.Cap.Off {
 		reasons = append(reasons, fmt.Sprintf("%d of %d instances would change, and the limit is %d", n, of, limit))
 	}
-	switch limit, n, changed := policy.Cap.Of(of), countActions(p, ActDeleteVolume), countCapped(p); {
+	switch limit, n, changed := policy.Cap.Of(of), countActions(p, plan.ActDeleteVolume), countCapped(p); {
 	case policy.Cap.Off:
 	case n > limit:
 		reasons = append(reasons, fmt.Sprintf("%d volumes would be deleted, and the limit is %d", n, limit))
@@ -138,7 +138,7 @@ func judgeBesidesMemory(p *Plan, policy Policy) Verdict {
 }
 
 // withDeferred returns a plan that has its deferred changes among the others.
-func withDeferred(p *Plan) *Plan {
+func withDeferred(p *plan.Plan) *plan.Plan {
 	deferred := p.Deferred()
 	if len(deferred) == 0 {
 		return p
@@ -148,15 +148,15 @@ func withDeferred(p *Plan) *Plan {
 	return &all
 }
 
-func isOnlyRoutine(p *Plan) bool {
-	return len(p.Cancel) == 0 && len(p.Changes) > 0 && !slices.ContainsFunc(p.Changes, func(ch Change) bool {
+func isOnlyRoutine(p *plan.Plan) bool {
+	return len(p.Cancel) == 0 && len(p.Changes) > 0 && !slices.ContainsFunc(p.Changes, func(ch plan.Change) bool {
 		return !ch.Routine()
 	})
 }
 
 // countEnded counts the instances that a plan terminates or forgets. Ending all of them may be a mistake, however few
 // they are.
-func countEnded(p *Plan) (n int) {
+func countEnded(p *plan.Plan) (n int) {
 	for i := range p.Changes {
 		if harm := harmOf(&p.Changes[i]); harm == beTerminated || harm == beForgotten {
 			n++
@@ -166,7 +166,7 @@ func countEnded(p *Plan) (n int) {
 }
 
 // describeUnsafe lists the changes that AutoSafe does not allow, one clause for each kind.
-func describeUnsafe(p *Plan) []string {
+func describeUnsafe(p *plan.Plan) []string {
 	counts := map[string]int{}
 	for i := range p.Changes {
 		if harm := harmOf(&p.Changes[i]); harm != "" {
@@ -179,13 +179,13 @@ func describeUnsafe(p *Plan) []string {
 			reasons = append(reasons, fmt.Sprintf("%s would be %s", phrase.Count(n, "instance", "instances"), harm))
 		}
 	}
-	if n := countActions(p, ActDeleteVolume); n > 0 {
+	if n := countActions(p, plan.ActDeleteVolume); n > 0 {
 		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be deleted")
 	}
-	if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeOverruled }) {
+	if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeOverruled }) {
 		reasons = append(reasons, "a drain would overrule the block of a tenant")
 	}
-	if n := countActions(p, ActDetach); n > 0 {
+	if n := countActions(p, plan.ActDetach); n > 0 {
 		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be detached")
 	}
 	if names := successors(p); len(names) > 0 {
@@ -209,7 +209,7 @@ func describeUnsafe(p *Plan) []string {
 }
 
 // weakened lists the blocks in which a plan weakens a protection.
-func weakened(p *Plan) (names []string) {
+func weakened(p *plan.Plan) (names []string) {
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; len(ch.Weakens) > 0 {
 			names = append(names, string(ch.Address.Block()))
@@ -220,7 +220,7 @@ func weakened(p *Plan) (names []string) {
 }
 
 // losingEdits lists the instances whose edits a plan drops as a side effect.
-func losingEdits(p *Plan) (names []string) {
+func losingEdits(p *plan.Plan) (names []string) {
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; ch.DropsEdits() {
 			names = append(names, string(ch.Address))
@@ -231,7 +231,7 @@ func losingEdits(p *Plan) (names []string) {
 }
 
 // countActions counts the changes with an action.
-func countActions(p *Plan, action ChangeAction) (n int) {
+func countActions(p *plan.Plan, action plan.ChangeAction) (n int) {
 	for i := range p.Changes {
 		if p.Changes[i].Action == action {
 			n++
@@ -242,9 +242,9 @@ func countActions(p *Plan, action ChangeAction) (n int) {
 
 // successors lists the new volumes and instances that have a predecessor in the trash, which the user may want back
 // instead.
-func successors(p *Plan) (names []string) {
+func successors(p *plan.Plan) (names []string) {
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue {
+		if ch := &p.Changes[i]; ch.Reason.Code == plan.ReasonSuccessor && ch.Action != plan.ActContinue {
 			names = append(names, string(ch.Address))
 		}
 	}
@@ -262,19 +262,19 @@ const (
 )
 
 // harmOf returns the kind of harm that a change does to its instance, or "".
-func harmOf(ch *Change) string {
+func harmOf(ch *plan.Change) string {
 	switch {
-	case ch.Routine(), ch.Action == ActContinue: // These are approved already.
+	case ch.Routine(), ch.Action == plan.ActContinue: // These are approved already.
 		return ""
-	case ch.Action == ActTerminate:
+	case ch.Action == plan.ActTerminate:
 		return beTerminated
-	case ch.Action == ActForget:
+	case ch.Action == plan.ActForget:
 		return beForgotten
-	case ch.Action == ActRebuild, ch.Action == ActRestoreBackup:
+	case ch.Action == plan.ActRebuild, ch.Action == plan.ActRestoreBackup:
 		return beRebuilt
-	case ch.Action == ActEvacuate, ch.Action == ActRebuildElsewhere:
+	case ch.Action == plan.ActEvacuate, ch.Action == plan.ActRebuildElsewhere:
 		return beEvacuated
-	case ch.Action == ActRestart, ch.Action == ActReboot:
+	case ch.Action == plan.ActRestart, ch.Action == plan.ActReboot:
 		return beRestarted
 	case ch.Interrupts:
 		return beInterrupted
@@ -283,7 +283,7 @@ func harmOf(ch *Change) string {
 }
 
 // countCapped counts the instances whose changes count against the cap.
-func countCapped(p *Plan) int {
+func countCapped(p *plan.Plan) int {
 	touched := map[spec.Address]bool{}
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; ch.Address.Kind() == "instance" && countsAgainstCap(ch) {
@@ -293,16 +293,16 @@ func countCapped(p *Plan) int {
 	return len(touched)
 }
 
-func countsAgainstCap(ch *Change) bool {
+func countsAgainstCap(ch *plan.Change) bool {
 	if ch.Routine() || ch.IsBlockEdit() {
 		return false
 	}
 	switch ch.Action {
-	case ActCreate, ActAdopt, ActContinue, ActUpload, ActStart, ActResume, ActCopyShelvedImages, ActPlaceReplica,
-		ActCheckReady:
+	case plan.ActCreate, plan.ActAdopt, plan.ActContinue, plan.ActUpload, plan.ActStart, plan.ActResume, plan.ActCopyShelvedImages, plan.ActPlaceReplica,
+		plan.ActCheckReady:
 		return false
-	case ActMigrateLive, ActMigrateCold:
-		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop || ch.Reason.Code == ReasonMakeRoom
+	case plan.ActMigrateLive, plan.ActMigrateCold:
+		serves := ch.Reason.Code == plan.ReasonHostDrain || ch.Reason.Code == plan.ReasonHop || ch.Reason.Code == ReasonMakeRoom
 		return !serves || ch.Interrupts
 	}
 	return ch.Interrupts || !plan.IsDrift(ch.Reason.Code)

@@ -11,12 +11,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // planWith returns a plan for a fleet of existing instances that applies ch to the first n of block web.
-func planWith(existing, n int, ch Change) *Plan {
-	p := &Plan{Summary: Summary{Existing: existing}}
+func planWith(existing, n int, ch plan.Change) *plan.Plan {
+	p := &plan.Plan{Summary: plan.Summary{Existing: existing}}
 	for i := range n {
 		ch.Address = spec.Address(fmt.Sprintf("instance.web[%d]", i))
 		p.Changes = append(p.Changes, ch)
@@ -27,26 +28,26 @@ func planWith(existing, n int, ch Change) *Plan {
 func reasonWith(code string) state.Reason { return state.Reason{Code: code} }
 
 func TestJudge(t *testing.T) {
-	drain := Change{Action: ActMigrateLive, Reason: reasonWith(ReasonHostDrain)}
-	settings := Change{Action: ActUpdate, Reason: reasonWith(ReasonSettings)}
+	drain := plan.Change{Action: plan.ActMigrateLive, Reason: reasonWith(plan.ReasonHostDrain)}
+	settings := plan.Change{Action: plan.ActUpdate, Reason: reasonWith(plan.ReasonSettings)}
 	for name, c := range map[string]struct {
-		plan   *Plan
+		plan   *plan.Plan
 		policy Policy
 		why    []string // nil if approved automatically
 	}{
-		"nothing":       {planWith(40, 0, Change{}), Policy{}, nil},
-		"nothing, none": {planWith(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
-		"creations":     {planWith(0, 40, Change{Action: ActCreate, Reason: reasonWith(ReasonNew)}), Policy{}, nil},
-		"creations, none": {planWith(40, 40, Change{Action: ActCreate}), Policy{Auto: AutoNone},
+		"nothing":       {planWith(40, 0, plan.Change{}), Policy{}, nil},
+		"nothing, none": {planWith(40, 0, plan.Change{}), Policy{Auto: AutoNone}, nil},
+		"creations":     {planWith(0, 40, plan.Change{Action: plan.ActCreate, Reason: reasonWith(plan.ReasonNew)}), Policy{}, nil},
+		"creations, none": {planWith(40, 40, plan.Change{Action: plan.ActCreate}), Policy{Auto: AutoNone},
 			[]string{"nothing is applied by itself (auto_apply is none)"}},
 		"a drain": {planWith(40, 10, drain), Policy{}, nil},
 		"a drain of what is off": {planWith(40, 10,
-			Change{Action: ActMigrateCold, Reason: reasonWith(ReasonHostDrain)}),
+			plan.Change{Action: plan.ActMigrateCold, Reason: reasonWith(plan.ReasonHostDrain)}),
 			Policy{}, nil},
 		"a drain that interrupts": {planWith(40, 1,
-			Change{Action: ActMigrateCold, Reason: reasonWith(ReasonHostDrain), Interrupts: true}), Policy{},
+			plan.Change{Action: plan.ActMigrateCold, Reason: reasonWith(plan.ReasonHostDrain), Interrupts: true}), Policy{},
 			[]string{"1 instance would be interrupted"}},
-		"moves by a zone": {planWith(40, 3, Change{Action: ActMigrateLive, Reason: reasonWith(ReasonZoneChanged)}),
+		"moves by a zone": {planWith(40, 3, plan.Change{Action: plan.ActMigrateLive, Reason: reasonWith(plan.ReasonZoneChanged)}),
 			Policy{},
 			[]string{"3 of 40 instances would change, and the limit is 2"}},
 		"settings within the cap": {planWith(40, 2, settings), Policy{}, nil},
@@ -63,45 +64,45 @@ func TestJudge(t *testing.T) {
 		"one of a small fleet":    {planWith(3, 1, settings), Policy{}, nil},
 		"two of a small fleet": {planWith(3, 2, settings), Policy{},
 			[]string{"2 of 3 instances would change, and the limit is 1"}},
-		"mending": {planWith(40, 20, Change{Action: ActUpdate, Reason: reasonWith(ReasonFoundChanged)}),
+		"mending": {planWith(40, 20, plan.Change{Action: plan.ActUpdate, Reason: reasonWith(plan.ReasonFoundChanged)}),
 			Policy{}, nil},
-		"mending by starting": {planWith(40, 20, Change{Action: ActStart, Reason: reasonWith(ReasonFoundStopped)}),
+		"mending by starting": {planWith(40, 20, plan.Change{Action: plan.ActStart, Reason: reasonWith(plan.ReasonFoundStopped)}),
 			Policy{}, nil},
-		"restoring": {planWith(40, 20, Change{Action: ActRestore, Reason: reasonWith(ReasonFoundMissing)}),
+		"restoring": {planWith(40, 20, plan.Change{Action: plan.ActRestore, Reason: reasonWith(plan.ReasonFoundMissing)}),
 			Policy{}, nil},
-		"one termination": {planWith(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{},
+		"one termination": {planWith(40, 1, plan.Change{Action: plan.ActTerminate, Interrupts: true}), Policy{},
 			[]string{"1 instance would be terminated"}},
-		"an empty fleet": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{},
+		"an empty fleet": {planWith(40, 40, plan.Change{Action: plan.ActTerminate, Interrupts: true}), Policy{},
 			[]string{"40 instances would be terminated", "40 of 40 instances would change, and the limit is 2"}},
-		"an empty fleet, all": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
+		"an empty fleet, all": {planWith(40, 40, plan.Change{Action: plan.ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
 			[]string{"40 of 40 instances would change, and the limit is 2"}},
-		"the only instance, all": {planWith(1, 1, Change{Action: ActTerminate, Interrupts: true}),
+		"the only instance, all": {planWith(1, 1, plan.Change{Action: plan.ActTerminate, Interrupts: true}),
 			Policy{Auto: AutoAll},
 			[]string{"no existing instance would be left"}},
-		"every instance, without a cap": {planWith(9, 9, Change{Action: ActForget}),
+		"every instance, without a cap": {planWith(9, 9, plan.Change{Action: plan.ActForget}),
 			Policy{Auto: AutoAll, Cap: Cap{Off: true}},
 			[]string{"no existing instance would be left"}},
-		"all but one, without a cap": {planWith(9, 8, Change{Action: ActTerminate}),
+		"all but one, without a cap": {planWith(9, 8, plan.Change{Action: plan.ActTerminate}),
 			Policy{Auto: AutoAll, Cap: Cap{Off: true}}, nil},
-		"one termination, all": {planWith(40, 1, Change{Action: ActTerminate, Interrupts: true}),
+		"one termination, all": {planWith(40, 1, plan.Change{Action: plan.ActTerminate, Interrupts: true}),
 			Policy{Auto: AutoAll}, nil},
-		"a restart": {planWith(40, 1, Change{Action: ActRestart}), Policy{},
+		"a restart": {planWith(40, 1, plan.Change{Action: plan.ActRestart}), Policy{},
 			[]string{"1 instance would be restarted"}},
-		"a stop": {planWith(40, 1, Change{Action: ActStop, Interrupts: true}), Policy{},
+		"a stop": {planWith(40, 1, plan.Change{Action: plan.ActStop, Interrupts: true}), Policy{},
 			[]string{"1 instance would be interrupted"}},
-		"forgetting": {planWith(40, 1, Change{Action: ActForget}), Policy{},
+		"forgetting": {planWith(40, 1, plan.Change{Action: plan.ActForget}), Policy{},
 			[]string{"1 instance would be forgotten"}},
-		"an evacuation": {planWith(40, 1, Change{Action: ActEvacuate}), Policy{},
+		"an evacuation": {planWith(40, 1, plan.Change{Action: plan.ActEvacuate}), Policy{},
 			[]string{"1 instance would be started elsewhere"}},
-		"a host and an image": {&Plan{
-			Changes: []Change{
-				{Address: "host.a", Action: ActClaim}, {Address: "host.b", Action: ActUnclaim},
-				{Address: "image.i", Action: ActUpload},
+		"a host and an image": {&plan.Plan{
+			Changes: []plan.Change{
+				{Address: "host.a", Action: plan.ActClaim}, {Address: "host.b", Action: plan.ActUnclaim},
+				{Address: "image.i", Action: plan.ActUpload},
 			},
 		},
 			Policy{}, nil},
-		"an error beside": {&Plan{Errors: []Message{{Summary: "kvm1 can't be emptied"}}}, Policy{}, nil},
-		"an error that blocks": {&Plan{Errors: []Message{{Summary: "web looks renamed", Blocks: true}}},
+		"an error beside": {&plan.Plan{Errors: []plan.Message{{Summary: "kvm1 can't be emptied"}}}, Policy{}, nil},
+		"an error that blocks": {&plan.Plan{Errors: []plan.Message{{Summary: "web looks renamed", Blocks: true}}},
 			Policy{Auto: AutoAll},
 			[]string{"web looks renamed"}},
 	} {
@@ -118,17 +119,17 @@ func TestJudge(t *testing.T) {
 // under AutoAll.
 func TestJudgeIsMonotonous(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
-	actions := []ChangeAction{
-		ActCreate, ActTerminate, ActMigrateLive, ActMigrateCold, ActEvacuate, ActStart, ActStop, ActRestart,
-		ActUpdate, ActRestore, ActForget, ActMove, ActContinue, ActDetach, ActDeleteVolume,
+	actions := []plan.ChangeAction{
+		plan.ActCreate, plan.ActTerminate, plan.ActMigrateLive, plan.ActMigrateCold, plan.ActEvacuate, plan.ActStart, plan.ActStop, plan.ActRestart,
+		plan.ActUpdate, plan.ActRestore, plan.ActForget, plan.ActMove, plan.ActContinue, plan.ActDetach, plan.ActDeleteVolume,
 	}
 	reasons := []string{
-		ReasonNew, ReasonRemoved, ReasonHostDrain, ReasonZoneChanged, ReasonFoundStopped, ReasonSettings,
+		plan.ReasonNew, plan.ReasonRemoved, plan.ReasonHostDrain, plan.ReasonZoneChanged, plan.ReasonFoundStopped, plan.ReasonSettings,
 	}
 	property.Check(t, func(t *rapid.T) {
-		p := &Plan{Summary: Summary{Existing: rapid.IntRange(0, 60).Draw(t, "instances")}}
+		p := &plan.Plan{Summary: plan.Summary{Existing: rapid.IntRange(0, 60).Draw(t, "instances")}}
 		for i := range rapid.IntRange(0, 8).Draw(t, "changes") {
-			p.Changes = append(p.Changes, Change{
+			p.Changes = append(p.Changes, plan.Change{
 				Address:    spec.Address(fmt.Sprintf("instance.i[%d]", i)),
 				Action:     rapid.SampledFrom(actions).Draw(t, "action"),
 				Reason:     reasonWith(rapid.SampledFrom(reasons).Draw(t, "reason")),
@@ -145,8 +146,8 @@ func TestJudgeIsMonotonous(t *testing.T) {
 				}
 			}
 		}
-		needWord := []ChangeAction{ActTerminate, ActDetach, ActDeleteVolume}
-		destroys := slices.ContainsFunc(p.Changes, func(ch Change) bool { return slices.Contains(needWord, ch.Action) })
+		needWord := []plan.ChangeAction{plan.ActTerminate, plan.ActDetach, plan.ActDeleteVolume}
+		destroys := slices.ContainsFunc(p.Changes, func(ch plan.Change) bool { return slices.Contains(needWord, ch.Action) })
 		if destroys && Judge(p, Policy{Cap: Cap{Off: true}}).Auto {
 			t.Fatal("what destroys goes by itself")
 		}
@@ -164,7 +165,7 @@ func TestTheCapIsOfWhatExists(t *testing.T) {
 		for i := range s.Instances[:3] {
 			s.Instances[i].Metadata = map[string]string{"role": "web"}
 		}
-	}), Options{})
+	}), plan.Options{})
 	want := "4 of 4 instances would change, and the limit is 1"
 	if v := Judge(p, Policy{}); p.Summary.Existing != 4 || !slices.Contains(v.Why, want) {
 		t.Errorf("%+v: %q, want %q", p.Summary, v.Why, want)

@@ -7,31 +7,33 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // A plan with an Ask contains only the requested action, even if other changes are due.
 func TestAsk(t *testing.T) {
 	for name, c := range map[string]struct {
-		ask   Ask
-		power Power
+		ask   plan.Ask
+		power observed.Power
 		edit  func(*spec.Instance)
 		want  string // action and kind, or the code of the error
 	}{
-		"soft reboot":        {Ask{Action: AskReboot}, PowerRunning, nil, "reboot soft"},
-		"hard reboot":        {Ask{Action: AskReboot, Hard: true}, PowerRunning, nil, "reboot hard"},
-		"reboot what is off": {Ask{Action: AskReboot}, PowerOff, nil, CodeTransition},
-		"reboot what hangs":  {Ask{Action: AskReboot, Hard: true}, PowerPaused, nil, "reboot hard"},
-		"reboot a locked": {Ask{Action: AskReboot}, PowerRunning, func(in *spec.Instance) {
+		"soft reboot":        {plan.Ask{Action: plan.AskReboot}, observed.PowerRunning, nil, "reboot soft"},
+		"hard reboot":        {plan.Ask{Action: plan.AskReboot, Hard: true}, observed.PowerRunning, nil, "reboot hard"},
+		"reboot what is off": {plan.Ask{Action: plan.AskReboot}, observed.PowerOff, nil, plan.CodeTransition},
+		"reboot what hangs":  {plan.Ask{Action: plan.AskReboot, Hard: true}, observed.PowerPaused, nil, "reboot hard"},
+		"reboot a locked": {plan.Ask{Action: plan.AskReboot}, observed.PowerRunning, func(in *spec.Instance) {
 			in.Locked = "audit"
-		}, CodeLocked},
-		"migrate":            {Ask{Action: AskMigrate}, PowerRunning, nil, "migrate live"},
-		"migrate to":         {Ask{Action: AskMigrate, Host: "host.h3"}, PowerRunning, nil, "migrate live"},
-		"migrate cold":       {Ask{Action: AskMigrate, Cold: true}, PowerRunning, nil, "migrate cold"},
-		"migrate paused":     {Ask{Action: AskMigrate, Cold: true}, PowerPaused, nil, CodeTransition},
-		"migrate off":        {Ask{Action: AskMigrate}, PowerOff, nil, "migrate cold"},
-		"migrate to nowhere": {Ask{Action: AskMigrate, Host: "host.x"}, PowerRunning, nil, CodeNoValidHost},
-		"nobody":             {Ask{Action: AskReboot, Instance: "instance.x"}, PowerRunning, nil, CodeNoInstance},
+		}, plan.CodeLocked},
+		"migrate":            {plan.Ask{Action: plan.AskMigrate}, observed.PowerRunning, nil, "migrate live"},
+		"migrate to":         {plan.Ask{Action: plan.AskMigrate, Host: "host.h3"}, observed.PowerRunning, nil, "migrate live"},
+		"migrate cold":       {plan.Ask{Action: plan.AskMigrate, Cold: true}, observed.PowerRunning, nil, "migrate cold"},
+		"migrate paused":     {plan.Ask{Action: plan.AskMigrate, Cold: true}, observed.PowerPaused, nil, plan.CodeTransition},
+		"migrate off":        {plan.Ask{Action: plan.AskMigrate}, observed.PowerOff, nil, "migrate cold"},
+		"migrate to nowhere": {plan.Ask{Action: plan.AskMigrate, Host: "host.x"}, observed.PowerRunning, nil, plan.CodeNoValidHost},
+		"nobody":             {plan.Ask{Action: plan.AskReboot, Instance: "instance.x"}, observed.PowerRunning, nil, plan.CodeNoInstance},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(3, inst("a", "small"), inst("b", "small"))
@@ -39,20 +41,20 @@ func TestAsk(t *testing.T) {
 			w.converge(s)
 			a, _ := w.st.Instances.Get("instance.a")
 			b, _ := w.st.Instances.Get("instance.b")
-			w.domain(a).Power, w.domain(b).Power = c.power, PowerOff
+			w.domain(a).Power, w.domain(b).Power = c.power, observed.PowerOff
 			if c.edit != nil {
 				s = edit(s, func(s *spec.Spec) { c.edit(&s.Instances[0]) })
 				w.converge(s)
-				w.domain(a).Power, w.domain(b).Power = c.power, PowerOff
+				w.domain(a).Power, w.domain(b).Power = c.power, observed.PowerOff
 			}
 			if c.ask.Instance == "" {
 				c.ask.Instance = "instance.a"
 			}
-			p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{c.ask}})
+			p := Compute(w.st, w.obs, testTime, plan.Options{Asks: []plan.Ask{c.ask}})
 			got := ""
 			for _, op := range p.Operations {
 				got += string(op.Action) + " " + string(op.Kind)
-				if op.Instance != "instance.a" || op.Reason.Code != ReasonRequested ||
+				if op.Instance != "instance.a" || op.Reason.Code != plan.ReasonRequested ||
 					c.ask.Host != "" && op.To != c.ask.Host {
 					t.Errorf("operation %+v", op)
 				}
@@ -71,8 +73,8 @@ func TestAsk(t *testing.T) {
 func TestAskWithoutASpec(t *testing.T) {
 	w, _, _, _ := singleInstance(t)
 	w.st.Desired = nil
-	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
-	if why := p.Blocked(); len(p.Operations) > 0 || why == nil || why.Code != CodeNoInstance {
+	p := Compute(w.st, w.obs, testTime, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a"}}})
+	if why := p.Blocked(); len(p.Operations) > 0 || why == nil || why.Code != plan.CodeNoInstance {
 		t.Errorf("%+v %+v", p.Operations, p.Errors)
 	}
 }
@@ -82,7 +84,7 @@ func TestAskOfABlockKeepsItsLimit(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web"}}})
+	p := Compute(w.st, w.obs, testTime, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.web"}}})
 	if len(p.Operations) != 3 || p.Summary.Interrupt != 3 {
 		t.Fatalf("%+v", p.Summary)
 	}
@@ -104,8 +106,8 @@ func TestMigrateToOneHost(t *testing.T) {
 	}
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := Compute(w.st, w.obs, testTime, Options{
-		Asks: []Ask{{Action: AskMigrate, Instance: "instance.web", Host: "h1"}},
+	p := Compute(w.st, w.obs, testTime, plan.Options{
+		Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.web", Host: "h1"}},
 	})
 	if len(p.Operations)+len(p.Errors) > 0 || len(p.Unplaced) != 2 {
 		t.Fatalf("operations %+v, errors %+v, %d unplaced", p.Operations, p.Errors, len(p.Unplaced))
@@ -127,7 +129,7 @@ func TestLocalVolumeTravels(t *testing.T) {
 	s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
 	w := newTestFleet(t, s)
 	w.converge(s)
-	migrate := Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}}
+	migrate := plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.a"}}}
 	p := Compute(w.st, w.obs, testTime, migrate)
 	if len(p.Operations) != 1 || !strings.Contains(fmt.Sprint(p.Changes), "volume.v travels with it") {
 		t.Errorf("changes %+v, unplaced %+v", p.Changes, p.Unplaced)
@@ -151,8 +153,8 @@ func TestAskOfWhatIsMissing(t *testing.T) {
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.web[0]")
 	w.drop(in.Host, in.UUID)
-	for _, action := range []AskAction{AskReboot, AskMigrate, AskRebuild, AskSnapshot, AskUndelete} {
-		p := w.plan(s, Options{Asks: []Ask{{Action: action, Instance: in.Address}}})
+	for _, action := range []plan.AskAction{plan.AskReboot, plan.AskMigrate, plan.AskRebuild, plan.AskSnapshot, plan.AskUndelete} {
+		p := w.plan(s, plan.Options{Asks: []plan.Ask{{Action: action, Instance: in.Address}}})
 		if len(p.Operations) > 0 || len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "missing on") {
 			t.Errorf("%s: %+v, %+v", action, p.Operations, p.Errors)
 		}
@@ -168,8 +170,8 @@ func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 	} {
 		w := newTestFleet(t, s)
 		w.converge(s)
-		reboot := w.approve(s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web"}}}).Operations[0].ID
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = power }), Options{})
+		reboot := w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.web"}}}).Operations[0].ID
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = power }), plan.Options{})
 		if slices.Contains(p.Cancel, reboot) == stays {
 			t.Errorf("%s: withdrawn are %v", power, p.Cancel)
 		}
@@ -178,12 +180,12 @@ func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 
 func TestEveryAskIsAnswered(t *testing.T) {
 	w, _, in, _ := singleInstance(t)
-	answer := func(action AskAction) [3]int {
-		p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: action, Instance: in.Address}}})
+	answer := func(action plan.AskAction) [3]int {
+		p := Compute(w.st, w.obs, testTime, plan.Options{Asks: []plan.Ask{{Action: action, Instance: in.Address}}})
 		return [3]int{len(p.Operations), len(p.Errors), len(p.Warnings)}
 	}
-	notForInstances := []AskAction{AskDiscard, AskVerifyBackup, AskDiscardBackup, AskScanBackups}
-	for _, action := range AskActions {
+	notForInstances := []plan.AskAction{plan.AskDiscard, plan.AskVerifyBackup, plan.AskDiscardBackup, plan.AskScanBackups}
+	for _, action := range plan.AskActions {
 		if !slices.Contains(notForInstances, action) && answer(action) == answer("unknown") {
 			t.Errorf("%s is neither planned nor refused: it needs a case in oneoff.Answer", action)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -496,7 +497,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 	base, _ := load(t, everything)
 	w := newTestFleet(t, base)
 	w.converge(base)
-	before := w.plan(base, Options{})
+	before := w.plan(base, plan.Options{})
 	if !before.Empty() || len(before.Errors) > 0 {
 		t.Fatalf("before anything is changed: %+v, %+v", before.Changes, before.Errors)
 	}
@@ -526,7 +527,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 				t.Fatalf("%q isn't there", e.old)
 			}
 			s, told := load(t, text)
-			p := w.plan(s, Options{})
+			p := w.plan(s, plan.Options{})
 			if shown := told || !p.Empty() || len(p.Errors)+len(p.Unplaced) > 0 ||
 				summaries(p) != summaries(before); !shown && e.quiet == "" {
 				t.Error("it changes nothing, and nothing is said")
@@ -537,7 +538,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 
 var toVolumeGroup = swap(`path = "/p"`, "type = \"logical\"\nvolume_group = \"vg0\"")
 
-func summaries(p *Plan) (text string) {
+func summaries(p *plan.Plan) (text string) {
 	for _, m := range p.Warnings {
 		text += m.Summary + "\n"
 	}

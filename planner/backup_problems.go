@@ -3,6 +3,7 @@ package planner
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -11,12 +12,12 @@ type BackupProblem = snapshot.Problem
 
 // BackupProblems returns the known reasons why the backups of s will fail, in spec order. Plans warn of the same. seen
 // must not be nil.
-func BackupProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProblem {
+func BackupProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []BackupProblem {
 	return snapshot.Problems(st, s, seen)
 }
 
 // RestoreProblems is like BackupProblems, for what a restore of the backups would lack.
-func RestoreProblems(st state.State, s *spec.Spec, seen *Observed) []BackupProblem {
+func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []BackupProblem {
 	return snapshot.RestoreProblems(st, s, seen)
 }
 

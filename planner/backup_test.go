@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,9 +22,9 @@ func backedUp(t *testing.T) (*testFleet, *spec.Spec) {
 }
 
 // backups lists what a plan backs up, and why.
-func backups(p *Plan) (all []string) {
+func backups(p *plan.Plan) (all []string) {
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; ch.Action == ActBackup {
+		if ch := &p.Changes[i]; ch.Action == plan.ActBackup {
 			all = append(all, fmt.Sprintf("%s: %s", ch.Address, ch.Reason.Message))
 		}
 	}
@@ -38,36 +39,36 @@ func TestBackupIsDue(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(*testFleet, *spec.Spec) // setup, which may take a first backup
 		hours  int                          // time that passes before planning
-		o      Options
+		o      plan.Options
 		want   string
 	}{
-		"a new instance":     {nil, 23, Options{}, ""},
-		"for the first time": {nil, 24, Options{}, first},
-		"made lately":        {(*testFleet).firstBackup, 23, Options{}, ""},
-		"made long ago":      {(*testFleet).firstBackup, 24, Options{}, second},
+		"a new instance":     {nil, 23, plan.Options{}, ""},
+		"for the first time": {nil, 24, plan.Options{}, first},
+		"made lately":        {(*testFleet).firstBackup, 23, plan.Options{}, ""},
+		"made long ago":      {(*testFleet).firstBackup, 24, plan.Options{}, second},
 		"of a stopped guest": {lasting(func(in *spec.Instance) { in.State = spec.Stopped }), 24,
-			Options{}, first},
+			plan.Options{}, first},
 		"of a shelved one": {lasting(func(in *spec.Instance) { in.State = spec.Shelved }), 24,
-			Options{}, ""},
+			plan.Options{}, ""},
 		"of a rescued one": {lasting(func(in *spec.Instance) { in.State = spec.Rescued }), 24,
-			Options{}, ""},
-		"without a block":             {lasting(func(in *spec.Instance) { in.Backup = nil }), 24, Options{}, ""},
-		"left to who keeps the fleet": {nil, 24, Options{Leave: []string{ReasonBackup}}, ""},
-		"failed lately":               {nil, 24, Options{NoBackup: []spec.Address{"instance.a"}}, ""},
-		"on hold":                     {nil, 24, Options{Hold: []spec.Address{"instance.a"}}, ""},
-		"something else was asked for": {nil, 24, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}},
+			plan.Options{}, ""},
+		"without a block":             {lasting(func(in *spec.Instance) { in.Backup = nil }), 24, plan.Options{}, ""},
+		"left to who keeps the fleet": {nil, 24, plan.Options{Leave: []string{plan.ReasonBackup}}, ""},
+		"failed lately":               {nil, 24, plan.Options{NoBackup: []spec.Address{"instance.a"}}, ""},
+		"on hold":                     {nil, 24, plan.Options{Hold: []spec.Address{"instance.a"}}, ""},
+		"something else was asked for": {nil, 24, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a"}}},
 			""},
 		"its host says nothing": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts[w.at("instance.a")].Reachable = false
-		}, 24, Options{}, ""},
+		}, 24, plan.Options{}, ""},
 		"frozen": {func(w *testFleet, _ *spec.Spec) {
 			w.must(state.Command{Freeze: &state.Freeze{Instance: "instance.a", Why: "test"}})
-		}, 24, Options{}, ""},
+		}, 24, plan.Options{}, ""},
 		"of an earlier life": {func(w *testFleet, s *spec.Spec) {
 			w.firstBackup(s)
 			w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
 			w.converge(s)
-		}, 24, Options{}, first},
+		}, 24, plan.Options{}, first},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s := backedUp(t)
@@ -126,7 +127,7 @@ func TestBackupsAreKept(t *testing.T) {
 		s.Instances = []spec.Instance{inst("copy", "small")}
 		s.Instances[0].Image = want[0]
 	}))
-	p := Compute(w.st, w.obs, w.now(), Options{Asks: []Ask{{Action: AskDiscard, Instance: want[1]}}})
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Asks: []plan.Ask{{Action: plan.AskDiscard, Instance: want[1]}}})
 	if !slices.Equal(p.Discard, want[1:]) || len(p.Errors) > 0 {
 		t.Errorf("discards %v, errors %+v", p.Discard, p.Errors)
 	}
@@ -153,7 +154,7 @@ func TestBackupComesLast(t *testing.T) {
 	} {
 		w, s := backedUp(t)
 		w.passed += 24 * time.Hour
-		p := w.plan(edit(s, func(s *spec.Spec) { c.change(w, s) }), Options{})
+		p := w.plan(edit(s, func(s *spec.Spec) { c.change(w, s) }), plan.Options{})
 		var did []state.Action
 		for _, op := range p.Operations {
 			did = append(did, op.Action)
@@ -174,18 +175,18 @@ func TestBackupsNeedNoWord(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	more := edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("new", "small")) })
-	seen := w.plan(more, Options{})
+	seen := w.plan(more, plan.Options{})
 	if next := NextBackup(w.st, w.now()); !next.Equal(testTime.Add(24 * time.Hour)) {
 		t.Errorf("the next is due %v", next)
 	}
 	w.passed += 24 * time.Hour
-	if p := w.plan(more, Options{}); p.Digest != seen.Digest || len(backups(p)) != 9 {
+	if p := w.plan(more, plan.Options{}); p.Digest != seen.Digest || len(backups(p)) != 9 {
 		t.Errorf("it is another plan with %d backups", len(backups(p)))
 	}
 	if next := NextBackup(w.st, w.now()); !next.IsZero() {
 		t.Errorf("all are due, and the next is %v", next)
 	}
-	p := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true})
 	if v := Judge(p, Policy{Auto: AutoNone, Cap: Cap{Count: 1}}); !v.Auto ||
 		len(p.Operations) != len(s.Hosts) {
 		t.Errorf("%d operations, %+v", len(p.Operations), v)

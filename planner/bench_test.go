@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -32,7 +33,7 @@ func BenchmarkCompute(b *testing.B) {
 		w := newTestFleet(b, s)
 		b.Run("allnew/"+name, func(b *testing.B) {
 			for b.Loop() {
-				if p := w.plan(s, Options{}); len(p.Operations) != size[0]+size[1] {
+				if p := w.plan(s, plan.Options{}); len(p.Operations) != size[0]+size[1] {
 					b.Fatalf("%d operations, %v", len(p.Operations), p.Errors)
 				}
 			}
@@ -40,7 +41,7 @@ func BenchmarkCompute(b *testing.B) {
 		w.convergeInBulk(s)
 		b.Run("nochange/"+name, func(b *testing.B) {
 			for b.Loop() {
-				if p := w.plan(s, Options{}); !p.Empty() {
+				if p := w.plan(s, plan.Options{}); !p.Empty() {
 					b.Fatal("not empty")
 				}
 			}
@@ -48,7 +49,7 @@ func BenchmarkCompute(b *testing.B) {
 		changed := edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("one", "small")) })
 		b.Run("onechange/"+name, func(b *testing.B) {
 			for b.Loop() {
-				if p := w.plan(changed, Options{}); len(p.Operations) != 1 {
+				if p := w.plan(changed, plan.Options{}); len(p.Operations) != 1 {
 					b.Fatalf("%d operations", len(p.Operations))
 				}
 			}
@@ -60,7 +61,7 @@ func BenchmarkCompute(b *testing.B) {
 		})
 		b.Run("drain/"+name, func(b *testing.B) {
 			for b.Loop() {
-				if p := w.plan(drained, Options{}); p.Summary.Live == 0 || len(p.Errors) > 0 {
+				if p := w.plan(drained, plan.Options{}); p.Summary.Live == 0 || len(p.Errors) > 0 {
 					b.Fatalf("%d live, %+v", p.Summary.Live, p.Errors)
 				}
 			}
@@ -96,7 +97,7 @@ func BenchmarkWholeFleet(b *testing.B) {
 		b.Run(fmt.Sprintf("%don%d", 10*hosts, hosts), func(b *testing.B) {
 			s := asList(benchSpec(10*hosts, hosts), "web")
 			w := existingFleet(b, s)
-			run := func(name string, s *spec.Spec, o Options, ok func(*Plan) bool) {
+			run := func(name string, s *spec.Spec, o plan.Options, ok func(*plan.Plan) bool) {
 				b.Run(name, func(b *testing.B) {
 					for b.Loop() {
 						if p := w.plan(s, o); !ok(p) {
@@ -105,14 +106,14 @@ func BenchmarkWholeFleet(b *testing.B) {
 					}
 				})
 			}
-			run("destroy", s, Options{Destroy: true}, func(p *Plan) bool { return p.Summary.Terminate == 10*hosts })
-			run("renamed", asList(s, "app"), Options{}, func(p *Plan) bool { return p.Blocked() != nil })
+			run("destroy", s, plan.Options{Destroy: true}, func(p *plan.Plan) bool { return p.Summary.Terminate == 10*hosts })
+			run("renamed", asList(s, "app"), plan.Options{}, func(p *plan.Plan) bool { return p.Blocked() != nil })
 			larger := edit(s, func(s *spec.Spec) { s.Flavors[0].VCPUs++ })
-			run("resized", larger, Options{}, func(p *Plan) bool { return p.Summary.Restart == 5*hosts })
+			run("resized", larger, plan.Options{}, func(p *plan.Plan) bool { return p.Summary.Restart == 5*hosts })
 			for _, h := range w.obs.Hosts {
 				h.Reachable = false
 			}
-			run("unreachable", s, Options{}, func(p *Plan) bool { return p.Summary.Unseen == hosts })
+			run("unreachable", s, plan.Options{}, func(p *plan.Plan) bool { return p.Summary.Unseen == hosts })
 		})
 	}
 }
@@ -136,7 +137,7 @@ func BenchmarkSmallEdit(b *testing.B) {
 			b.Run(e.name, func(b *testing.B) {
 				edited := edit(s, e.apply)
 				for b.Loop() {
-					if p := w.plan(edited, Options{}); len(p.Operations) != e.operations {
+					if p := w.plan(edited, plan.Options{}); len(p.Operations) != e.operations {
 						b.Fatalf("%d operations, %v", len(p.Operations), p.Errors)
 					}
 				}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,12 +21,12 @@ func TestCapacityAndSurvivalAgreeWithPlans(t *testing.T) {
 		c := CapacityOf(w.st, w.obs, "")
 		row := c.Flavors[slices.IndexFunc(c.Flavors, func(f FlavorCapacity) bool { return f.Flavor == "g2" })]
 		crowd := withNew(s, slices.Repeat([]int{2}, 60)...)
-		if n := w.plan(crowd, Options{}).Summary.Create; n != row.Now {
+		if n := w.plan(crowd, plan.Options{}).Summary.Create; n != row.Now {
 			r.Fatalf("%d are created: %+v", n, row)
 		}
 		least := row.Now
 		for _, h := range s.Hosts {
-			o := Options{Lose: []spec.Address{h.Address}}
+			o := plan.Options{Lose: []spec.Address{h.Address}}
 			fails := len(w.plan(s, o).Unplaced) > 0
 			if fails != slices.Contains(c.Survival.Failing, h.Name) {
 				r.Fatalf("the loss of %s fails: %t; %+v", h.Name, fails, c.Survival)
@@ -50,7 +51,7 @@ func TestSurvivalBlocksOnlyWhatTakesTheReserve(t *testing.T) {
 		"create": withNew(s, 8), "drain": drain(s, "h3", spec.ModeDrain),
 		"tenant": tenantSpec("shop", many("web", "two", 4)...),
 	} {
-		if m := w.plan(next, Options{}).Blocked(); m == nil || m.Code != CodeSurvival {
+		if m := w.plan(next, plan.Options{}).Blocked(); m == nil || m.Code != CodeSurvival {
 			t.Errorf("%s: %+v", name, m)
 		}
 	}
@@ -63,7 +64,7 @@ func TestAssumedLossCountsTheGuestsThatStay(t *testing.T) {
 	w, s := filledFleet(t, []int{8, 8}, []int{2}, []int{2})
 	s = edit(s, func(s *spec.Spec) { s.Scheduler.Survive = &spec.Survive{} })
 	lose := []spec.Address{s.Hosts[0].Address, s.Hosts[1].Address}
-	wantMessage(t, w.plan(s, Options{Lose: lose}), "the loss of host h1 can't be absorbed")
+	wantMessage(t, w.plan(s, plan.Options{Lose: lose}), "the loss of host h1 can't be absorbed")
 }
 
 func TestSurvivalOfAZone(t *testing.T) {
@@ -72,11 +73,11 @@ func TestSurvivalOfAZone(t *testing.T) {
 		s.Scheduler.Survive = &spec.Survive{Loss: spec.LoseZone}
 		s.Hosts[0].Zone, s.Hosts[1].Zone, s.Hosts[2].Zone = "zone.az1", "zone.az1", "zone.az2"
 	})
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	wantMessage(t, p, "the loss of zone az1 can't be absorbed")
 	wantMessage(t, p, "need 16 GiB of memory, and the hosts that accept them have 12 GiB free")
 	s.Instances[0].Zone = "zone.az1"
-	if v := w.plan(s, Options{}).Survival; len(v.Failing) > 0 || v.Bound != 1 {
+	if v := w.plan(s, plan.Options{}).Survival; len(v.Failing) > 0 || v.Bound != 1 {
 		t.Errorf("%+v", v)
 	}
 }
@@ -86,7 +87,7 @@ func TestTheFollowerOfAPinnedGuestWaitsWithIt(t *testing.T) {
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Scheduler.Survive = &spec.Survive{}
 		s.Instances[0].Host, s.Instances[1].SameHost = "host.h1", []spec.Address{s.Instances[0].Address}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Survival.Failing) > 0 || p.Survival.Bound != 2 {
 		t.Errorf("%+v", p.Survival)
 	}
@@ -96,7 +97,7 @@ func TestARebalanceKeepsTheReserve(t *testing.T) {
 	w, s := filledFleet(t, []int{12}, []int{4, 4, 4, 4}, nil)
 	s = edit(s, func(s *spec.Spec) { s.Scheduler.Survive = &spec.Survive{OnFailure: "block"} })
 	w.converge(s)
-	p := w.maintain(Options{Rebalance: &spec.Rebalance{}})
+	p := w.maintain(plan.Options{Rebalance: &spec.Rebalance{}})
 	wantMessage(t, p, "would break N+1")
 	wantSubjects(t, p, "migrate instance.h2-0")
 	w.run()

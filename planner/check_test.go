@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -77,8 +78,8 @@ func TestChecksReadTheOutcome(t *testing.T) {
 		{1, "active", "${{ for i in instance.web : i.name => i.flavor.ram }[\"web-0\"]} ${plan.terminate}", "1024 2"},
 		{0, "active", "${length(flatten(concat([instance.web], [[1]])))} in all", "1 in all"},
 	} {
-		m := w.plan(checkedSpec(t, c.n, c.mode, "false", c.message), Options{}).Blocked()
-		if m == nil || m.Code != CodeCheck || m.Summary != "check.c failed: "+c.want {
+		m := w.plan(checkedSpec(t, c.n, c.mode, "false", c.message), plan.Options{}).Blocked()
+		if m == nil || m.Code != plan.CodeCheck || m.Summary != "check.c failed: "+c.want {
 			t.Errorf("%d, %s: %s: want %s, got %+v", c.n, c.mode, c.message, c.want, m)
 		}
 	}
@@ -87,20 +88,20 @@ func TestChecksReadTheOutcome(t *testing.T) {
 func TestChecksBlockOnlyProposals(t *testing.T) {
 	s := checkedSpec(t, 2, "active", "plan.create == 2", "x")
 	w := newTestFleet(t, s)
-	w.approve(s, Options{})
+	w.approve(s, plan.Options{})
 	w.run()
 	if level := state.LevelOf(s, nil); level != state.LevelAdoption {
 		t.Errorf("level %d", level)
 	}
-	reboot := Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web[0]"}}}
-	for name, p := range map[string]*Plan{
-		"repair": w.replan(), "destroy": w.plan(s, Options{Destroy: true}), "reboot": w.plan(s, reboot),
+	reboot := plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.web[0]"}}}
+	for name, p := range map[string]*plan.Plan{
+		"repair": w.replan(), "destroy": w.plan(s, plan.Options{Destroy: true}), "reboot": w.plan(s, reboot),
 	} {
 		if len(p.Errors) > 0 {
 			t.Errorf("%s: %+v", name, p.Errors)
 		}
 	}
-	for _, o := range []Options{{}, {AllowPartial: true}, {Unasked: true}, {Target: []spec.Address{"instance.web[0]"}}} {
+	for _, o := range []plan.Options{{}, {AllowPartial: true}, {Unasked: true}, {Target: []spec.Address{"instance.web[0]"}}} {
 		if w.plan(s, o).Blocked() == nil {
 			t.Errorf("%+v gets past the check", o)
 		}
@@ -111,7 +112,7 @@ func TestChecksBlockOnlyProposals(t *testing.T) {
 			s.Checks = []spec.Check{{Address: "check.c", Blocks: true, Asserts: []spec.Assert{{}}}}
 		}),
 	} {
-		if m := w.plan(broken, Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, want) {
+		if m := w.plan(broken, plan.Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, want) {
 			t.Errorf("want %q: %+v", want, m)
 		}
 	}

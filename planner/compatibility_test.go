@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -12,11 +15,11 @@ import (
 func TestAGuestMovesWhereItCanRun(t *testing.T) {
 	const rich = "rich"
 	for name, test := range map[string]struct {
-		poor func(*HostObservation) // makes h2 less capable than the others
+		poor func(*observed.Host) // makes h2 less capable than the others
 		why  string
 	}{
 		"an older QEMU": {
-			func(h *HostObservation) {
+			func(h *observed.Host) {
 				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-7.2", map[string]string{
 					"hypervisor_version": "7002000",
 				}
@@ -24,11 +27,11 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 			"compatibility: is a machine of type pc-q35-8.2, the host knows those up to 7.2",
 		},
 		"another CPU": {
-			func(h *HostObservation) { h.LacksCPU = map[string]string{rich: "avx512f"} },
+			func(h *observed.Host) { h.LacksCPU = map[string]string{rich: "avx512f"} },
 			"compatibility: has a CPU that the host can't give it: it lacks avx512f",
 		},
 		"no KVM": {
-			func(h *HostObservation) { h.Inventory.VirtTypes = []string{"qemu"} },
+			func(h *observed.Host) { h.Inventory.VirtTypes = []string{"qemu"} },
 			"compatibility: runs with kvm, the host has only qemu",
 		},
 	} {
@@ -50,8 +53,8 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 			w.recordHost("host.h2")
 			leaving := w.on("host.h1")
 			drained := drain(s, "h1", spec.ModeDrain)
-			w.st = Propose(w.st, s, Options{})
-			e := Explain(Propose(w.st, drained, Options{}), w.obs, w.now(), Options{}, leaving)
+			w.st = Propose(w.st, s, plan.Options{})
+			e := Explain(Propose(w.st, drained, plan.Options{}), w.obs, w.now(), plan.Options{}, leaving)
 			if e.Change == nil || e.Change.To != "host.h3" {
 				t.Fatalf("%s: %+v", leaving, e.Change)
 			}
@@ -63,7 +66,7 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 				one.Host = "host.h2"
 				s.Instances = append(s.Instances, one)
 			})
-			if p := w.plan(fresh, Options{}); p.Summary.Create != 1 {
+			if p := w.plan(fresh, plan.Options{}); p.Summary.Create != 1 {
 				t.Errorf("a new one isn't made there: %+v", p.Unplaced)
 			}
 		})
@@ -81,7 +84,7 @@ func (w *testFleet) on(host spec.Address) spec.Address {
 	return ""
 }
 
-func rejections(p *Placement) string {
+func rejections(p *placement.Placement) string {
 	var all []string
 	for _, r := range p.Rejections {
 		for _, h := range r.Reasons {

@@ -30,12 +30,14 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/tenancy"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/internal/windows"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
 // plans, byte for byte. obs may be nil; then nothing was observed, and nothing is decided about existing instances.
-func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
+func Compute(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *plan.Plan {
 	st, obs, refusals := assume(st, obs, o)
 	given := input.New(st, obs, now, o)
 	if refusals = append(refusals, tenancy.Refusals(given)...); len(refusals) > 0 {
@@ -55,7 +57,7 @@ func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
 	if o.IsMaintenance() {
 		return keepSurvival(given, planMaintenance(given))
 	}
-	compute := func(given *input.Given) *Plan {
+	compute := func(given *input.Given) *plan.Plan {
 		p, _ := runAndSearch(given)
 		return p
 	}
@@ -71,8 +73,8 @@ func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Loc
 	if given.IgnoresOtherDisks {
 		return nil
 	}
-	var unfrozen *Plan
-	return locator.FreezeOtherDisks(holds, func() *Plan {
+	var unfrozen *plan.Plan
+	return locator.FreezeOtherDisks(holds, func() *plan.Plan {
 		if unfrozen == nil {
 			trial := *given
 			trial.IgnoresOtherDisks = true
@@ -86,7 +88,7 @@ func freezeOtherDisks(given *input.Given, holds input.Holds, locator *survey.Loc
 //
 // given, holds and hosts are read-only. Phases write their decisions to future, the fleet as it will be, and to out,
 // the draft of the plan. The order of the calls is also the order of the plan's messages.
-func runPhases(given *input.Given) (*Plan, findings) {
+func runPhases(given *input.Given) (*plan.Plan, findings) {
 	out, holds := draft.New(given), input.NewHolds(given)
 
 	// Establish the current fleet and the approved operations.
@@ -157,7 +159,7 @@ func runPhases(given *input.Given) (*Plan, findings) {
 // orderJobs puts the jobs in order, and returns the halves of handovers that another run must leave out.
 func orderJobs(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, volumes *volume.Ledger, out *draft.Draft,
-) map[spec.Address]Message {
+) map[spec.Address]plan.Message {
 	handovers := port.OrderHandovers(given, out)
 	order.Jobs(given, hosts, picker, out)
 	withheld := handovers.Withhold()

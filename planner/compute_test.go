@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,7 +19,7 @@ var testTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 type testFleet struct {
 	t   failer
 	st  state.State
-	obs *Observed
+	obs *observed.Fleet
 
 	failures bool          // some operations fail
 	passed   time.Duration // since testTime
@@ -34,7 +36,7 @@ type failer interface {
 
 // newTestFleet bootstraps a record and shows the hosts of s to it, unclaimed, 8 cores and 16 GiB each.
 func newTestFleet(t failer, s *spec.Spec) *testFleet {
-	w := &testFleet{t: t, obs: &Observed{At: testTime, Hosts: map[spec.Address]*HostObservation{}}}
+	w := &testFleet{t: t, obs: &observed.Fleet{At: testTime, Hosts: map[spec.Address]*observed.Host{}}}
 	w.must(state.Command{
 		Bootstrap: &state.Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: state.Sim, Level: state.Level},
 	})
@@ -50,7 +52,7 @@ func (w *testFleet) addHost(h *spec.Host) {
 		Pools:   []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}},
 		Bridges: []string{"br0"},
 	}
-	w.obs.Hosts[h.Address] = &HostObservation{Reachable: true, LastSeen: testTime, Inventory: inv}
+	w.obs.Hosts[h.Address] = &observed.Host{Reachable: true, LastSeen: testTime, Inventory: inv}
 	w.recordHost(h.Address)
 }
 
@@ -84,15 +86,15 @@ func (w *testFleet) must(c state.Command) {
 }
 
 // plan computes the plan for s.
-func (w *testFleet) plan(s *spec.Spec, o Options) *Plan {
+func (w *testFleet) plan(s *spec.Spec, o plan.Options) *plan.Plan {
 	return Compute(Propose(w.st, s, o), w.obs, w.now(), o)
 }
 
 // replan computes what is left to do.
-func (w *testFleet) replan() *Plan { return Compute(w.st, w.obs, w.now(), Options{}) }
+func (w *testFleet) replan() *plan.Plan { return Compute(w.st, w.obs, w.now(), plan.Options{}) }
 
 // approve plans s and commits the plan.
-func (w *testFleet) approve(s *spec.Spec, o Options) *Plan {
+func (w *testFleet) approve(s *spec.Spec, o plan.Options) *plan.Plan {
 	w.t.Helper()
 	proposed := Propose(w.st, s, o)
 	p := Compute(proposed, w.obs, w.now(), o)
@@ -187,16 +189,16 @@ func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 			d.Cluster, d.Address = "", ""
 		}
 	case state.Create, state.RestoreDomain:
-		power := PowerRunning
+		power := observed.PowerRunning
 		if in.Stopped {
-			power = PowerOff
+			power = observed.PowerOff
 		}
 		w.define(in, power)
 	case state.Migrate:
 		if op.Kind == state.Evacuate { // the dead host keeps its definition
-			power := PowerRunning
+			power := observed.PowerRunning
 			if in.Stopped {
-				power = PowerOff
+				power = observed.PowerOff
 			}
 			w.define(in, power)
 			break
@@ -206,13 +208,13 @@ func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 		w.drop(before.Host, before.UUID)
 		w.define(in, power)
 	case state.StartUp, state.Resume, state.Reboot, state.Rescue, state.Unrescue:
-		w.domain(in).Power = PowerRunning
+		w.domain(in).Power = observed.PowerRunning
 	case state.Stop:
-		w.domain(in).Power = PowerOff
+		w.domain(in).Power = observed.PowerOff
 	case state.Pause:
-		w.domain(in).Power = PowerPaused
+		w.domain(in).Power = observed.PowerPaused
 	case state.Suspend:
-		w.domain(in).Power = PowerSaved
+		w.domain(in).Power = observed.PowerSaved
 	case state.Redefine, state.Rewire, state.Resize, state.Revert:
 		power := w.domain(in).Power
 		w.drop(in.Host, in.UUID)
@@ -223,8 +225,8 @@ func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 	}
 }
 
-func (w *testFleet) define(in *state.Instance, power Power) {
-	d := Domain{
+func (w *testFleet) define(in *state.Instance, power observed.Power) {
+	d := observed.Domain{
 		UUID: in.UUID, Name: in.Domain, Power: power, Persistent: true, VCPUs: in.Nominal().VCPUs,
 		MemoryMiB: in.Nominal().MemoryMiB,
 		Cluster:   testCluster, Stack: in.Stack, Address: in.Address, Generation: in.Generation,
@@ -241,7 +243,7 @@ func (w *testFleet) define(in *state.Instance, power Power) {
 
 func (w *testFleet) drop(host spec.Address, uuid string) {
 	h := w.obs.Hosts[host]
-	var kept []Domain
+	var kept []observed.Domain
 	for _, d := range h.Domains {
 		if d.UUID != uuid {
 			kept = append(kept, d)
@@ -250,7 +252,7 @@ func (w *testFleet) drop(host spec.Address, uuid string) {
 	h.Domains = kept
 }
 
-func (w *testFleet) domain(in *state.Instance) *Domain {
+func (w *testFleet) domain(in *state.Instance) *observed.Domain {
 	h := w.obs.Hosts[in.Host]
 	if h == nil {
 		return nil
@@ -285,9 +287,9 @@ func (w *testFleet) run() {
 }
 
 // converge approves s, runs its operations, and checks that nothing is left to do.
-func (w *testFleet) converge(s *spec.Spec) *Plan {
+func (w *testFleet) converge(s *spec.Spec) *plan.Plan {
 	w.t.Helper()
-	p := w.approve(s, Options{})
+	p := w.approve(s, plan.Options{})
 	if len(p.Errors) > 0 || len(p.Unplaced) > 0 {
 		w.t.Fatalf("errors %+v, unplaced %+v", p.Errors, p.Unplaced)
 	}
@@ -385,7 +387,7 @@ func TestCreateTerminateNoChange(t *testing.T) {
 // Zero means no retention and no waiting. Defaults are applied by the language, not the planner.
 func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
 	w := newTestFleet(t, fleetSpec(1))
-	w.approve(fleetSpec(1, inst("web", "small")), Options{})
+	w.approve(fleetSpec(1, inst("web", "small")), plan.Options{})
 	w.run()
 	in, ok := w.st.Instances.Get("instance.web")
 	if !ok || in.TrashRetention != 0 || in.ShutdownTimeout != 0 {
@@ -396,8 +398,8 @@ func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
 // convergeInBulk brings the fleet to s at once, without running the operations one by one.
 func (w *testFleet) convergeInBulk(s *spec.Spec) {
 	w.t.Helper()
-	p := Compute(Propose(w.st, s, Options{}), w.obs, testTime, Options{})
-	w.st = Propose(w.st, s, Options{})
+	p := Compute(Propose(w.st, s, plan.Options{}), w.obs, testTime, plan.Options{})
+	w.st = Propose(w.st, s, plan.Options{})
 	w.st.Desired.Base = nil
 	var made []state.Instance
 	for i := range p.Operations {
@@ -409,7 +411,7 @@ func (w *testFleet) convergeInBulk(s *spec.Spec) {
 	}
 	w.must(state.Command{Restore: &state.RecordFound{Instances: made}})
 	for i := range made {
-		w.define(&made[i], PowerRunning)
+		w.define(&made[i], observed.PowerRunning)
 	}
 	for a, o := range w.obs.Hosts {
 		o.Claimed, o.Inventory.Owner = true, testCluster

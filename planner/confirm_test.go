@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +20,7 @@ func unconfirmedResize(t *testing.T, end spec.ResizeEnd) (*testFleet, *spec.Spec
 	w := newTestFleet(t, s)
 	w.converge(s)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Flavor, s.Instances[0].Host = "flavor.two", "" })
-	w.approve(s, Options{})
+	w.approve(s, plan.Options{})
 	w.run()
 	if in, _ := w.st.Instances.Get("instance.a"); in.Kept == nil || in.Host != "host.h1" {
 		t.Fatalf("%+v", in)
@@ -35,25 +37,25 @@ func TestWindowOver(t *testing.T) {
 	locked := in(func(i *spec.Instance) { i.Locked = "audit" })
 	for name, c := range map[string]struct {
 		end    spec.ResizeEnd
-		power  Power
+		power  observed.Power
 		change func(*spec.Spec)
 		want   string // actions
 	}{
-		"reverted":             {spec.RevertResize, PowerRunning, state(spec.Running), "revert"},
-		"confirmed":            {spec.ConfirmResize, PowerRunning, state(spec.Running), "confirm"},
-		"locked":               {spec.RevertResize, PowerRunning, locked, ""},
-		"locked, to confirm":   {spec.ConfirmResize, PowerRunning, locked, ""},
-		"paused":               {spec.RevertResize, PowerPaused, state(spec.Paused), ""},
-		"paused, to confirm":   {spec.ConfirmResize, PowerPaused, state(spec.Paused), "confirm"},
-		"paused, to resume":    {spec.RevertResize, PowerPaused, state(spec.Running), "resume"},
-		"suspended, to resume": {spec.RevertResize, PowerSaved, state(spec.Running), "start"},
+		"reverted":             {spec.RevertResize, observed.PowerRunning, state(spec.Running), "revert"},
+		"confirmed":            {spec.ConfirmResize, observed.PowerRunning, state(spec.Running), "confirm"},
+		"locked":               {spec.RevertResize, observed.PowerRunning, locked, ""},
+		"locked, to confirm":   {spec.ConfirmResize, observed.PowerRunning, locked, ""},
+		"paused":               {spec.RevertResize, observed.PowerPaused, state(spec.Paused), ""},
+		"paused, to confirm":   {spec.ConfirmResize, observed.PowerPaused, state(spec.Paused), "confirm"},
+		"paused, to resume":    {spec.RevertResize, observed.PowerPaused, state(spec.Running), "resume"},
+		"suspended, to resume": {spec.RevertResize, observed.PowerSaved, state(spec.Running), "start"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s := unconfirmedResize(t, c.end)
 			w.passed = 2 * time.Hour
 			a, _ := w.st.Instances.Get("instance.a")
 			w.domain(a).Power = c.power
-			p := w.plan(edit(s, c.change), Options{})
+			p := w.plan(edit(s, c.change), plan.Options{})
 			got := ""
 			for _, op := range p.Operations {
 				got += string(op.Action)
@@ -76,7 +78,7 @@ func TestLeavesAfterTheWindow(t *testing.T) {
 			w.passed = 2 * time.Hour
 			s = edit(s, change)
 			for range 2 {
-				if p := w.approve(s, Options{}); len(p.Operations) != 1 || len(p.Errors)+len(p.Unplaced) > 0 {
+				if p := w.approve(s, plan.Options{}); len(p.Operations) != 1 || len(p.Errors)+len(p.Unplaced) > 0 {
 					t.Errorf("%+v %+v %+v", p.Operations, p.Errors, p.Unplaced)
 				}
 				w.run()
@@ -101,7 +103,7 @@ func TestForgetsNoCopies(t *testing.T) {
 	w.domain(&next).Generation = next.Generation
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances, s.Removed = nil, []spec.Removed{{From: "instance.a"}}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Changes) != 1 || len(p.Changes[0].Details) != 2 {
 		t.Errorf("planned %+v", p.Changes)
 	}

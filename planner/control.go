@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Approval is a request to carry out a plan that the user has seen.
 type Approval struct {
 	Spec    *spec.Spec // the proposed spec, sealed
-	Options Options
+	Options plan.Options
 	Base    uint64 // Plan.Base of the plan that the user saw
 	Digest  string // Plan.Digest of that plan
 	By      string
@@ -38,11 +39,11 @@ type Submitted struct {
 
 // Approved is the outcome of an Approval.
 type Approved struct {
-	Plan       *Plan    // the recomputed plan
-	Stale      bool     // Plan differs from the one that the user saw, so nothing was committed
-	Repeated   bool     // the request took effect before; Plan is nil
-	Revision   uint64   // the revision in force; if Repeated, the one after the first request
-	Operations []string // ids to follow: new ones and those that were under way
+	Plan       *plan.Plan // the recomputed plan
+	Stale      bool       // Plan differs from the one that the user saw, so nothing was committed
+	Repeated   bool       // the request took effect before; Plan is nil
+	Revision   uint64     // the revision in force; if Repeated, the one after the first request
+	Operations []string   // ids to follow: new ones and those that were under way
 }
 
 // Progress is an event or a progress report of an operation. It is not stored.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -47,7 +48,7 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 			{Address: "volume.data", Name: "data", Size: 1024, Pool: ssd.Address},
 		}
 	})
-	p := w.plan(named, Options{})
+	p := w.plan(named, plan.Options{})
 	if len(p.Errors) > 0 || len(p.Operations) != 2 || p.Operations[0].Action != state.MoveDisks ||
 		p.Operations[1].Volume == nil || p.Summary.Interrupt > 0 {
 		t.Errorf("%+v %+v", p.Changes, p.Errors)
@@ -56,8 +57,8 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 		s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.nvme", Type: spec.PoolDir, Path: "/nvme"})
 		s.Instances[0].Pool, s.Instances[2].Pool = "pool.nvme", ssd.Address
 		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.nvme"}}
-	}), Options{})
-	if len(p.Errors) != 2 || p.Errors[0].Code != CodeUnsupported || p.Errors[1].Code != CodeVolume {
+	}), plan.Options{})
+	if len(p.Errors) != 2 || p.Errors[0].Code != plan.CodeUnsupported || p.Errors[1].Code != plan.CodeVolume {
 		t.Errorf("%+v", p.Errors)
 	}
 	// The messages suggest lines that keep the disks where they are.
@@ -73,7 +74,7 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 		s.Instances[0].Pool, s.Instances[1].Pool, s.Instances[2].Pool = "pool.libvirt", "pool.libvirt", "pool.ssd"
 		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.libvirt"}}
 	})
-	if p := w.plan(as, Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
+	if p := w.plan(as, plan.Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
 		t.Errorf("%+v %+v", p.Changes, p.Errors)
 	}
 	// They leave a draining host like others.
@@ -107,13 +108,13 @@ func TestPoolIsCalledShared(t *testing.T) {
 			w.recordHost(a)
 		}
 		w.converge(as(c.shared, inst("a", "small")))
-		p := w.plan(as(!c.shared, inst("a", "small")), Options{})
-		if got := messageText(append(p.Errors, p.Warnings...), CodePoolShared); !strings.HasPrefix(got, c.says) ||
+		p := w.plan(as(!c.shared, inst("a", "small")), plan.Options{})
+		if got := messageText(append(p.Errors, p.Warnings...), plan.CodePoolShared); !strings.HasPrefix(got, c.says) ||
 			(p.Blocked() != nil) != c.blocks {
 			t.Errorf("%q, blocked %+v\nwant %q", got, p.Blocked(), c.says)
 		}
 		w.converge(as(c.shared))
-		if p := w.plan(as(!c.shared), Options{}); messageText(append(p.Errors, p.Warnings...), CodePoolShared) != "" {
+		if p := w.plan(as(!c.shared), plan.Options{}); messageText(append(p.Errors, p.Warnings...), plan.CodePoolShared) != "" {
 			t.Errorf("of an empty pool it says %+v %+v", p.Errors, p.Warnings)
 		}
 	}

@@ -3,6 +3,7 @@ package planner
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -10,7 +11,9 @@ func TestApprovalCoversOneReboot(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
 	w := newTestFleet(t, s)
 	w.converge(s)
-	reboot := func(a spec.Address) Options { return Options{Asks: []Ask{{Action: AskReboot, Instance: a}}} }
+	reboot := func(a spec.Address) plan.Options {
+		return plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: a}}}
+	}
 	seen := w.plan(s, reboot("instance.a"))
 	approval := Approval{Options: reboot("instance.a"), Digest: seen.Digest}
 	for _, rebooted := range []spec.Address{"instance.b", "instance.a"} {
@@ -36,7 +39,7 @@ func TestReviewedDestinationMustStillSuit(t *testing.T) {
 		w := newTestFleet(t, s)
 		w.converge(s)
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, b) }),
-			Options{Destinations: map[spec.Address]spec.Address{b.Address: w.at(a.Address)}})
+			plan.Options{Destinations: map[spec.Address]spec.Address{b.Address: w.at(a.Address)}})
 		if to := p.Operations[0].To; (to == w.at(a.Address)) != isKept {
 			t.Errorf("policy %q: b goes to %s, and a is on %s", policy, to, w.at(a.Address))
 		}

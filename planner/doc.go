@@ -5,10 +5,10 @@
 //
 //	preview := Compute(Propose(state, spec, options), observed, now, options)
 //
-// The resulting [Plan] lists the changes with their reasons, the instances that cannot be placed, and the graph of
+// The resulting [plan.Plan] lists the changes with their reasons, the instances that cannot be placed, and the graph of
 // operations that an approval commits. [Judge] decides whether a plan may be approved automatically, and [Explain]
 // tells why one instance is on its host.
 //
-// The data types are defined, and their fields documented, in the packages [plan], [observed] and [placement]. This
-// package has aliases for them, so most programs import only this one. DESIGN.md describes the phases of Compute.
+// The data types are defined, and their fields documented, in the packages [plan], [observed] and [placement].
+// DESIGN.md describes the phases of Compute.
 package planner

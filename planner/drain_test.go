@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -45,7 +47,7 @@ func TestDrainEmptiesTheHostAndNothingElseMoves(t *testing.T) {
 	}
 	for _, ch := range p.Changes {
 		if ch.Address.Kind() == "instance" &&
-			(ch.Reason.Code != ReasonHostDrain || ch.Reason.Message != "host h2 is draining (prod.auto.npvars:1)") {
+			(ch.Reason.Code != plan.ReasonHostDrain || ch.Reason.Message != "host h2 is draining (prod.auto.npvars:1)") {
 			t.Errorf("%s: %+v", ch.Address, ch.Reason)
 		}
 	}
@@ -73,14 +75,14 @@ func TestDrainThatDoesNotFitMovesNothing(t *testing.T) {
 	w.obs.Hosts["host.h3"].Inventory.Foreign = state.Usage{MemoryMiB: 8192, Instances: 1}
 	w.recordHost("host.h3")
 	draining := drain(s, "h1", spec.ModeDrain)
-	p := w.plan(draining, Options{})
+	p := w.plan(draining, plan.Options{})
 	if len(p.Operations) != 0 || len(p.Unplaced) != 2 || p.Summary.Unplaced != 2 {
 		t.Fatalf("operations %+v, unplaced %+v", p.Operations, p.Unplaced)
 	}
-	if len(p.Errors) != 1 || p.Errors[0].Code != CodeDrainRefused {
+	if len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeDrainRefused {
 		t.Fatalf("errors %+v", p.Errors)
 	}
-	want := Message{Code: CodeDrainRefused, Address: "host.h1", Source: spec.Source{File: "prod.auto.npvars", Line: 1},
+	want := plan.Message{Code: plan.CodeDrainRefused, Address: "host.h1", Source: spec.Source{File: "prod.auto.npvars", Line: 1},
 		Summary: "h1 can't be emptied: 0 of 2 guests fit elsewhere, 2 don't",
 		Detail: []string{
 			"instance.db[0]  3 hosts: 1 unreachable or out of service, 2 short of memory",
@@ -98,8 +100,8 @@ func TestAllowPartialMovesWhatFits(t *testing.T) {
 	s.Instances[0].Host = "host.h1"
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := w.approve(drain(s, "h1", spec.ModeDrain), Options{AllowPartial: true})
-	if p.Summary.Live != 1 || p.Summary.Unplaced != 1 || len(p.Errors) != 0 || p.Warnings[0].Code != CodeDrainPartial {
+	p := w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{AllowPartial: true})
+	if p.Summary.Live != 1 || p.Summary.Unplaced != 1 || len(p.Errors) != 0 || p.Warnings[0].Code != plan.CodeDrainPartial {
 		t.Errorf("summary %+v, errors %+v, warnings %+v", p.Summary, p.Errors, p.Warnings)
 	}
 	w.run()
@@ -109,7 +111,7 @@ func TestTakingADrainBackWithdrawsWhatIsPending(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 6)...)
 	w := newTestFleet(t, s)
 	w.converge(s)
-	w.approve(drain(s, "h1", spec.ModeDrain), Options{})
+	w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{})
 	ids := w.pending()
 	if len(ids) != 2 {
 		t.Fatalf("%d pending", len(ids))
@@ -117,7 +119,7 @@ func TestTakingADrainBackWithdrawsWhatIsPending(t *testing.T) {
 	if r := w.start(ids[0]); r != nil {
 		t.Fatal(r)
 	}
-	p := w.approve(s, Options{})
+	p := w.approve(s, plan.Options{})
 	if !cmp.Equal(p.Cancel, ids[1:]) || len(p.Operations) != 0 {
 		t.Errorf("cancel %v, operations %+v", p.Cancel, p.Operations)
 	}
@@ -139,7 +141,7 @@ func TestHowGuestsLeave(t *testing.T) {
 			s.Instances[i].Host = ""
 		}
 	})
-	p := w.plan(free, Options{})
+	p := w.plan(free, plan.Options{})
 	got := map[spec.Address]state.Kind{}
 	for _, op := range p.Operations {
 		got[op.Instance] = op.Kind
@@ -151,10 +153,10 @@ func TestHowGuestsLeave(t *testing.T) {
 		t.Error(diff)
 	}
 	d, _ := w.st.Instances.Get("instance.d")
-	w.domain(d).Power = PowerSaved
+	w.domain(d).Power = observed.PowerSaved
 	free.Instances[3].State = spec.Suspended
-	p = w.plan(free, Options{})
-	if len(p.Operations) != 0 || len(p.Unplaced) != 1 || p.Unplaced[0].Reason.Code != CodeSaved ||
+	p = w.plan(free, plan.Options{})
+	if len(p.Operations) != 0 || len(p.Unplaced) != 1 || p.Unplaced[0].Reason.Code != plan.CodeSaved ||
 		!strings.Contains(p.Errors[0].Summary, "3 of 4 guests fit elsewhere, 1 doesn't") {
 		t.Errorf("operations %d, unplaced %+v, errors %+v", len(p.Operations), p.Unplaced, p.Errors)
 	}
@@ -170,7 +172,7 @@ func TestLocalDisksAreCopied(t *testing.T) {
 		built, _ := w.st.Instances.Get("instance.a")
 		built.Disks = []state.Disk{{Role: "root", Path: "/p/a.qcow2", Bytes: 1 << 30}}
 		w.domain(built).Disks = []string{"/p/a.qcow2"}
-		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+		p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
 		price[shared] = p.Summary.Bytes
 	}
 	if price[true] == 0 || price[false] <= price[true] {
@@ -183,7 +185,7 @@ func TestDrainOfAStoppedButWantedGuestMovesThenStarts(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.a")
-	w.domain(in).Power = PowerOff
+	w.domain(in).Power = observed.PowerOff
 	p := w.converge(drain(s, "h1", spec.ModeDrain))
 	if len(p.Operations) != 2 || p.Operations[0].Kind != state.Cold || p.Operations[1].Action != state.StartUp ||
 		!cmp.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
@@ -197,7 +199,7 @@ func TestAFailedMoveTriesAnotherHost(t *testing.T) {
 	w.converge(s)
 	draining := drain(s, "h1", spec.ModeDrain)
 	for _, want := range []spec.Address{"host.h2", "host.h3", "host.h2"} {
-		p := w.approve(draining, Options{})
+		p := w.approve(draining, plan.Options{})
 		if len(p.Operations) != 1 || p.Operations[0].To != want {
 			t.Fatalf("%+v, want %s", p.Operations, want)
 		}
@@ -212,7 +214,7 @@ func TestSharedPoolIsCountedOnce(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 6)...)
 	w := newTestFleet(t, s)
 	w.resize(4096)
-	p := w.approve(s, Options{})
+	p := w.approve(s, plan.Options{})
 	if p.Summary.Create != 4 || len(p.Unplaced) != 2 {
 		t.Fatalf("%+v", p.Summary)
 	}
@@ -222,12 +224,12 @@ func TestSharedPoolIsCountedOnce(t *testing.T) {
 		t.Errorf("%q, want %q", p.Unplaced[0].Placement.Nearest.Message, want)
 	}
 	w.run()
-	if p := w.approve(drain(s, "h1", spec.ModeDrain), Options{}); p.Summary.Live == 0 {
+	if p := w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{}); p.Summary.Live == 0 {
 		t.Errorf("a move takes nothing of a full pool: %+v", p.Errors)
 	}
 	w.run()
 	p = w.approve(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances[1:4:4], inst("late", "small")) }),
-		Options{})
+		plan.Options{})
 	gone := p.Operations[0]
 	if gone.Action != state.Terminate || p.Summary.Create != 1 || !slices.Contains(p.Operations[1].After, gone.ID) {
 		t.Errorf("on whatever host room is made, what needs it comes after: %+v", p.Operations)
@@ -244,7 +246,7 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 		{Path: "/p", CapacityMiB: 4096}, {Path: "/q", CapacityMiB: 1023},
 	}
 	w.recordHost("host.h1")
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	if len(p.Unplaced) != 1 ||
 		p.Unplaced[0].Placement.Nearest.Message != "disk: wants 1024 MiB, pool /q has 1023 in all" {
 		t.Errorf("%+v", p.Unplaced)
@@ -254,7 +256,7 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 func TestTargetBringsTheOnlyPool(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
 	w := newTestFleet(t, s)
-	w.approve(s, Options{Target: []spec.Address{"instance.a"}})
+	w.approve(s, plan.Options{Target: []spec.Address{"instance.a"}})
 	w.run()
 	if in, _ := w.st.Instances.Get("instance.a"); in.Pool.Path != "/p" {
 		t.Errorf("%+v", in.Pool)
@@ -275,13 +277,13 @@ func TestPlanSaysThatPausedGuestRuns(t *testing.T) {
 			s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 20, Pool: "pool.p"}}
 		})
 		a, _ := w.st.Instances.Get("instance.a")
-		for name, p := range map[string]*Plan{
-			"nothing": w.plan(s, Options{}),
-			"grow":    w.plan(grown, Options{}),
-			"drain":   w.plan(drain(s, a.Host.Label(), spec.ModeDrain), Options{}),
-			"migrate": w.plan(s, Options{Asks: []Ask{{Action: AskMigrate, Instance: a.Address}}}),
+		for name, p := range map[string]*plan.Plan{
+			"nothing": w.plan(s, plan.Options{}),
+			"grow":    w.plan(grown, plan.Options{}),
+			"drain":   w.plan(drain(s, a.Host.Label(), spec.ModeDrain), plan.Options{}),
+			"migrate": w.plan(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: a.Address}}}),
 		} {
-			warned := strings.Contains(messageText(p.Warnings, CodePausedRuns), "instance.a")
+			warned := strings.Contains(messageText(p.Warnings, plan.CodePausedRuns), "instance.a")
 			if warned != (power == spec.Paused && name != "nothing") {
 				t.Errorf("%s, %s: warnings %+v", power, name, p.Warnings)
 			}
@@ -308,7 +310,7 @@ func TestPlanSaysThatOldQEMUPausesEmulatedGuests(t *testing.T) {
 			o.Inventory.Capabilities = map[string]string{"hypervisor_version": c.qemu}
 		}
 		w.converge(s)
-		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+		p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
 		if got := p.Changes[len(p.Changes)-1].Details[0]; strings.Contains(got, "paused") != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // singleInstance returns a converged fleet of two hosts with instance.a on h1.
-func singleInstance(t *testing.T) (*testFleet, *spec.Spec, *state.Instance, *Domain) {
+func singleInstance(t *testing.T) (*testFleet, *spec.Spec, *state.Instance, *observed.Domain) {
 	t.Helper()
 	s := fleetSpec(2, inst("a", "small"))
 	w := newTestFleet(t, s)
@@ -18,7 +20,7 @@ func singleInstance(t *testing.T) (*testFleet, *spec.Spec, *state.Instance, *Dom
 	return w, s, in, w.domain(in)
 }
 
-func codes(ms []Message) []string {
+func codes(ms []plan.Message) []string {
 	var cs []string
 	for _, m := range ms {
 		cs = append(cs, m.Code)
@@ -29,30 +31,30 @@ func codes(ms []Message) []string {
 func TestDriftOfPower(t *testing.T) {
 	for name, c := range map[string]struct {
 		want   spec.Power
-		found  Power
+		found  observed.Power
 		reason string // of the pause
 		action state.Action
 		code   string // of the change's reason, or of the error
 	}{
-		"stopped":           {spec.Running, PowerOff, "", state.StartUp, ReasonFoundStopped},
-		"crashed":           {spec.Running, PowerCrashed, "", state.StartUp, ReasonFoundCrashed},
-		"paused":            {spec.Running, PowerPaused, "user", state.Resume, ReasonFoundPaused},
-		"io error":          {spec.Running, PowerPaused, "ioerror", state.Resume, ReasonFoundIOError},
-		"saved":             {spec.Running, PowerSaved, "", state.StartUp, ReasonFoundSaved},
-		"stop":              {spec.Stopped, PowerRunning, "", state.Stop, ReasonStateChanged},
-		"stop a paused one": {spec.Stopped, PowerPaused, "", "", CodeTransition},
-		"stop a saved one":  {spec.Stopped, PowerSaved, "", "", CodeTransition},
-		"pause":             {spec.Paused, PowerRunning, "", state.Pause, ReasonStateChanged},
-		"pause a stopped":   {spec.Paused, PowerOff, "", "", CodeTransition},
-		"suspend":           {spec.Suspended, PowerRunning, "", state.Suspend, ReasonStateChanged},
-		"suspend a paused":  {spec.Suspended, PowerPaused, "", "", CodeTransition},
-		"shelve":            {spec.Shelved, PowerRunning, "", state.Shelve, ReasonStateChanged},
-		"shelve a stalled":  {spec.Shelved, PowerPaused, PausedByIOError, "", CodeTransition},
+		"stopped":           {spec.Running, observed.PowerOff, "", state.StartUp, plan.ReasonFoundStopped},
+		"crashed":           {spec.Running, observed.PowerCrashed, "", state.StartUp, plan.ReasonFoundCrashed},
+		"paused":            {spec.Running, observed.PowerPaused, "user", state.Resume, plan.ReasonFoundPaused},
+		"io error":          {spec.Running, observed.PowerPaused, "ioerror", state.Resume, plan.ReasonFoundIOError},
+		"saved":             {spec.Running, observed.PowerSaved, "", state.StartUp, plan.ReasonFoundSaved},
+		"stop":              {spec.Stopped, observed.PowerRunning, "", state.Stop, plan.ReasonStateChanged},
+		"stop a paused one": {spec.Stopped, observed.PowerPaused, "", "", plan.CodeTransition},
+		"stop a saved one":  {spec.Stopped, observed.PowerSaved, "", "", plan.CodeTransition},
+		"pause":             {spec.Paused, observed.PowerRunning, "", state.Pause, plan.ReasonStateChanged},
+		"pause a stopped":   {spec.Paused, observed.PowerOff, "", "", plan.CodeTransition},
+		"suspend":           {spec.Suspended, observed.PowerRunning, "", state.Suspend, plan.ReasonStateChanged},
+		"suspend a paused":  {spec.Suspended, observed.PowerPaused, "", "", plan.CodeTransition},
+		"shelve":            {spec.Shelved, observed.PowerRunning, "", state.Shelve, plan.ReasonStateChanged},
+		"shelve a stalled":  {spec.Shelved, observed.PowerPaused, observed.PausedByIOError, "", plan.CodeTransition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, d := singleInstance(t)
 			d.Power, d.PauseReason = c.found, c.reason
-			p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), Options{})
+			p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), plan.Options{})
 			if c.action == "" {
 				if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{c.code}) {
 					t.Errorf("operations %+v, errors %+v", p.Operations, p.Errors)
@@ -67,7 +69,7 @@ func TestDriftOfPower(t *testing.T) {
 			if p.Changes[0].Interrupts != interrupts || (p.Operations[0].Block != "") != interrupts {
 				t.Errorf("interrupts %v, block %q", p.Changes[0].Interrupts, p.Operations[0].Block)
 			}
-			w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), Options{})
+			w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), plan.Options{})
 			w.run()
 			w.checkConverged()
 		})
@@ -76,12 +78,12 @@ func TestDriftOfPower(t *testing.T) {
 
 // A domain that is held on its host is left alone. That is only a warning while it is in the desired state.
 func TestHeldDomainIsLeftAlone(t *testing.T) {
-	for power, isError := range map[Power]bool{PowerRunning: false, PowerPaused: true, PowerOff: true} {
+	for power, isError := range map[observed.Power]bool{observed.PowerRunning: false, observed.PowerPaused: true, observed.PowerOff: true} {
 		w, s, _, d := singleInstance(t)
 		d.Held, d.Power = true, power
-		p := w.plan(s, Options{})
-		found := map[bool][]Message{true: p.Errors, false: p.Warnings}
-		if len(p.Operations) != 0 || !slices.Equal(codes(found[isError]), []string{CodeHeld}) ||
+		p := w.plan(s, plan.Options{})
+		found := map[bool][]plan.Message{true: p.Errors, false: p.Warnings}
+		if len(p.Operations) != 0 || !slices.Equal(codes(found[isError]), []string{plan.CodeHeld}) ||
 			len(found[!isError]) != 0 {
 			t.Errorf("%s: operations %+v, errors %+v, warnings %+v", power, p.Operations, p.Errors, p.Warnings)
 		}
@@ -92,18 +94,18 @@ func TestLockedRefusesAllButRecovery(t *testing.T) {
 	w, s, _, d := singleInstance(t)
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
 	w.converge(locked)
-	p := w.plan(edit(locked, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), Options{})
-	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeLocked}) {
+	p := w.plan(edit(locked, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), plan.Options{})
+	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeLocked}) {
 		t.Errorf("stop: %+v %+v", p.Operations, p.Errors)
 	}
-	p = w.plan(edit(locked, func(s *spec.Spec) { s.Instances = nil }), Options{})
-	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeLocked}) {
+	p = w.plan(edit(locked, func(s *spec.Spec) { s.Instances = nil }), plan.Options{})
+	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeLocked}) {
 		t.Errorf("terminate: %+v %+v", p.Operations, p.Errors)
 	}
-	if p = w.plan(drain(locked, "h1", spec.ModeDrain), Options{}); p.Summary.Live != 1 {
+	if p = w.plan(drain(locked, "h1", spec.ModeDrain), plan.Options{}); p.Summary.Live != 1 {
 		t.Errorf("drain: %+v", p)
 	}
-	d.Power = PowerOff
+	d.Power = observed.PowerOff
 	if p = w.replan(); len(p.Operations) != 1 {
 		t.Errorf("recovery: %+v", p)
 	}
@@ -113,12 +115,12 @@ func TestMissingDomainIsRestored(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	w.drop(in.Host, in.UUID)
 	p := w.replan()
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain || p.Changes[0].Action != ActRestore {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain || p.Changes[0].Action != plan.ActRestore {
 		t.Fatalf("%+v", p)
 	}
 	// With disks on shared storage, the guest may be running on the unreachable host.
 	w.obs.Hosts["host.h2"].Reachable = false
-	if p = w.replan(); len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeMissing) {
+	if p = w.replan(); len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), plan.CodeMissing) {
 		t.Errorf("%+v", p)
 	}
 	before := w.st
@@ -133,23 +135,23 @@ func TestMissingDomainIsRestored(t *testing.T) {
 func TestTwoPlacesFreeze(t *testing.T) {
 	for name, c := range map[string]struct {
 		keep       bool // on h1
-		power      Power
+		power      observed.Power
 		generation uint64
 		code       string
 		freeze     bool
 	}{
-		"twice":            {true, PowerRunning, 1, CodeTwice, true},
-		"elsewhere":        {false, PowerRunning, 1, CodeElsewhere, true},
-		"elsewhere off":    {false, PowerOff, 1, CodeElsewhere, true},
-		"later generation": {true, PowerOff, 2, CodeBehind, true},
-		"incoming":         {true, PowerIncoming, 1, CodeMigrating, false},
-		"old definition":   {true, PowerOff, 0, CodeStaleCopy, false},
+		"twice":            {true, observed.PowerRunning, 1, plan.CodeTwice, true},
+		"elsewhere":        {false, observed.PowerRunning, 1, plan.CodeElsewhere, true},
+		"elsewhere off":    {false, observed.PowerOff, 1, plan.CodeElsewhere, true},
+		"later generation": {true, observed.PowerOff, 2, plan.CodeBehind, true},
+		"incoming":         {true, observed.PowerIncoming, 1, plan.CodeMigrating, false},
+		"old definition":   {true, observed.PowerOff, 0, plan.CodeStaleCopy, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _, in, d := singleInstance(t)
 			other := *d
 			other.Power, other.Generation = c.power, c.generation
-			w.obs.Hosts["host.h2"].Domains = []Domain{other}
+			w.obs.Hosts["host.h2"].Domains = []observed.Domain{other}
 			if !c.keep {
 				w.drop(in.Host, in.UUID)
 			}
@@ -163,7 +165,7 @@ func TestTwoPlacesFreeze(t *testing.T) {
 				w.must(state.Command{Freeze: &f})
 			}
 			if c.freeze {
-				if p = w.replan(); len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeFrozen) {
+				if p = w.replan(); len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), plan.CodeFrozen) {
 					t.Errorf("after freezing: %+v", p)
 				}
 			}
@@ -176,10 +178,10 @@ func TestRedefinedBehindOurBack(t *testing.T) {
 	d.MemoryMiB, d.MACs = 512, []string{"52:00:00:00:00:01"}
 	p := w.replan()
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Interrupts ||
-		p.Changes[0].Reason.Code != ReasonFoundChanged {
+		p.Changes[0].Reason.Code != plan.ReasonFoundChanged {
 		t.Fatalf("%+v", p)
 	}
-	w.approve(w.st.Desired.Spec, Options{})
+	w.approve(w.st.Desired.Spec, plan.Options{})
 	w.run()
 	w.checkConverged()
 }
@@ -191,7 +193,7 @@ func TestMovedBlockTouchesNoGuest(t *testing.T) {
 		s.Moved = []spec.Moved{{From: "instance.a", To: "instance.b"}}
 	})
 	p := w.converge(renamed)
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Action != ActMove {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Action != plan.ActMove {
 		t.Errorf("%+v", p)
 	}
 	if now, _ := w.st.Instances.Get("instance.b"); now == nil || now.UUID != in.UUID {
@@ -221,8 +223,8 @@ func TestUnreachableHostIsLeftAlone(t *testing.T) {
 	w.converge(s)
 	w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Error = false, "ssh: timed out"
 	more := edit(s, func(s *spec.Spec) { s.Instances = append(many("web", "small", 3), inst("x", "big")) })
-	p := w.approve(more, Options{})
-	if p.Summary.Unseen != 1 || !slices.Equal(codes(p.Warnings), []string{CodeHostUnreachable}) {
+	p := w.approve(more, plan.Options{})
+	if p.Summary.Unseen != 1 || !slices.Equal(codes(p.Warnings), []string{plan.CodeHostUnreachable}) {
 		t.Errorf("%+v %+v", p.Summary, p.Warnings)
 	}
 	for _, op := range p.Operations {
@@ -238,22 +240,22 @@ func TestUnreachableHostIsLeftAlone(t *testing.T) {
 // TestLateDefinitions: a domain defined by a late call blocks nothing as long as it is off.
 func TestLateDefinitions(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
-	past := Domain{
-		UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: in.Address,
+	past := observed.Domain{
+		UUID: in.UUID, Name: in.Domain, Power: observed.PowerOff, Persistent: true, Cluster: testCluster, Address: in.Address,
 		Generation: 1,
 	}
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
 	w.foreign("host.h2", past)
-	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
+	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{plan.CodeStaleCopy}) {
 		t.Errorf("of a life that is over: errors %+v, warnings %+v", p.Errors, p.Warnings)
 	}
 	running := &w.obs.Hosts["host.h2"].Domains[0]
-	running.Power = PowerRunning
-	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{CodeUnknownDomain}) {
+	running.Power = observed.PowerRunning
+	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{plan.CodeUnknownDomain}) {
 		t.Errorf("of one that runs: %+v", p.Errors)
 	}
-	running.Power, running.UUID = PowerOff, state.InstanceUUID(testCluster, in.Address, 9)
-	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{CodeUnknownDomain}) {
+	running.Power, running.UUID = observed.PowerOff, state.InstanceUUID(testCluster, in.Address, 9)
+	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{plan.CodeUnknownDomain}) {
 		t.Errorf("of a life that the record doesn't know: %+v", p.Errors)
 	}
 }
@@ -262,19 +264,19 @@ func TestLateDefinitions(t *testing.T) {
 func TestDefinitionLeftByMove(t *testing.T) {
 	w, _, in, d := singleInstance(t)
 	left := *d
-	left.Power, left.Generation = PowerOff, in.Generation+1
+	left.Power, left.Generation = observed.PowerOff, in.Generation+1
 	w.foreign("host.h2", left)
-	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{CodeBehind}) {
+	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{plan.CodeBehind}) {
 		t.Fatalf("nobody moved it: %+v", p.Errors)
 	}
 	w.st.Operations = w.st.Operations.With("9-1", &state.Operation{ID: "9-1", Action: state.Migrate, Kind: state.Cold,
 		Instance: in.Address, From: in.Host, To: "host.h2", Phase: state.Failed, Started: testTime})
 	w.st = w.st.Reindex()
-	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
+	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{plan.CodeStaleCopy}) {
 		t.Errorf("a move there failed: errors %+v, warnings %+v", p.Errors, p.Warnings)
 	}
 	w.drop(in.Host, in.UUID)
-	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{CodeBehind}) {
+	if p := w.replan(); !slices.Equal(codes(p.Errors), []string{plan.CodeBehind}) {
 		t.Errorf("gone from its host: %+v", p.Errors)
 	}
 }
@@ -283,8 +285,8 @@ func TestDefinitionLeftByMove(t *testing.T) {
 func TestMissingUnderATakenName(t *testing.T) {
 	w, s, in, d := singleInstance(t)
 	d.UUID, d.Cluster, d.Stack, d.Address = "33333333-3333-4333-8333-333333333333", "", "", ""
-	p := w.plan(s, Options{})
-	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeNameTaken}) {
+	p := w.plan(s, plan.Options{})
+	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeNameTaken}) {
 		t.Errorf("%s: operations %+v, errors %+v", in.Domain, p.Operations, p.Errors)
 	}
 }
@@ -299,11 +301,11 @@ func TestLateDefinitionOfARenamedLife(t *testing.T) {
 	})
 	w.converge(renamed)
 	w.converge(edit(renamed, func(s *spec.Spec) { s.Instances = nil }))
-	w.foreign("host.h2", Domain{
-		UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: "instance.b",
+	w.foreign("host.h2", observed.Domain{
+		UUID: in.UUID, Name: in.Domain, Power: observed.PowerOff, Persistent: true, Cluster: testCluster, Address: "instance.b",
 		Generation: 1,
 	})
-	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
+	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{plan.CodeStaleCopy}) {
 		t.Errorf("errors %+v, warnings %+v", p.Errors, p.Warnings)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -15,7 +17,7 @@ func withoutPortSecurity(s *spec.Spec) *spec.Spec {
 	})
 }
 
-func wantRefusedFor(t *testing.T, p *Plan, cause string) {
+func wantRefusedFor(t *testing.T, p *plan.Plan, cause string) {
 	t.Helper()
 	got, _ := json.Marshal([]any{p.Errors, p.Unplaced})
 	if !strings.Contains(string(got), cause) {
@@ -34,17 +36,17 @@ func TestHostWithoutFilters(t *testing.T) {
 	w := newTestFleet(t, filtered)
 	gaps := &w.obs.Hosts["host.h1"].Gaps
 	gaps.NoFilters = true
-	wantRefusedFor(t, w.plan(filtered, Options{}), "nwfilter driver")
+	wantRefusedFor(t, w.plan(filtered, plan.Options{}), "nwfilter driver")
 	w.converge(open)
-	wantRefusedFor(t, w.plan(filtered, Options{}), "nwfilter driver")
+	wantRefusedFor(t, w.plan(filtered, plan.Options{}), "nwfilter driver")
 
 	gaps.NoFilters = false
 	w.converge(filtered)
 	gaps.NoFilters = true
-	if p := w.replan(); len(p.Errors)+len(p.Operations) > 0 || messageText(p.Warnings, CodeNetworkMissing) == "" {
+	if p := w.replan(); len(p.Errors)+len(p.Operations) > 0 || messageText(p.Warnings, plan.CodeNetworkMissing) == "" {
 		t.Errorf("a filtered guest that runs there: %+v", p)
 	}
-	reboot := Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a", Hard: true}}}
+	reboot := plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a", Hard: true}}}
 	wantRefusedFor(t, w.plan(filtered, reboot), "nwfilter driver")
 	w.converge(open)
 }
@@ -57,7 +59,7 @@ func TestFilteredGuestsAvoidHostsWithoutFilters(t *testing.T) {
 	if w.at("instance.a") != "host.h2" || w.at("instance.b") != "host.h2" {
 		t.Errorf("they are on %s and %s", w.at("instance.a"), w.at("instance.b"))
 	}
-	wantRefusedFor(t, w.plan(drain(s, "h2", spec.ModeDrain), Options{}), "nwfilter driver")
+	wantRefusedFor(t, w.plan(drain(s, "h2", spec.ModeDrain), plan.Options{}), "nwfilter driver")
 }
 
 func TestUnlistedBridgesAreAssumed(t *testing.T) {
@@ -67,14 +69,14 @@ func TestUnlistedBridgesAreAssumed(t *testing.T) {
 	h.Inventory.Bridges, h.Gaps.UnlistedBridges, h.Gaps.NoNetworks = nil, true, true
 	w.recordHost("host.h1")
 	nat := onNetwork(s, func(n *spec.Network) { n.Bridge, n.LibvirtNetwork = "", "default" })
-	wantRefusedFor(t, w.plan(nat, Options{}), "network driver")
+	wantRefusedFor(t, w.plan(nat, plan.Options{}), "network driver")
 	w.converge(s)
 	w.plugIn("br0")
 	if p := w.replan(); len(p.Warnings) > 0 {
 		t.Errorf("warnings: %+v", p.Warnings)
 	}
-	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Bridge = "br9" }), Options{})
-	if got := messageText(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "the new bridge of a is unchecked") {
+	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Bridge = "br9" }), plan.Options{})
+	if got := messageText(p.Warnings, plan.CodeNetworkMissing); !strings.Contains(got, "the new bridge of a is unchecked") {
 		t.Errorf("another bridge: %q", got)
 	}
 }
@@ -83,7 +85,7 @@ func TestHostThatIsOnIsNotToBeFenced(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
 	w.converge(s)
-	w.obs.Hosts["host.h1"] = &HostObservation{FailedDriver: "secret", Error: "libvirt's secret driver is unavailable"}
+	w.obs.Hosts["host.h1"] = &observed.Host{FailedDriver: "secret", Error: "libvirt's secret driver is unavailable"}
 	got := fmt.Sprint(w.replan().Warnings)
 	if !strings.Contains(got, "secret driver") || strings.Contains(got, "fenced") || strings.Contains(got, "answer") {
 		t.Error(got)

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/test/filltest"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // effectsOf returns a plan without the lines that only record edited blocks.
-func effectsOf(p *Plan) *Plan {
+func effectsOf(p *plan.Plan) *plan.Plan {
 	rest := *p
-	rest.Changes = slices.DeleteFunc(slices.Clone(p.Changes), func(ch Change) bool { return ch.IsBlockEdit() })
+	rest.Changes = slices.DeleteFunc(slices.Clone(p.Changes), func(ch plan.Change) bool { return ch.IsBlockEdit() })
 	return &rest
 }
 
@@ -103,14 +104,14 @@ func TestPlanShowsAnEditOfEveryField(t *testing.T) {
 			}
 		})
 		var text strings.Builder
-		for _, ch := range w.plan(s, Options{}).Changes {
+		for _, ch := range w.plan(s, plan.Options{}).Changes {
 			fmt.Fprintln(&text, ch.Address, ch.Action, ch.Attributes)
 		}
 		return text.String()
 	}
 	unedited := shown("")
 	if unedited == "" {
-		t.Fatalf("%+v", w.plan(filledSpec(), Options{}).Errors)
+		t.Fatalf("%+v", w.plan(filledSpec(), plan.Options{}).Errors)
 	}
 	eachField("", reflect.ValueOf(filledSpec()).Elem(), func(path string, v reflect.Value) {
 		// Tenant selects the stack, Written is another spelling of Location, and Recipient follows from the key.
@@ -147,7 +148,7 @@ func TestAllowingSetuidWeakens(t *testing.T) {
 	}
 	w := newTestFleet(t, with(false))
 	w.converge(with(false))
-	if why := Judge(w.plan(with(true), Options{}), Policy{}).Why; !strings.Contains(strings.Join(why, " "), "weakened") {
+	if why := Judge(w.plan(with(true), plan.Options{}), Policy{}).Why; !strings.Contains(strings.Join(why, " "), "weakened") {
 		t.Errorf("it waits for %q", why)
 	}
 }
@@ -180,7 +181,7 @@ func TestOnlyWeakeningWaitsForApproval(t *testing.T) {
 			w := newTestFleet(t, start)
 			w.converge(start)
 			w.st = w.st.Propose(strong)
-			p := w.plan(weak, Options{})
+			p := w.plan(weak, plan.Options{})
 			if why := Judge(p, Policy{}).Why; len(why) != 1 || !strings.Contains(why[0], "weakened") {
 				t.Errorf("it waits for %q: %+v", why, p.Changes)
 			}
@@ -188,7 +189,7 @@ func TestOnlyWeakeningWaitsForApproval(t *testing.T) {
 				t.Error("it waits under every policy")
 			}
 			w.st = w.st.Propose(weak)
-			p = w.plan(strong, Options{})
+			p = w.plan(strong, plan.Options{})
 			if !Judge(p, Policy{}).Auto || p.Empty() || isOnlyRoutine(p) {
 				t.Errorf("the way back: %+v %+v", p.Changes, p.Errors)
 			}
@@ -204,19 +205,19 @@ func TestIgnoreChangesHidesNoWeakening(t *testing.T) {
 
 	s := protectedSpec()
 	s.Groups, s.Instances[0].Group, s.Instances[0].Lifecycle.IgnoreChanges = nil, "", []string{"group"}
-	if p := w.plan(s, Options{}); len(weakened(p)) != 1 {
+	if p := w.plan(s, plan.Options{}); len(weakened(p)) != 1 {
 		t.Errorf("the group is removed: %+v", p.Changes)
 	}
 
 	s = protectedSpec()
 	s.Instances[0].TrashRetention, s.Instances[0].Lifecycle.IgnoreChanges = 0, []string{"trash_retention"}
-	if p := w.plan(s, Options{}); len(weakened(p)) != 0 {
+	if p := w.plan(s, plan.Options{}); len(weakened(p)) != 0 {
 		t.Errorf("trash_retention is ignored: %+v", p.Changes)
 	}
-	w.st = w.st.Propose(Propose(w.st, s, Options{}).Whole())
+	w.st = w.st.Propose(Propose(w.st, s, plan.Options{}).Whole())
 	s = protectedSpec()
 	s.Instances[0].TrashRetention = 0
-	if p := w.plan(s, Options{}); len(weakened(p)) != 1 {
+	if p := w.plan(s, plan.Options{}); len(weakened(p)) != 1 {
 		t.Errorf("trash_retention is no longer ignored: %+v", p.Changes)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -52,8 +53,8 @@ func TestNoNewGuestReliesOnABypassedSetting(t *testing.T) {
 		}
 		w := newTestFleet(t, s)
 		w.bypass("host.h1", c.bypass)
-		p := w.plan(s, Options{})
-		if (len(p.Unplaced) > 0) != c.relies || (verdictOn(p, CodeUnenforced) == "attention") != c.relies {
+		p := w.plan(s, plan.Options{})
+		if (len(p.Unplaced) > 0) != c.relies || (verdictOn(p, plan.CodeUnenforced) == "attention") != c.relies {
 			t.Errorf("%s: %+v\n%s", name, p.Unplaced, messagesOf(p))
 		}
 	}
@@ -67,7 +68,7 @@ func TestARunningGuestGetsNoTagThatItsHostIgnores(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.bypass("host.h1", observed.Bypass{Setting: observed.VLANFiltering, Bridge: "br0"})
-	wantRefusedFor(t, w.plan(tagged, Options{}), "vlan_filtering of br0 is off")
+	wantRefusedFor(t, w.plan(tagged, plan.Options{}), "vlan_filtering of br0 is off")
 }
 
 func TestMovesAndBypassedSettings(t *testing.T) {
@@ -87,7 +88,7 @@ func TestMovesAndBypassedSettings(t *testing.T) {
 	}
 	w := begin()
 	wantBothOn(w, "host.h1")
-	wantRefusedFor(t, w.plan(drain(s, "h1", spec.ModeDrain), Options{}), "bridge-nf-call-iptables")
+	wantRefusedFor(t, w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{}), "bridge-nf-call-iptables")
 	w.bypass("host.h1", noIPTables) // They have nothing left to lose.
 	w.converge(drain(s, "h1", spec.ModeDrain))
 

@@ -10,14 +10,15 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/order"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // planEvacuation is the pipeline of Options.Evacuate.
-func planEvacuation(given *input.Given) *Plan {
+func planEvacuation(given *input.Given) *plan.Plan {
 	given.Searches = true
 	d := surveyDecided(given)
 	locator := survey.Domains(given, d.hosts, d.out)
-	isUnrelated := func(m Message) bool {
+	isUnrelated := func(m plan.Message) bool {
 		return !m.Blocks && !given.Evacuates(m.Address) && !given.NamesForEvacuation(m.Address)
 	}
 	d.out.Errors = slices.DeleteFunc(d.out.Errors, isUnrelated)

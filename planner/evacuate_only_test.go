@@ -11,6 +11,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -54,15 +56,15 @@ func (w *testFleet) silence(a spec.Address, stages ...state.FenceStage) {
 func (w *testFleet) switchOff(a spec.Address) { w.silence(a, state.HostFencing, state.HostFenced) }
 
 // evacuate plans an evacuation and approves it.
-func (w *testFleet) evacuate(e Evacuation) *Plan {
-	p := Compute(w.st, w.obs, w.now(), Options{Evacuate: &e})
+func (w *testFleet) evacuate(e Evacuation) *plan.Plan {
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e})
 	w.must(state.Command{Approve: &state.Approve{Stack: "default", Base: p.Base, Operations: p.Operations,
 		Cancel: p.Cancel, Request: fmt.Sprint("r", w.st.Approvals), Planned: w.st.Index}})
 	return p
 }
 
 // describeOperations lists the instances and their destinations, with a star for an operation that waits for another.
-func describeOperations(p *Plan) string {
+func describeOperations(p *plan.Plan) string {
 	var all []string
 	for _, op := range p.Operations {
 		all = append(all, op.Instance.Short()+">"+op.To.Short()+strings.Repeat("*", min(1, len(op.After))))
@@ -70,7 +72,9 @@ func describeOperations(p *Plan) string {
 	return strings.Join(all, " ")
 }
 
-func allThatIsSaid(p *Plan) string { return fmt.Sprint(p.Errors, p.Warnings, p.Unplaced, p.Changes) }
+func allThatIsSaid(p *plan.Plan) string {
+	return fmt.Sprint(p.Errors, p.Warnings, p.Unplaced, p.Changes)
+}
 
 // alter changes the record of an instance.
 func (w *testFleet) alter(a string, change func(*state.Instance)) {
@@ -84,7 +88,7 @@ func TestEvacuationPlans(t *testing.T) {
 	one, rivals := []lostGuest{{1, 4, 0}}, []lostGuest{{1, 10, 0}, {2, 10, 5}}
 	pend := func(change func([]spec.Instance)) func(*testFleet, *spec.Spec) {
 		return func(w *testFleet, s *spec.Spec) {
-			w.approve(edit(s, func(s *spec.Spec) { change(s.Instances) }), Options{})
+			w.approve(edit(s, func(s *spec.Spec) { change(s.Instances) }), plan.Options{})
 		}
 	}
 	stop := pend(func(all []spec.Instance) {
@@ -137,7 +141,7 @@ func TestEvacuationPlans(t *testing.T) {
 			stop(w, s)
 			w.start(w.pending()[0])
 			h1 := []spec.Address{"h1"}
-			p := Compute(w.st, w.obs, w.now(), Options{Lose: h1, Evacuate: &Evacuation{Of: h1}})
+			p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: h1, Evacuate: &Evacuation{Of: h1}})
 			if p.Summary.Evacuate != 1 {
 				w.t.Fatal("fencing would be in vain: ", allThatIsSaid(p))
 			}
@@ -145,7 +149,7 @@ func TestEvacuationPlans(t *testing.T) {
 		"no wait for a departure": {guests: []lostGuest{{1, 4, 0}, {2, 10, 0}, {2, 3, 0}}, want: "a>h3",
 			before: pend(func(all []spec.Instance) { all[1].Host = "host.h3" })},
 		"other trouble": {guests: rivals, want: "a>h3",
-			before: func(w *testFleet, _ *spec.Spec) { w.obs.Hosts["host.h2"].Domains[0].Power = PowerOff }},
+			before: func(w *testFleet, _ *spec.Spec) { w.obs.Hosts["host.h2"].Domains[0].Power = observed.PowerOff }},
 		"local disks": {guests: one, spec: func(s *spec.Spec) { s.Pools[0].Shared = false },
 			says: "novaplan unfence h1"},
 		"autostart by hand": {guests: one, says: "a second time", before: func(w *testFleet, _ *spec.Spec) {
@@ -186,7 +190,7 @@ func TestEvacuationCoversAllStacks(t *testing.T) {
 			&state.Object{Address: in.Address, Block: state.Block{Instance: &in}, Change: &state.Change{Ask: "reboot"}})
 	}
 	e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
-	if p := Compute(w.st, w.obs, w.now(), Options{Evacuate: &e, Tenant: "shop"}); p.Blocked() == nil {
+	if p := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e, Tenant: "shop"}); p.Blocked() == nil {
 		t.Error("a tenant may evacuate a host")
 	}
 	w.evacuate(e)
@@ -247,7 +251,7 @@ func TestRestoreOnHostLoss(t *testing.T) {
 			}
 			w.switchOff("host.h1")
 			w.silence("host.h3")
-			for _, p := range []*Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
+			for _, p := range []*plan.Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
 				if got := append(p.Operations, state.Operation{})[0].Kind; got != c.want || len(p.Errors) > 0 ||
 					!strings.Contains(allThatIsSaid(p), c.says) {
 					t.Errorf("got %q: %s", got, allThatIsSaid(p))
@@ -291,14 +295,14 @@ func TestPriorityDecidesWhoComesBack(t *testing.T) {
 		}
 		e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
 		w.checkForecast()
-		whatIf := Compute(w.st, w.obs, w.now(), Options{Evacuate: &e, Lose: e.Of})
+		whatIf := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e, Lose: e.Of})
 		w.switchOff("host.h1")
 		w.switchOff("host.h2")
 		whole, only := w.replan(), w.evacuate(e)
 		if describeOperations(whatIf) != describeOperations(only) || len(w.evacuate(e).Operations) > 0 {
 			t.Fatalf("seed %d: foreseen %q, planned %q", seed, describeOperations(whatIf), describeOperations(only))
 		}
-		for _, p := range []*Plan{whole, only} {
+		for _, p := range []*plan.Plan{whole, only} {
 			for k, g := range guests {
 				sizes, isBack, last := []int{g.gib}, g.host > 2, 9
 				for _, op := range p.Operations {

@@ -10,6 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +20,7 @@ func (w *testFleet) fenceHost(s *spec.Spec, host string) *spec.Spec {
 	h := w.obs.Hosts[spec.NewAddress("host", host)]
 	h.Reachable = false
 	for i := range h.Domains {
-		h.Domains[i].Power = PowerOff
+		h.Domains[i].Power = observed.PowerOff
 	}
 	return drain(s, host, spec.ModeFenced)
 }
@@ -60,11 +62,11 @@ func TestEvacuate(t *testing.T) {
 		}
 	}
 	vm, _ := w.st.Instances.Get("instance.vm[0]")
-	if d := w.domain(vm); d.Power != PowerPaused {
+	if d := w.domain(vm); d.Power != observed.PowerPaused {
 		t.Errorf("vm[0] is %s", d.Power)
 	}
-	p = w.plan(w.reviveHost(s, host), Options{})
-	if len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeStaleCopy) {
+	p = w.plan(w.reviveHost(s, host), plan.Options{})
+	if len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), plan.CodeStaleCopy) {
 		t.Errorf("when it is back: %+v %+v", p.Operations, p.Warnings)
 	}
 }
@@ -90,23 +92,23 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 		says   string
 	}{
 		"it runs there": {func(w *testFleet, _ *spec.Spec) {
-			w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Domains[0].Power = true, PowerRunning
-		}, CodeFencedRuns, "h1 is marked as fenced"},
+			w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Domains[0].Power = true, observed.PowerRunning
+		}, plan.CodeFencedRuns, "h1 is marked as fenced"},
 		"local disk": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = slices.Clone(s.Pools)
 			s.Pools[0].Shared = false
-		}, CodeFenced, "instance.a"},
-		"it left the spec": {func(_ *testFleet, s *spec.Spec) { s.Instances = nil }, CodeFenced, "instance.a"},
-		"pinned":           {func(_ *testFleet, s *spec.Spec) { s.Instances[0].Host = "host.h1" }, CodePinned, "h1"},
+		}, plan.CodeFenced, "instance.a"},
+		"it left the spec": {func(_ *testFleet, s *spec.Spec) { s.Instances = nil }, plan.CodeFenced, "instance.a"},
+		"pinned":           {func(_ *testFleet, s *spec.Spec) { s.Instances[0].Host = "host.h1" }, plan.CodePinned, "h1"},
 		"no room": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Foreign = state.Usage{MemoryMiB: 16384}
-		}, CodeNoValidHost, "1 short of memory"},
+		}, plan.CodeNoValidHost, "1 short of memory"},
 		"the others are dead too": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Reachable = false
-		}, CodeNoValidHost, "2 unreachable or out of service"},
+		}, plan.CodeNoValidHost, "2 unreachable or out of service"},
 		"only silent": {func(_ *testFleet, s *spec.Spec) {
 			s.Hosts[0].Mode = spec.ModeActive
-		}, CodeHostUnreachable, "mode = \"fenced\""},
+		}, plan.CodeHostUnreachable, "mode = \"fenced\""},
 		"it may have moved late": {func(w *testFleet, _ *spec.Spec) {
 			op := &state.Operation{
 				ID: "0-1", Action: state.Migrate, Kind: state.Live, Instance: "instance.a", From: "host.h1",
@@ -116,13 +118,13 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 			w.st.Operations = w.st.Operations.With(op.ID, op)
 			w.st = w.st.Reindex()
 			w.obs.Hosts["host.h2"].Reachable = false
-		}, CodeMissing, "it may be on h2"},
+		}, plan.CodeMissing, "it may be on h2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, _ := singleInstance(t)
 			dead := w.fenceHost(s, "h1")
 			c.change(w, dead)
-			p := w.plan(dead, Options{})
+			p := w.plan(dead, plan.Options{})
 			var said []string
 			for _, m := range append(p.Errors, p.Warnings...) {
 				said = append(said, m.Code+": "+m.Summary+" "+strings.Join(m.Detail, " "))
@@ -145,15 +147,15 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 // When a host is unfenced, pending evacuations are withdrawn, and the record refuses to start them.
 func TestTheWordIsTakenBack(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
-	p := w.approve(w.fenceHost(s, "h1"), Options{})
+	p := w.approve(w.fenceHost(s, "h1"), plan.Options{})
 	if len(p.Operations) != 1 || p.Operations[0].Kind != state.Evacuate {
 		t.Fatalf("%+v", p.Operations)
 	}
 	back := w.reviveHost(s, "h1")
-	if again := w.plan(back, Options{}); !slices.Equal(again.Cancel, []string{p.Operations[0].ID}) {
+	if again := w.plan(back, plan.Options{}); !slices.Equal(again.Cancel, []string{p.Operations[0].ID}) {
 		t.Errorf("withdrawn: %v", again.Cancel)
 	}
-	w.st = Propose(w.st, back, Options{})
+	w.st = Propose(w.st, back, plan.Options{})
 	if r := w.start(p.Operations[0].ID); r == nil || r.Code != state.WrongPhase {
 		t.Errorf("it begins: %+v", r)
 	}
@@ -169,16 +171,16 @@ func TestDeadHostsAreEvacuatedSafely(t *testing.T) {
 		w := newTestFleet(r, s)
 		for round := range rapid.IntRange(1, 2).Draw(r, "rounds") {
 			s = mutate(r, s, round)
-			w.approve(s, Options{AllowPartial: true})
+			w.approve(s, plan.Options{AllowPartial: true})
 			w.runAtRandom(r, forever)
 			for _, h := range s.Hosts {
 				if rapid.IntRange(0, 2).Draw(r, "dies") == 0 {
 					s = w.fenceHost(s, h.Name)
 				}
 			}
-			p := w.approve(s, Options{AllowPartial: true})
-			w.convergeAtRandom(r, s, Options{AllowPartial: true})
-			if again := Compute(w.st, w.obs, testTime, Options{AllowPartial: true}); !again.Empty() {
+			p := w.approve(s, plan.Options{AllowPartial: true})
+			w.convergeAtRandom(r, s, plan.Options{AllowPartial: true})
+			if again := Compute(w.st, w.obs, testTime, plan.Options{AllowPartial: true}); !again.Empty() {
 				r.Fatalf("second plan: %+v %+v\nfirst: %+v", again.Changes, again.Operations, p.Operations)
 			}
 			for _, h := range s.Hosts {
@@ -192,7 +194,7 @@ func TestDeadHostsAreEvacuatedSafely(t *testing.T) {
 // sweep removes the definitions that evacuations left behind.
 func (w *testFleet) sweep() {
 	for a, h := range w.obs.Hosts {
-		h.Domains = slices.DeleteFunc(h.Domains, func(d Domain) bool {
+		h.Domains = slices.DeleteFunc(h.Domains, func(d observed.Domain) bool {
 			in, ok := w.st.Instances.Get(string(d.Address))
 			return !ok || in.Host != a
 		})

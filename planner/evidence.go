@@ -3,6 +3,7 @@ package planner
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -12,14 +13,14 @@ import (
 // Behind reports whether the record is an old copy. It returns the hosts, in no order, that were claimed in a later
 // epoch than any in the record, and the latest such epoch. An epoch is committed before its first claim is written
 // (state.BeginEpoch), so an intact record knows every epoch that its hosts have seen.
-func Behind(st state.State, obs *Observed) (hosts []spec.Address, epoch uint64) {
+func Behind(st state.State, obs *observed.Fleet) (hosts []spec.Address, epoch uint64) {
 	return fleet.HostsAhead(st, obs)
 }
 
 // Unread reports whether the contents of a host are unknown: it has not been read since the record was restored or
 // rebuilt, and it does not answer now or has guests that the record lacks. A restored record may lack hosts too, so
 // any host that it does not know counts as not read.
-func Unread(st state.State, address spec.Address, seen *HostObservation) bool {
+func Unread(st state.State, address spec.Address, seen *observed.Host) bool {
 	return fleet.IsUnread(st, address, seen)
 }
 
@@ -36,18 +37,18 @@ func WrittenOff(st state.State, address spec.Address) bool { return fleet.IsWrit
 
 // ForeignDomains returns the names of the domains on a host that do not carry this cluster's stamp. A drain does not
 // move them. Names with unprintable characters are quoted.
-func ForeignDomains(st state.State, seen *HostObservation) []string {
+func ForeignDomains(st state.State, seen *observed.Host) []string {
 	return fleet.ForeignDomains(st, seen)
 }
 
 // Difference lists how the definition of a domain differs from its recorded instance, one clause each. Facts that the
 // observation lacks are not compared.
-func Difference(d *Domain, have *state.Instance) []string {
+func Difference(d *observed.Domain, have *state.Instance) []string {
 	return append(fleet.DefinitionDrift(d, have), fleet.EditDrift(d, have)...)
 }
 
 // Misplugged lists the NICs of a domain that are not plugged in where their networks specify, one clause each.
-func Misplugged(d *Domain, in *state.Instance, networks map[spec.Address]*spec.Network, h *spec.Host) []string {
+func Misplugged(d *observed.Domain, in *state.Instance, networks map[spec.Address]*spec.Network, h *spec.Host) []string {
 	return fleet.PlugDrift(d, in, networks, h)
 }
 

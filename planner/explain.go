@@ -8,6 +8,8 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -18,13 +20,13 @@ type Outdated = plan.Outdated
 // Explanation states why an instance is on its host, or why it goes to another.
 type Explanation struct {
 	Address  spec.Address
-	Host     spec.Address // its recorded host, or ""
-	Change   *Change      // its line in the plan, or nil
-	Unplaced *Unplaced    // set if it cannot be placed as wanted
+	Host     spec.Address   // its recorded host, or ""
+	Change   *plan.Change   // its line in the plan, or nil
+	Unplaced *plan.Unplaced // set if it cannot be placed as wanted
 	// Placement gives the rejection or weight of every host. For an instance that stays, it shows where the instance
 	// would go if it were placed now.
-	Placement *Placement
-	Messages  []Message // errors and warnings about it
+	Placement *placement.Placement
+	Messages  []plan.Message // errors and warnings about it
 	// Limits says what the guest can't do, and why.
 	Limits []string
 	// Outdated names the attributes of its block that only a rebuild gives the guest.
@@ -35,7 +37,7 @@ type Explanation struct {
 
 // Explain computes the plan and returns everything in it about one instance. It returns nil if neither the spec nor the
 // record has the address.
-func Explain(st state.State, obs *Observed, now time.Time, o Options, address spec.Address) *Explanation {
+func Explain(st state.State, obs *observed.Fleet, now time.Time, o plan.Options, address spec.Address) *Explanation {
 	o.Tenant = address.Tenant()
 	given := input.New(st, obs, now, o).Explaining(address)
 	have, recorded := st.Instances.Get(string(address))
@@ -47,7 +49,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	p, picker := runAndSearch(given)
 	e := &Explanation{Address: address}
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; ch.Address == address && (ch.Action != ActPlaceReplica || e.Change == nil) {
+		if ch := &p.Changes[i]; ch.Address == address && (ch.Action != plan.ActPlaceReplica || e.Change == nil) {
 			e.Change, e.Placement = ch, ch.Placement
 		}
 	}
@@ -56,7 +58,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 			e.Unplaced, e.Placement = &p.Unplaced[i], p.Unplaced[i].Placement
 		}
 	}
-	for _, list := range [][]Message{p.Errors, p.Warnings} {
+	for _, list := range [][]plan.Message{p.Errors, p.Warnings} {
 		for _, m := range list {
 			if m.Address == address {
 				e.Messages = append(e.Messages, m)
@@ -64,7 +66,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 		}
 	}
 	if isShelved && !recorded {
-		e.Messages = append(e.Messages, Message{
+		e.Messages = append(e.Messages, plan.Message{
 			Address: address, Summary: fmt.Sprintf("It is shelved since %s: its disks are images in %s.",
 				phrase.Time(shelved.At), shelved.Pool.Dir()),
 		})
@@ -72,7 +74,7 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 	if recorded {
 		e.Host = have.Host
 		if r := st.ReplicaOf(have); r != nil {
-			e.Messages = append(e.Messages, Message{Address: address, Summary: fmt.Sprintf(
+			e.Messages = append(e.Messages, plan.Message{Address: address, Summary: fmt.Sprintf(
 				"Its replica is on %s since %s.", given.HostName(r.Host), phrase.Time(r.Since))})
 		}
 		if want != nil {
@@ -96,7 +98,7 @@ func explainFailedServer(st state.State, address spec.Address) *Explanation {
 	if !ok || o.Fault == nil {
 		return nil
 	}
-	return &Explanation{Address: address, Messages: []Message{{
+	return &Explanation{Address: address, Messages: []plan.Message{{
 		Code: o.Fault.Code, Address: address, Detail: o.Fault.Detail,
 		Summary: fmt.Sprintf("It could not be made at %s, and is not tried again: %s", phrase.Time(o.Fault.At),
 			o.Fault.Message),

@@ -6,15 +6,16 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // verdictOn says what a plan makes of a risk: "refused", "attention" or "fine".
-func verdictOn(p *Plan, code string) string {
+func verdictOn(p *plan.Plan, code string) string {
 	switch {
-	case slices.ContainsFunc(p.Errors, func(m Message) bool { return m.Code == code && m.Blocks }):
+	case slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Code == code && m.Blocks }):
 		return "refused"
-	case slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == code && m.Unreached }):
+	case slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == code && m.Unreached }):
 		return "attention"
 	}
 	return "fine"
@@ -81,27 +82,27 @@ func TestOnlyNewExposuresAreRefused(t *testing.T) {
 				OpenPools: []string{"/nas", "/nas2"},
 				Folders:   map[string]observed.LaxFolder{"/srv/a": lax, "/srv/b": lax},
 			}
-			w.approve(s, Options{})
+			w.approve(s, plan.Options{})
 			return w
 		}
-		want := func(what string, p *Plan, verdict string) {
+		want := func(what string, p *plan.Plan, verdict string) {
 			t.Helper()
-			if got := verdictOn(p, CodeExposed); got != verdict {
+			if got := verdictOn(p, plan.CodeExposed); got != verdict {
 				t.Errorf("%s, %s: %s, want %s\n%s", name, what, got, verdict, messagesOf(p))
 			}
 		}
 		fresh, old := applied(with()), applied(with(c.risk))
-		want("new", fresh.plan(with(c.risk), Options{}), "refused")
+		want("new", fresh.plan(with(c.risk), plan.Options{}), "refused")
 		want("applied", old.replan(), "attention")
 		want("beside a new guest", old.plan(with(func(s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("b", "small"))
-		}, c.risk), Options{}), "attention")
+		}, c.risk), plan.Options{}), "attention")
 		for _, mend := range c.mends {
-			want("mended", fresh.plan(with(c.risk, mend), Options{}), "fine")
-			want("no longer mended", applied(with(c.risk, mend)).plan(with(c.risk), Options{}), "refused")
+			want("mended", fresh.plan(with(c.risk, mend), plan.Options{}), "fine")
+			want("no longer mended", applied(with(c.risk, mend)).plan(with(c.risk), plan.Options{}), "refused")
 		}
 		for _, change := range c.changes {
-			want("changed", old.plan(with(c.risk, change), Options{}), "refused")
+			want("changed", old.plan(with(c.risk, change), plan.Options{}), "refused")
 		}
 	}
 }
@@ -112,7 +113,7 @@ func TestAFolderIsNotTakenOnTrustWhileItsHostIsSilent(t *testing.T) {
 	w.converge(s)
 	w.obs.Hosts["host.h1"].Reachable = false
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Devices = []spec.Device{{Name: "d", Folder: "/srv/a"}} })
-	if p := w.plan(s, Options{}); verdictOn(p, CodeExposed) != "refused" {
+	if p := w.plan(s, plan.Options{}); verdictOn(p, plan.CodeExposed) != "refused" {
 		t.Error(messagesOf(p))
 	}
 }

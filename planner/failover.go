@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -24,7 +25,7 @@ type (
 
 // FailoverOf says for each host which guests would come back by themselves if it alone died now, and why the others
 // would not. It goes by the applied spec. An external scheduler isn't asked, and no guest is inspected.
-func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions) []Failover {
+func FailoverOf(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions) []Failover {
 	all := rehearseLosses(st, obs, now, o)
 	markWork(st, all)
 	if slices.ContainsFunc(all, func(f Failover) bool { return slices.ContainsFunc(f.Guests, f.Strands) }) {
@@ -33,8 +34,8 @@ func FailoverOf(st state.State, obs *Observed, now time.Time, o FailoverOptions)
 	return all
 }
 
-func rehearseLosses(st state.State, obs *Observed, now time.Time, o FailoverOptions) (all []Failover) {
-	given := input.New(st, obs, now, Options{Evacuate: &Evacuation{}, Explain: o.Host != ""})
+func rehearseLosses(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions) (all []Failover) {
+	given := input.New(st, obs, now, plan.Options{Evacuate: &Evacuation{}, Explain: o.Host != ""})
 	d := surveyDecided(given)
 	mover := relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out)
 	budget, answering, silent := placement.NewBudget(4*placement.SearchWork), 0, 0

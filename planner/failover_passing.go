@@ -8,13 +8,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/capacity"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // endMaintenance returns the record and the observation as they would be if all drains and the roll were over, and
 // their hosts were back. ok is false if there are none.
-func endMaintenance(st state.State, obs *Observed) (_ state.State, _ *Observed, ok bool) {
+func endMaintenance(st state.State, obs *observed.Fleet) (_ state.State, _ *observed.Fleet, ok bool) {
 	if st.Desired == nil || obs.Hosts == nil {
 		return st, obs, false
 	}
@@ -27,7 +28,7 @@ func endMaintenance(st state.State, obs *Observed) (_ state.State, _ *Observed, 
 		}
 		recorded, isKnown := st.Hosts.Get(string(h.Address))
 		if o := seen.Hosts[h.Address]; isKnown && st.MayBeOff(h) && (o == nil || !o.Reachable) {
-			back := &HostObservation{Reachable: true, Claimed: recorded.Claimed, Inventory: recorded.Inventory}
+			back := &observed.Host{Reachable: true, Claimed: recorded.Claimed, Inventory: recorded.Inventory}
 			back.LastSeen, back.Gaps.UnlistedBridges = obs.At, true // The record lacks the bridges of Open vSwitch.
 			seen.Hosts[h.Address] = back
 		}
@@ -43,7 +44,7 @@ func endMaintenance(st state.State, obs *Observed) (_ state.State, _ *Observed, 
 
 // UnabsorbedLosses names the hosts for whose guests no places would be found, as CapacityOf does. lasting has those for
 // which no drain or roll is the cause.
-func UnabsorbedLosses(st state.State, obs *Observed) (all, lasting []string) {
+func UnabsorbedLosses(st state.State, obs *observed.Fleet) (all, lasting []string) {
 	all = findUnabsorbed(st, obs)
 	if len(all) == 0 {
 		return nil, nil
@@ -86,8 +87,8 @@ func withoutReplicas(st state.State, crowded map[spec.Address]bool) state.State 
 	return st
 }
 
-func findUnabsorbed(st state.State, obs *Observed) []string {
-	given := input.New(st, obs, time.Time{}, Options{})
+func findUnabsorbed(st state.State, obs *observed.Fleet) []string {
+	given := input.New(st, obs, time.Time{}, plan.Options{})
 	d := surveyDecided(given)
 	return capacity.FindUnabsorbed(given, d.hosts, d.picker, d.future, d.out)
 }
@@ -114,7 +115,7 @@ func markWork(st state.State, all []Failover) {
 }
 
 // markMaintenance sets Passing for the guests that would come back if all drains and the roll were over.
-func markMaintenance(st state.State, obs *Observed, now time.Time, o FailoverOptions, all []Failover) {
+func markMaintenance(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions, all []Failover) {
 	crowded := findCrowded(st)
 	st, obs, ok := endMaintenance(st, obs)
 	if !ok {

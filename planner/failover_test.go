@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -63,7 +64,7 @@ func (w *testFleet) checkForecast() {
 			}
 		}
 		lost := []spec.Address{f.Host}
-		p := Compute(w.st, w.obs, w.now(), Options{Lose: lost, Evacuate: &Evacuation{Of: lost}})
+		p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: lost, Evacuate: &Evacuation{Of: lost}})
 		if !slices.EqualFunc(back, p.Operations, func(a string, op state.Operation) bool {
 			return a == op.Instance.Short()
 		}) {

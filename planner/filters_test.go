@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -47,7 +48,7 @@ func TestRulesFollowTheMembersOfAGroup(t *testing.T) {
 	}
 	w.converge(joined(tenantSpec("shop", inst("a", "small"))))
 	w.wantFilter("shop/instance.a", "true [] [ingress 112 10.0.0.2/31 ingress 112 10.0.0.4/31]")
-	w.approve(webs(1), Options{})
+	w.approve(webs(1), plan.Options{})
 	w.run()
 	w.wantFilter("instance.web[0]", "true [] [ingress 112 10.0.0.2/32]") // Joining a shared group opens no door.
 }
@@ -57,7 +58,7 @@ func TestARuleCannotNameAPrivateGroup(t *testing.T) {
 	p := w.plan(edit(shop, func(s *spec.Spec) {
 		s.SecurityGroups = []spec.SecurityGroup{{Address: "shop/security_group.a", Name: "a",
 			Rules: []spec.SecurityRule{{Direction: spec.Ingress, Group: "ci/security_group.b"}}}}
-	}), Options{})
+	}), plan.Options{})
 	if !strings.Contains(fmt.Sprint(p.Errors), "which no stack shares") {
 		t.Errorf("%+v", p.Errors)
 	}
@@ -73,7 +74,7 @@ func TestFiltersAreBounded(t *testing.T) {
 			apart = append(apart, fmt.Sprintf("10.9.%d.%d", i/100, i%100*2))
 		}
 		s := guarded(secure(fleetSpec(1, inst("a", "small")), "ingress any group security_group.web"), "", apart...)
-		got := messageText(newTestFleet(t, s).plan(s, Options{}).Errors, CodeFilter)
+		got := messageText(newTestFleet(t, s).plan(s, plan.Options{}).Errors, plan.CodeFilter)
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%d addresses: %q", addresses, got)
 		}
@@ -88,18 +89,18 @@ func TestOlderGuestsGetStrictFiltersFromTheirNetwork(t *testing.T) {
 	w.converge(base)
 	w.converge(shop)
 	w.must(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
-	if p := w.plan(base, Options{}); len(p.Operations) > 0 ||
-		!strings.Contains(messageText(p.Warnings, CodeFilter), "3 older guests") {
+	if p := w.plan(base, plan.Options{}); len(p.Operations) > 0 ||
+		!strings.Contains(messageText(p.Warnings, plan.CodeFilter), "3 older guests") {
 		t.Errorf("after the upgrade: %q, %+v", subjects(p), p.Warnings)
 	}
 	base = withNICs(spec.NIC{Network: "network.n", Allow: []string{spec.AllowDHCPServer}})
 	base.Networks[0].StrictFilters = true
-	wantSubjects(t, w.approve(base, Options{}), "redefine instance.a", "redefine instance.b")
+	wantSubjects(t, w.approve(base, plan.Options{}), "redefine instance.a", "redefine instance.b")
 	w.run()
 	w.converge(shop)
 	w.wantFilter("instance.a", "true [dhcp_server] []")
 	w.wantFilter("shop/instance.a", "true [] []")
-	if p := w.plan(base, Options{}); messageText(p.Warnings, CodeFilter) != "" {
+	if p := w.plan(base, plan.Options{}); messageText(p.Warnings, plan.CodeFilter) != "" {
 		t.Errorf("%+v", p.Warnings)
 	}
 }
@@ -111,22 +112,22 @@ func TestATenantServesOnlyWhileItIsTrusted(t *testing.T) {
 	shop.Instances[0].Lifecycle.IgnoreChanges = []string{"security_groups"}
 	w := newTestFleet(t, base)
 	w.converge(base)
-	if p := w.plan(shop, Options{}); len(p.Operations) > 0 ||
+	if p := w.plan(shop, plan.Options{}); len(p.Operations) > 0 ||
 		!strings.Contains(fmt.Sprint(p.Errors), "trusted_stacks") {
 		t.Errorf("%q, %+v", subjects(p), p.Errors)
 	}
 	w.converge(trusting)
 	w.converge(shop)
 	w.wantFilter("shop/instance.a", "true [dhcp_server] []")
-	if p := w.approve(base, Options{}); !strings.Contains(messageText(p.Warnings, CodeFilter), "1 older guest") {
+	if p := w.approve(base, plan.Options{}); !strings.Contains(messageText(p.Warnings, plan.CodeFilter), "1 older guest") {
 		t.Errorf("the owner isn't told that it still serves: %+v", p.Warnings)
 	}
-	p := Compute(w.st, w.obs, w.st.Time, Options{Unasked: true})
+	p := Compute(w.st, w.obs, w.st.Time, plan.Options{Unasked: true})
 	if shown(p) != "nic0 allow: dhcp_server -> none" || len(p.Errors) > 0 {
 		t.Errorf("%s, %+v", shown(p), p.Errors)
 	}
 	stuck := edit(shop, func(s *spec.Spec) { s.Instances[0].State, s.Instances[0].Locked = spec.Shelved, "mine" })
-	if p := w.plan(stuck, Options{}); !strings.Contains(shown(p), "dhcp_server -> none") {
+	if p := w.plan(stuck, plan.Options{}); !strings.Contains(shown(p), "dhcp_server -> none") {
 		t.Errorf("a guest that can't be shelved goes on serving: %s", shown(p))
 	}
 }
@@ -134,7 +135,7 @@ func TestATenantServesOnlyWhileItIsTrusted(t *testing.T) {
 func TestAnUnfilteredTenantIsConfinedOnAllNICs(t *testing.T) {
 	w := newTestFleet(t, withNICs())
 	w.converge(withNICs())
-	b := port.Confine(input.New(w.st, w.obs, w.now(), Options{}), &spec.Instance{Address: "shop/instance.a"},
+	b := port.Confine(input.New(w.st, w.obs, w.now(), plan.Options{}), &spec.Instance{Address: "shop/instance.a"},
 		&state.Instance{NICs: []state.NIC{{Network: "network.n"}, {Network: "network.n"}}})
 	if !b.Guards(b.NICs[0]) || !b.Guards(b.NICs[1]) {
 		t.Errorf("%+v", b.NICs)
@@ -172,7 +173,7 @@ func TestAnExistingTagOnABridgeIsAWarning(t *testing.T) {
 	silent.Hosts = stated.Hosts
 	w := newTestFleet(t, stated)
 	w.converge(stated)
-	if p := w.plan(silent, Options{}); len(p.Errors)+len(p.Operations) > 0 ||
+	if p := w.plan(silent, plan.Options{}); len(p.Errors)+len(p.Operations) > 0 ||
 		!strings.Contains(fmt.Sprint(p.Warnings), "vlan_filtering = true") {
 		t.Errorf("%+v, %+v", p.Errors, p.Warnings)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // TestFrozenSaysWhatEndsIt: the message says that the running operation will thaw the instance, or a takeover if there
@@ -23,7 +24,7 @@ func TestFrozenSaysWhatEndsIt(t *testing.T) {
 		}
 		w.must(state.Command{Freeze: &state.Freeze{Instance: in.Address, Why: "a call was lost"}})
 		p := w.replan()
-		i := slices.IndexFunc(p.Warnings, func(m Message) bool { return m.Code == CodeFrozen })
+		i := slices.IndexFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeFrozen })
 		if i < 0 {
 			t.Fatalf("busy %t: %+v", busy, p.Warnings)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,8 +21,8 @@ var (
 func TestHandEditIsShownWithBothWays(t *testing.T) {
 	w, s, in, d := singleInstance(t)
 	d.Edits = []HandEdit{titleEdit, sizeEdit}
-	p := w.plan(s, Options{})
-	want := []AttributeChange{
+	p := w.plan(s, plan.Options{})
+	want := []plan.AttributeChange{
 		{Name: "title", Old: titlePatch.XML, New: "(absent)"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
 	}
 	if len(p.Operations) != 1 || !UndoesEdits(&p.Operations[0]) || !slices.Equal(p.Changes[0].Attributes, want) {
@@ -32,18 +33,18 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 			t.Errorf("%s is missing from %s", advice, allThatIsSaid(p))
 		}
 	}
-	if p := w.plan(s, Options{Leave: []string{ReasonFoundChanged}}); !p.Empty() || len(Difference(d, in)) != 1 {
+	if p := w.plan(s, plan.Options{Leave: []string{plan.ReasonFoundChanged}}); !p.Empty() || len(Difference(d, in)) != 1 {
 		t.Errorf("left alone: %+v, %q", p.Changes, Difference(d, in))
 	}
 
 	d.Edits = []HandEdit{titleEdit}
-	p = w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].XMLPatch = []spec.XMLEdit{titlePatch} }), Options{})
+	p = w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].XMLPatch = []spec.XMLEdit{titlePatch} }), plan.Options{})
 	if len(p.Operations) != 1 || UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), CodeHandEdit) {
 		t.Errorf("with the patch: %+v", p.Changes)
 	}
 
 	d.Edits = []HandEdit{{Path: "/domain/title", Live: true, Undone: true}}
-	if p := w.plan(s, Options{}); !p.Empty() || !slices.Contains(codes(p.Warnings), CodeNextStart) {
+	if p := w.plan(s, plan.Options{}); !p.Empty() || !slices.Contains(codes(p.Warnings), plan.CodeNextStart) {
 		t.Errorf("undone: %+v, %+v", p.Changes, p.Warnings)
 	}
 }
@@ -51,14 +52,14 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 	edits := []HandEdit{titleEdit, liveEdit, tiedEdit, sizeEdit}
 	for name, c := range map[string]struct {
-		ask   Ask
+		ask   plan.Ask
 		edit  func(*spec.Instance)
 		drops string // a letter for each of the edits
 	}{
-		"reboot":  {ask: Ask{Action: AskReboot, Hard: true}, drops: "nynn"},
-		"live":    {ask: Ask{Action: AskMigrate}, drops: "nnnn"},
-		"cold":    {ask: Ask{Action: AskMigrate, Cold: true}, drops: "nyyy"},
-		"rebuild": {ask: Ask{Action: AskRebuild}, drops: "nyny"},
+		"reboot":  {ask: plan.Ask{Action: plan.AskReboot, Hard: true}, drops: "nynn"},
+		"live":    {ask: plan.Ask{Action: plan.AskMigrate}, drops: "nnnn"},
+		"cold":    {ask: plan.Ask{Action: plan.AskMigrate, Cold: true}, drops: "nyyy"},
+		"rebuild": {ask: plan.Ask{Action: plan.AskRebuild}, drops: "nyny"},
 		"stop":    {edit: func(in *spec.Instance) { in.State = spec.Stopped }, drops: "nynn"},
 		"shelve":  {edit: func(in *spec.Instance) { in.State = spec.Shelved }, drops: "yyyy"},
 		"patch": {drops: "nnny", edit: func(in *spec.Instance) {
@@ -69,15 +70,15 @@ func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 			for i, e := range edits {
 				w, s, _, d := singleInstance(t)
 				d.Edits = []HandEdit{e}
-				o := Options{Leave: []string{ReasonFoundChanged}}
+				o := plan.Options{Leave: []string{plan.ReasonFoundChanged}}
 				if c.edit != nil {
 					s = edit(s, func(s *spec.Spec) { c.edit(&s.Instances[0]) })
 				} else {
 					c.ask.Instance = "instance.a"
-					o.Asks = []Ask{c.ask}
+					o.Asks = []plan.Ask{c.ask}
 				}
 				p := w.plan(s, o)
-				drops := slices.ContainsFunc(p.Changes, func(ch Change) bool { return ch.DropsEdits() })
+				drops := slices.ContainsFunc(p.Changes, func(ch plan.Change) bool { return ch.DropsEdits() })
 				if len(p.Operations) == 0 || drops != (c.drops[i] == 'y') ||
 					Judge(p, Policy{Auto: AutoAll}).Auto == drops {
 					t.Errorf("%+v: got %+v, %s", e, p.Changes, allThatIsSaid(p))
@@ -90,7 +91,7 @@ func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 func TestAutostartOfABuiltGuest(t *testing.T) {
 	w, s, _, d := singleInstance(t)
 	d.Autostart = true
-	if p := w.plan(s, Options{}); len(p.Operations) != 1 || !OnlyEndsAutostart(&p.Operations[0]) {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) != 1 || !OnlyEndsAutostart(&p.Operations[0]) {
 		t.Errorf("got %+v", p.Changes)
 	}
 	for level, want := range map[uint32]int{state.LevelRealSize: 0, state.LevelDrift: 1} {

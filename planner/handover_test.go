@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,13 +125,13 @@ func TestAddressesAreHandedOnInOneApply(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", failing), func(t *testing.T) {
 				w, after := newTestFleet(t, addressed(c.before)), addressed(c.after)
 				w.converge(addressed(c.before))
-				p := w.approve(after, Options{})
+				p := w.approve(after, plan.Options{})
 				if len(p.Errors) > 0 || len(p.Operations) != c.operations ||
-					messageText(p.Warnings, CodeAddressTaken) != "" {
+					messageText(p.Warnings, plan.CodeAddressTaken) != "" {
 					t.Fatalf("%+v", p)
 				}
 				if w.runEagerly(failing); failing < c.operations {
-					w.approve(after, Options{})
+					w.approve(after, plan.Options{})
 					w.runEagerly(-1)
 				}
 				w.checkConverged()
@@ -148,8 +149,8 @@ func TestAddressPassesBetweenBlocksOfOneWire(t *testing.T) {
 	}
 	w := newTestFleet(t, with("a=10 b=11"))
 	w.converge(with("a=10 b=11"))
-	p := w.approve(with("a=11 b=10"), Options{})
-	if text := messageText(append(p.Errors, p.Warnings...), CodeAddressTaken); text != "" {
+	p := w.approve(with("a=11 b=10"), plan.Options{})
+	if text := messageText(append(p.Errors, p.Warnings...), plan.CodeAddressTaken); text != "" {
 		t.Fatal(text)
 	}
 	w.runEagerly(neverFails)
@@ -158,12 +159,12 @@ func TestAddressPassesBetweenBlocksOfOneWire(t *testing.T) {
 
 // If one half can't be done, nothing that hangs together with it is. Once the obstacle is gone, one apply does it all.
 func TestHandoverIsAllOrNothing(t *testing.T) {
-	lock := func(i int) func(*testFleet, *spec.Spec, *Options) {
-		return func(_ *testFleet, s *spec.Spec, _ *Options) { s.Instances[i].Locked = "audit" }
+	lock := func(i int) func(*testFleet, *spec.Spec, *plan.Options) {
+		return func(_ *testFleet, s *spec.Spec, _ *plan.Options) { s.Instances[i].Locked = "audit" }
 	}
 	for name, c := range map[string]struct {
 		before, after string
-		hinder        func(*testFleet, *spec.Spec, *Options)
+		hinder        func(*testFleet, *spec.Spec, *plan.Options)
 		says          string
 	}{
 		"locked receiver":    {"a=10 b=11", "a=12 b=10", lock(1), "nobody would have 10.0.0.10"},
@@ -173,20 +174,20 @@ func TestHandoverIsAllOrNothing(t *testing.T) {
 		"the end of a chain": {"a=10 b=11 c=12", "a=9 b=10 c=11", lock(2), "instance.c is refused"},
 		"one of a rotation":  {"a=10 b=11 c=12", "a=11 b=12 c=10", lock(1), "instance.b is refused"},
 		"held receiver": {"a=10 b=11", "a=12 b=10",
-			func(_ *testFleet, _ *spec.Spec, o *Options) { o.Hold = []spec.Address{"instance.b"} }, "nobody would have"},
+			func(_ *testFleet, _ *spec.Spec, o *plan.Options) { o.Hold = []spec.Address{"instance.b"} }, "nobody would have"},
 		"unreachable receiver": {"a=10 b=11", "a=12 b=10",
-			func(w *testFleet, _ *spec.Spec, _ *Options) { w.obs.Hosts[w.at("instance.b")].Reachable = false },
+			func(w *testFleet, _ *spec.Spec, _ *plan.Options) { w.obs.Hosts[w.at("instance.b")].Reachable = false },
 			"nobody would have"},
 		"no room for the receiver": {"a=10", "a=12 b=10",
-			func(_ *testFleet, s *spec.Spec, _ *Options) { s.Instances[1].Zone = "zone.az2" }, "nobody would have"},
-		"no spare address": {"a=10 b=11", "a=11 b=10", func(_ *testFleet, s *spec.Spec, _ *Options) {
+			func(_ *testFleet, s *spec.Spec, _ *plan.Options) { s.Instances[1].Zone = "zone.az2" }, "nobody would have"},
+		"no spare address": {"a=10 b=11", "a=11 b=10", func(_ *testFleet, s *spec.Spec, _ *plan.Options) {
 			s.Networks[0].PoolFirst, s.Networks[0].PoolLast = "10.0.0.10", "10.0.0.11"
 		}, "Widen its allocation_pool"},
 		"older members": {"a=10 b=11", "a=12 b=10",
-			func(w *testFleet, _ *spec.Spec, _ *Options) { w.st.Level = state.LevelDrift - 1 }, "takes two applies"},
+			func(w *testFleet, _ *spec.Spec, _ *plan.Options) { w.st.Level = state.LevelDrift - 1 }, "takes two applies"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, o := newTestFleet(t, addressed(c.before)), addressed(c.after), Options{}
+			w, s, o := newTestFleet(t, addressed(c.before)), addressed(c.after), plan.Options{}
 			w.converge(addressed(c.before))
 			c.hinder(w, s, &o)
 			if p := w.approve(s, o); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), c.says) {
@@ -205,7 +206,7 @@ func TestGuestKeepsItsAssignedAddressAgainstAnother(t *testing.T) {
 	w := newTestFleet(t, addressed(""))
 	w.converge(addressed("a= b=11"))
 	w.wantNoAddress(t, addressed("a= b=2"), "give instance.a another one in the same apply")
-	p := w.plan(addressed("a=m1 b=2"), Options{})
+	p := w.plan(addressed("a=m1 b=2"), plan.Options{})
 	if len(p.Operations) != 1 || !strings.Contains(fmt.Sprint(p.Errors), "until its nic block names another") {
 		t.Errorf("operations %+v, errors %+v", p.Operations, p.Errors)
 	}
@@ -214,14 +215,14 @@ func TestGuestKeepsItsAssignedAddressAgainstAnother(t *testing.T) {
 func TestTargetSaysThatNobodyWillHaveTheAddress(t *testing.T) {
 	w := newTestFleet(t, addressed(""))
 	w.converge(addressed("a=10 b=11"))
-	for _, o := range []Options{{Target: []spec.Address{"instance.a"}}, {Exclude: []spec.Address{"instance.b"}}} {
+	for _, o := range []plan.Options{{Target: []spec.Address{"instance.a"}}, {Exclude: []spec.Address{"instance.b"}}} {
 		p := w.plan(addressed("a=12 b=10"), o)
-		if !strings.Contains(messageText(p.Warnings, CodeAddressTaken), "nobody will have 10.0.0.10") {
+		if !strings.Contains(messageText(p.Warnings, plan.CodeAddressTaken), "nobody will have 10.0.0.10") {
 			t.Errorf("%+v: %+v", o, p.Warnings)
 		}
 	}
-	p := w.plan(addressed("a=12 b=10"), Options{Target: []spec.Address{"instance.a", "instance.b"}})
-	if text := messageText(p.Warnings, CodeAddressTaken); text != "" || len(p.Operations) != 2 {
+	p := w.plan(addressed("a=12 b=10"), plan.Options{Target: []spec.Address{"instance.a", "instance.b"}})
+	if text := messageText(p.Warnings, plan.CodeAddressTaken); text != "" || len(p.Operations) != 2 {
 		t.Errorf("%s: %+v", text, p.Operations)
 	}
 }
@@ -234,7 +235,7 @@ func TestHandoverAwaitsApprovalAsAWhole(t *testing.T) {
 	}
 	w := newTestFleet(t, with("a= b=11"))
 	w.converge(with("a= b=11"))
-	held := Withheld(w.plan(with("a=12 b=2"), Options{}), Policy{Cap: Cap{Off: true}},
+	held := Withheld(w.plan(with("a=12 b=2"), plan.Options{}), Policy{Cap: Cap{Off: true}},
 		with("a= b=11"), with("a=12 b=2"))
 	if !slices.Contains(held, "instance.a") || !slices.Contains(held, "instance.b") {
 		t.Errorf("held: %v", held)
@@ -245,9 +246,9 @@ func TestPendingHandoverIsWithdrawnAsAWhole(t *testing.T) {
 	for _, after := range []string{"a=12 b=10", "a=11 b=10"} {
 		w, s := newTestFleet(t, addressed("")), addressed(after)
 		w.converge(addressed("a=10 b=11"))
-		approved := w.approve(s, Options{})
+		approved := w.approve(s, plan.Options{})
 		s = edit(s, func(s *spec.Spec) { s.Instances[1].Locked = "audit" })
-		if p := w.plan(s, Options{}); len(p.Cancel) != len(approved.Operations) || len(p.Operations) > 0 {
+		if p := w.plan(s, plan.Options{}); len(p.Cancel) != len(approved.Operations) || len(p.Operations) > 0 {
 			t.Errorf("%s: withdrawn %v, new %+v", after, p.Cancel, p.Operations)
 		}
 	}
@@ -274,7 +275,7 @@ func TestSuccessorIsToldFromARename(t *testing.T) {
 	for stays, goes := range map[string]spec.Address{"instance.a": "instance.b", "instance.b": "instance.a"} {
 		w, s := newTestFleet(t, alike("")), alike("b=10")
 		w.converge(alike("a=10 b=11"))
-		text, uuid := messageText(w.plan(s, Options{}).Errors, CodeLikelyRename), w.uuidOf(stays)
+		text, uuid := messageText(w.plan(s, plan.Options{}).Errors, plan.CodeLikelyRename), w.uuidOf(stays)
 		if !strings.HasPrefix(text, "instance.a is gone and instance.b is like it now") {
 			t.Fatal(text)
 		}
@@ -296,7 +297,7 @@ func TestRecordTakesAHandoverOnlyInOrderAndAtItsLevel(t *testing.T) {
 	} {
 		w := newTestFleet(t, addressed(""))
 		w.converge(addressed("a=10 b=11"))
-		ops := w.plan(addressed("a=12 b=10"), Options{}).Operations
+		ops := w.plan(addressed("a=12 b=10"), plan.Options{}).Operations
 		spoil(w, ops)
 		r := w.apply(state.Command{Approve: &state.Approve{Stack: "default", Base: w.st.Revision, Operations: ops}})
 		if r == nil || !strings.Contains(r.Message, "belongs to instance.a") {

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -131,7 +132,7 @@ func guests(words string) (all []spec.Instance) {
 }
 
 // outline returns the operations on instances, with a "<" for each that one waits for, and then the messages.
-func outline(p *Plan) (operations, messages string) {
+func outline(p *plan.Plan) (operations, messages string) {
 	var words []string
 	for _, op := range p.Operations {
 		if op.Instance != "" {
@@ -173,7 +174,7 @@ func TestHardwarePlans(t *testing.T) {
 		{"an arrival waits for its CPUs", 1, "pin6", "- pin1", nil, "terminate <create", ""},
 		{"a swap takes free CPUs", 2, "pin3@h1 pin3@h2", "pin3@h2 pin3@h1", nil, "live live", ""},
 		{"a swap of full hosts hops", 3, "pin6@h1 pin6@h2", "pin6@h2 pin6@h1", nil, "live <live <<live", ""},
-		{"a swap without a third host", 2, "pin6@h1 pin6@h2", "pin6@h2 pin6@h1", nil, "", CodeNoOrder},
+		{"a swap without a third host", 2, "pin6@h1 pin6@h2", "pin6@h2 pin6@h1", nil, "", plan.CodeNoOrder},
 		{"a drain pins anew", 2, "pin3@h1 pin3@h2", "pin3 pin3", drain, "live", ""},
 		{"a device holds up a drain", 2, "gpu@h1 small@h1", "gpu small", drain, "", "migrate -cold"},
 		{"a resize moves a device cold", 2, "gpu@h1 pin6@h1", "pin1 pin6", nil, "cold <resize", ""},
@@ -201,7 +202,7 @@ func TestHardwarePlans(t *testing.T) {
 			if c.change != nil {
 				c.change(s)
 			}
-			operations, messages := outline(w.approve(s, Options{}))
+			operations, messages := outline(w.approve(s, plan.Options{}))
 			if operations != c.operations || !strings.Contains(messages, c.message) ||
 				c.message == "" && messages != "" {
 				t.Fatalf("got %q and %q, want %q and %q", operations, messages, c.operations, c.message)
@@ -221,7 +222,7 @@ func TestHardwarePlans(t *testing.T) {
 func TestRetryGetsOtherHardware(t *testing.T) {
 	w, s := withHardware(t, fleetSpec(2, guests("pin3@h2")...))
 	w.converge(s)
-	id := w.approve(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3@h2 pin3") }), Options{}).Operations[0].ID
+	id := w.approve(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3@h2 pin3") }), plan.Options{}).Operations[0].ID
 	w.must(state.Command{Start: &state.Start{Operation: id, Epoch: 1}})
 	op, _ := w.st.Operations.Get(id)
 	retry := PlanRetry(w.st, w.obs, w.now(), op, external.Answers{})
@@ -251,10 +252,10 @@ func TestRevertFindsItsHardwareAfterAMove(t *testing.T) {
 	}
 	w.converge(with("small@h1 pin3@h2"))
 	w.converge(with("small@h2 pin3@h2"))
-	if p := w.plan(with("small@h2 pin3@h2 pin3@h2"), Options{}); len(p.Unplaced) != 1 {
+	if p := w.plan(with("small@h2 pin3@h2 pin3@h2"), plan.Options{}); len(p.Unplaced) != 1 {
 		t.Fatalf("the kept CPU is given away: %+v", p.Changes)
 	}
-	w.approve(with("small@h2 pin3@h2"), Options{Asks: []Ask{{Action: AskRevert, Instance: "instance.g0"}}})
+	w.approve(with("small@h2 pin3@h2"), plan.Options{Asks: []plan.Ask{{Action: plan.AskRevert, Instance: "instance.g0"}}})
 	w.run()
 	w.checkHardware()
 	if in, _ := w.st.Instances.Get("instance.g0"); in.Flavor != "flavor.pin1" || len(in.Assignment.HeldCPUs()) != 1 {
@@ -277,16 +278,16 @@ func TestHardwareInMaintenance(t *testing.T) {
 			t.Errorf("capacity %+v, want %v", f, n)
 		}
 	}
-	if p := w.plan(s, Options{Roll: &RollOptions{}}); len(p.Waves) != 3 {
+	if p := w.plan(s, plan.Options{Roll: &RollOptions{}}); len(p.Waves) != 3 {
 		t.Errorf("two hosts are needed at any time, but: %+v %+v", p.Waves, p.Errors)
 	}
-	if p := w.approve(s, Options{Rebalance: &spec.Rebalance{}}); len(p.Operations) == 0 {
+	if p := w.approve(s, plan.Options{Rebalance: &spec.Rebalance{}}); len(p.Operations) == 0 {
 		t.Errorf("nothing is rebalanced: %+v", p.Errors)
 	}
 	w.run()
 	w.checkHardware()
 	w.obs.Hosts["host.h2"].Reachable = false
-	w.approve(edit(s, func(s *spec.Spec) { s.Hosts[1].Mode = spec.ModeFenced }), Options{})
+	w.approve(edit(s, func(s *spec.Spec) { s.Hosts[1].Mode = spec.ModeFenced }), plan.Options{})
 	w.run()
 	if w.checkHardware(); len(w.st.Residents("host.h2")) > 0 {
 		t.Error("h2 isn't evacuated")
@@ -308,13 +309,13 @@ func TestHardwareOfTenants(t *testing.T) {
 	shop.Instances[0].Flavor = own.Address
 	w.converge(shop)
 	shop.Flavors[0].ExtraSpecs = map[string]string{"hw:cpu_policy": "dedicated"}
-	if operations, _ := outline(w.plan(shop, Options{})); operations != "resize" {
+	if operations, _ := outline(w.plan(shop, plan.Options{})); operations != "resize" {
 		t.Errorf("an edited flavor gives a folder's guest %q", operations)
 	}
 	in := &shop.Instances[0]
 	w.st.Objects = w.st.Objects.With(string(in.Address),
 		&state.Object{Address: in.Address, Block: state.Block{Instance: in}})
-	if operations, _ := outline(w.plan(shop, Options{})); operations != "" {
+	if operations, _ := outline(w.plan(shop, plan.Options{})); operations != "" {
 		t.Errorf("an edited flavor gives a client's server %q", operations)
 	}
 }
@@ -350,7 +351,7 @@ func TestRebuildComparesTheHardwareThatAGuestHas(t *testing.T) {
 		p := w.plan(edit(s, func(s *spec.Spec) {
 			s.Images = []spec.Image{{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2", Properties: built}}
 			s.Instances[0].Image = "image.j"
-		}), Options{})
+		}), plan.Options{})
 		if operations, messages := outline(p); operations != "rebuild" {
 			t.Errorf("%s: %q, %s", name, operations, messages)
 		}
@@ -370,12 +371,12 @@ func TestGuestsReturnToOtherHardware(t *testing.T) {
 		stamped.Disks = []state.Disk{{Role: "root", Path: built.Pool.Dir() + "/g0.qcow2", Format: "qcow2"}}
 		w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{stamped}}})
 		with := func(words string) *spec.Spec { return edit(s, func(s *spec.Spec) { s.Instances = guests(words) }) }
-		var o Options
+		var o plan.Options
 		for _, others := range []string{"huge", "huge pin2"} {
 			away := with("pin3 " + others)
 			away.Instances[0].State = spec.Shelved
 			if how == "undelete" {
-				away.Instances, o.Asks = away.Instances[1:], []Ask{{Action: AskUndelete, Instance: "instance.g0"}}
+				away.Instances, o.Asks = away.Instances[1:], []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.g0"}}
 			}
 			w.converge(away)
 		}
@@ -395,7 +396,7 @@ func TestMakeRoomFreesHardware(t *testing.T) {
 	w, s := withHardware(t, fleetSpec(2, guests("pin3@h1 pin3@h2")...))
 	w.converge(s)
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3 pin3") }))
-	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3 pin3 pin6") }), Options{MakeRoom: true})
+	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances = guests("pin3 pin3 pin6") }), plan.Options{MakeRoom: true})
 	if operations, messages := outline(p); operations != "live <create" {
 		t.Fatalf("%q, %s", operations, messages)
 	}
@@ -406,7 +407,7 @@ func TestMakeRoomFreesHardware(t *testing.T) {
 func BenchmarkHardware(b *testing.B) {
 	w, s := withHardware(b, fleetSpec(200, guests(strings.Repeat("pin1 pin2 small huge gpu ", 200))...))
 	for b.Loop() {
-		if p := w.plan(s, Options{}); p.Summary.Create != 1000 {
+		if p := w.plan(s, plan.Options{}); p.Summary.Create != 1000 {
 			b.Fatalf("%+v", p.Summary)
 		}
 	}
@@ -435,15 +436,15 @@ func TestHardwareIsNeverHeldTwice(t *testing.T) {
 					s.Flavors[k] = hardwareFlavor(f.Name, min(f.VCPUs, 2), min(f.RAM, 2048), specs.Draw(r, "specs"))
 				}
 			}
-			checkDeterminism(r, w, s, Options{})
-			_, messages := outline(w.approve(s, Options{}))
+			checkDeterminism(r, w, s, plan.Options{})
+			_, messages := outline(w.approve(s, plan.Options{}))
 			if rapid.IntRange(0, 3).Draw(r, "interrupted") == 0 {
 				w.runAtRandom(r, rapid.IntRange(0, 8).Draw(r, "steps"))
-				w.approve(s, Options{})
+				w.approve(s, plan.Options{})
 				w.runAtRandom(r, forever)
-				_, messages = outline(w.approve(s, Options{}))
+				_, messages = outline(w.approve(s, plan.Options{}))
 			}
-			w.convergeAtRandom(r, s, Options{})
+			w.convergeAtRandom(r, s, plan.Options{})
 			// What a resize gives back is only there for the next plan.
 			if again := w.replan(); !again.Empty() && messages == "" {
 				r.Fatalf("second plan: %+v", again.Changes)
@@ -459,7 +460,7 @@ func TestGuestsWithHardwareAreSpread(t *testing.T) {
 			w.converge(drain(drain(s, "h2", spec.ModeDrain), "h3", spec.ModeDrain))
 		}
 		if w.converge(s); by != "" {
-			first := w.maintain(Options{Rebalance: &spec.Rebalance{By: by}}).Balance.Hosts[0]
+			first := w.maintain(plan.Options{Rebalance: &spec.Rebalance{By: by}}).Balance.Hosts[0]
 			if w.run(); first.Before.DedicatedCPUs != 50 || first.After.HugePages != 25 {
 				t.Errorf("by %s: %+v", by, first)
 			}

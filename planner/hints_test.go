@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -71,13 +72,13 @@ func TestHintsThatCantBeKept(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	apart := edit(s, func(s *spec.Spec) { s.Instances[1].DifferentHost = []spec.Address{"instance.a"} })
-	p := w.plan(apart, Options{})
+	p := w.plan(apart, plan.Options{})
 	if len(p.Unplaced) != 1 ||
 		!strings.Contains(p.Unplaced[0].Reason.Message, "wants not to be with instance.a, which is on h1 too") {
 		t.Errorf("%+v", p.Unplaced)
 	}
 	locked := edit(apart, func(s *spec.Spec) { s.Instances[1].Locked = "audit" })
-	if p = w.plan(locked, Options{}); len(p.Errors) != 1 || p.Errors[0].Code != CodeLocked {
+	if p = w.plan(locked, plan.Options{}); len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeLocked {
 		t.Errorf("%+v", p.Errors)
 	}
 }

@@ -1,11 +1,14 @@
 package planner
 
-import "github.com/novaplan/novaplan/cluster/state"
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
+)
 
 // OutlastsHold reports whether an operation may run unattended although its stack is held. It carries out a recorded
 // stop that doesn't rest on the restored record.
 func OutlastsHold(st state.State, op *state.Operation) bool {
-	if op.Reason.Code != ReasonRecordedStop {
+	if op.Reason.Code != plan.ReasonRecordedStop {
 		return false
 	}
 	in, ok := st.Instances.Get(string(op.Instance))

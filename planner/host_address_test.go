@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,7 +18,7 @@ func TestSwappedAddressesAreRefusedEvenForEmptyHosts(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.obs.Hosts["host.h1"], w.obs.Hosts["host.h2"] = w.obs.Hosts["host.h2"], w.obs.Hosts["host.h1"]
-	p := w.plan(edit(s, func(s *spec.Spec) { s.Hosts[0].URI, s.Hosts[1].URI = "sim://b", "sim://a" }), Options{})
+	p := w.plan(edit(s, func(s *spec.Spec) { s.Hosts[0].URI, s.Hosts[1].URI = "sim://b", "sim://a" }), plan.Options{})
 	if text := fmt.Sprint(p.Errors); p.Blocked() == nil || !strings.Contains(text, "That machine is h2") ||
 		strings.Contains(text, "takeover") {
 		t.Errorf("errors: %s", text)
@@ -29,8 +31,8 @@ func TestUnmountedStorageIsNotTakenForLost(t *testing.T) {
 	in.Disks = []state.Disk{{Role: "root", Path: path.Join(in.Pool.Dir(), "root.qcow2")}}
 	w.st.Instances = w.st.Instances.With(string(in.Address), in)
 	seen := w.obs.Hosts[in.Host]
-	seen.Domains[0].Power, seen.Domains[0].Disks = PowerOff, []string{in.Disks[0].Path}
-	seen.Idle = []IdlePool{{Path: in.Pool.Dir(), Why: "something isn't mounted", Lost: true}}
+	seen.Domains[0].Power, seen.Domains[0].Disks = observed.PowerOff, []string{in.Disks[0].Path}
+	seen.Idle = []observed.IdlePool{{Path: in.Pool.Dir(), Why: "something isn't mounted", Lost: true}}
 	p := w.replan()
 	if text := fmt.Sprint(p.Warnings); len(p.Operations) > 0 || !strings.Contains(text, "Mount "+in.Pool.Dir()) ||
 		strings.Contains(text, "rebuild") {

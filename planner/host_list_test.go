@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -11,7 +13,7 @@ import (
 func rack(w *testFleet, names, guests []string) *spec.Spec {
 	s := fleetSpec(0)
 	s.Pools[0].Shared = false
-	seen := map[spec.Address]*HostObservation{}
+	seen := map[spec.Address]*observed.Host{}
 	for i, name := range names {
 		s.Hosts = append(s.Hosts, spec.Host{
 			Address: spec.Address("host.kvm").Index(i), Name: name, Mode: spec.ModeActive, URI: "sim://" + name,
@@ -35,7 +37,7 @@ func rack(w *testFleet, names, guests []string) *spec.Spec {
 }
 
 // machine returns the observation of the named host.
-func (w *testFleet) machine(name string) *HostObservation {
+func (w *testFleet) machine(name string) *observed.Host {
 	for _, o := range w.obs.Hosts {
 		if o.Inventory.UUID == name {
 			return o
@@ -45,7 +47,7 @@ func (w *testFleet) machine(name string) *HostObservation {
 		UUID: name, VCPUs: 8, MemoryMiB: 16384, Arch: "x86_64", VirtTypes: []string{"kvm"}, Bridges: []string{"br0"},
 		Pools: []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}},
 	}
-	return &HostObservation{Reachable: true, LastSeen: testTime, Inventory: inv}
+	return &observed.Host{Reachable: true, LastSeen: testTime, Inventory: inv}
 }
 
 // TestHostLeavesTheMiddle: hosts are identified by machine, so editing the list moves no guest, and the removed host is
@@ -64,7 +66,7 @@ func TestHostLeavesTheMiddle(t *testing.T) {
 
 	// With a guest on it, it can't leave.
 	s := rack(w, []string{"kvm2", "kvm3"}, []string{"a", "b"})
-	if p := w.plan(s, Options{}); p.Blocked() == nil || p.Blocked().Code != CodeHostHoldsGuests {
+	if p := w.plan(s, plan.Options{}); p.Blocked() == nil || p.Blocked().Code != plan.CodeHostHoldsGuests {
 		t.Fatalf("kvm1 left with its guest: %+v", p)
 	}
 
@@ -95,12 +97,12 @@ func TestHostsWait(t *testing.T) {
 		w.recordHost(first.Hosts[i].Address)
 	}
 	w.converge(first)
-	p := w.approve(first, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
+	p := w.approve(first, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a"}}})
 	if r := w.start(p.Operations[0].ID); r != nil {
 		t.Fatal(r)
 	}
 	s := rack(nil, []string{"kvm0", "kvm1", "kvm2"}, []string{"a"})
-	if m := w.plan(s, Options{}).Blocked(); m == nil || m.Code != CodeListShifted {
+	if m := w.plan(s, plan.Options{}).Blocked(); m == nil || m.Code != plan.CodeListShifted {
 		t.Errorf("%+v", m)
 	}
 	w.finish(p.Operations[0].ID)

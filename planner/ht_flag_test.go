@@ -6,13 +6,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func TestTheFlagHTDecidesWhereAGuestMovesLive(t *testing.T) {
 	const listed, unlisted = observed.HTListed, observed.HTUnlisted
 	for name, c := range map[string]struct {
-		ht                      HT
+		ht                      observed.HT
 		qemu, libvirt, declared string // of the destination
 		emulated, refused       bool
 	}{
@@ -39,7 +40,7 @@ func TestTheFlagHTDecidesWhereAGuestMovesLive(t *testing.T) {
 				in.VirtType = map[bool]string{false: "kvm", true: "qemu"}[c.emulated]
 				w.domain(in).HT = c.ht
 			})
-			p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+			p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
 			if (len(p.Unplaced) > 0) != c.refused ||
 				c.refused && !strings.Contains(p.Unplaced[0].Placement.Nearest.Message, "CPU flag ht") {
 				t.Errorf("unplaced: %+v", p.Unplaced)
@@ -57,7 +58,7 @@ func TestAGuestMovesColdOffAHostThatARollIsEmptying(t *testing.T) {
 		w := newTestFleet(t, s)
 		w.converge(s)
 		w.setWave([]Wave{{Hosts: []spec.Address{w.at("instance.one")}}}, 0, c.stage, false)
-		p := w.plan(s, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.one", Cold: c.cold}}})
+		p := w.plan(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.one", Cold: c.cold}}})
 		if moves := p.Blocked() == nil && len(p.Changes) == 1; moves != c.moves {
 			t.Errorf("%+v: %+v, blocked by %+v", c, p.Changes, p.Blocked())
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -38,14 +39,14 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 					s.Moved = []spec.Moved{{From: "instance.a", To: "instance.c"}}
 				}
 			})
-			p := w.plan(next, Options{})
-			if i := slices.IndexFunc(p.Changes, func(ch Change) bool {
+			p := w.plan(next, plan.Options{})
+			if i := slices.IndexFunc(p.Changes, func(ch plan.Change) bool {
 				isOwn := len(ch.Attributes) == 1 && ch.Attributes[0].Name == "lifecycle.ignore_changes"
-				return ch.Action != ActMove && !isOwn && len(ch.Operations)+len(ch.Attributes) > 0
+				return ch.Action != plan.ActMove && !isOwn && len(ch.Operations)+len(ch.Attributes) > 0
 			}); i >= 0 || len(p.Errors) > 0 {
 				t.Errorf("%s, moved %v: %+v, %+v", name, moved, p.Changes, p.Errors)
 			}
-			if got := Propose(w.st, next, Options{}).Desired.Spec.Instances[0]; got.Locked != "" ||
+			if got := Propose(w.st, next, plan.Options{}).Desired.Spec.Instances[0]; got.Locked != "" ||
 				got.State != spec.Running || got.Host != "host.h1" {
 				t.Errorf("%s, moved %v: what would come into force is %+v", name, moved, got)
 			}
@@ -55,7 +56,7 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 		s.Instances = append(s.Instances, inst("new", "small"))
 		s.Instances[2].Locked, s.Instances[2].Lifecycle.IgnoreChanges = "audit", []string{"all"}
 	})
-	if got := Propose(w.st, fresh, Options{}).Desired.Spec.Instances[2]; got.Locked != "audit" {
+	if got := Propose(w.st, fresh, plan.Options{}).Desired.Spec.Instances[2]; got.Locked != "audit" {
 		t.Errorf("a new instance has nothing to keep: %+v", got)
 	}
 }
@@ -93,8 +94,8 @@ func TestChangedKeyIsTold(t *testing.T) {
 				[]string{"keypair"}
 		}, false},
 	} {
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Keypairs = slices.Clone(s.Keypairs); c.edit(s) }), Options{})
-		if told := slices.Contains(codes(p.Warnings), CodeFirstBoot); told != c.told {
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Keypairs = slices.Clone(s.Keypairs); c.edit(s) }), plan.Options{})
+		if told := slices.Contains(codes(p.Warnings), plan.CodeFirstBoot); told != c.told {
 			t.Errorf("%s: told %v, want %v: %+v", name, told, c.told, p)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,7 +31,7 @@ func TestRecordFollowsItsImage(t *testing.T) {
 		}
 		s.Instances[0].Image = "image.new"
 	})
-	if p := w.plan(next, Options{}); !effectsOf(p).Empty() || len(p.Errors)+len(p.Warnings) > 0 {
+	if p := w.plan(next, plan.Options{}); !effectsOf(p).Empty() || len(p.Errors)+len(p.Warnings) > 0 {
 		t.Fatalf("an image with another name and place: %+v", p)
 	}
 	w.converge(next)
@@ -74,7 +75,7 @@ func TestExchangedAndRenamed(t *testing.T) {
 		w.converge(first)
 		w.converge(second)
 		for round := range 2 {
-			if p := w.plan(c.next, Options{}); p.Summary.Rebuild != c.rebuilt {
+			if p := w.plan(c.next, plan.Options{}); p.Summary.Rebuild != c.rebuilt {
 				t.Errorf("%s, %d. plan: %d rebuilt, want %d", name, round+1, p.Summary.Rebuild, c.rebuilt)
 			}
 			if c.rebuilt == 0 {
@@ -99,7 +100,7 @@ func TestExchangedAndRenamed(t *testing.T) {
 	moved := at(fleet, "i", "images/os.qcow2", sum("2"))
 	w.converge(edit(moved, away))
 	w.converge(edit(moved, func(s *spec.Spec) { s.Instances = s.Instances[:1] }))
-	w.approve(moved, Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.b"}}})
+	w.approve(moved, plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.b"}}})
 	w.run()
 	w.checkConverged()
 	if now, _ := w.st.Instances.Get("instance.b"); now == nil || now.UUID != b.UUID {
@@ -110,8 +111,8 @@ func TestExchangedAndRenamed(t *testing.T) {
 	w = newTestFleet(t, first)
 	w.converge(first)
 	other := at(fleet, "i", "next.qcow2", sum("2"))
-	w.approve(other, Options{})
-	if p := w.plan(at(fleet, "i", "images/next.qcow2", sum("2")), Options{}); len(p.Cancel) > 0 ||
+	w.approve(other, plan.Options{})
+	if p := w.plan(at(fleet, "i", "images/next.qcow2", sum("2")), plan.Options{}); len(p.Cancel) > 0 ||
 		len(w.pending()) != 2 {
 		t.Errorf("%+v withdrawn", p.Cancel)
 	}
@@ -142,7 +143,7 @@ func TestSpellingIsNoChange(t *testing.T) {
 		}
 		w := newTestFleet(t, s)
 		w.converge(first)
-		if p := w.plan(second, Options{}); !p.Empty() || len(p.Errors)+len(p.Warnings) > 0 {
+		if p := w.plan(second, plan.Options{}); !p.Empty() || len(p.Errors)+len(p.Warnings) > 0 {
 			t.Errorf("odd first %v: changes %+v, errors %+v, warnings %+v", odd, p.Changes, p.Errors, p.Warnings)
 		}
 	}
@@ -178,9 +179,9 @@ func TestOldSimulatedRecords(t *testing.T) {
 			s.Images, s.Instances[0].Image = []spec.Image{c.image}, c.image.Address
 		})
 		for round := range 3 { // what is recorded after an apply is compared, too
-			p := w.plan(next, Options{})
-			if rebuilt := slices.ContainsFunc(p.Changes, func(ch Change) bool {
-				return ch.Action == ActRebuild
+			p := w.plan(next, plan.Options{})
+			if rebuilt := slices.ContainsFunc(p.Changes, func(ch plan.Change) bool {
+				return ch.Action == plan.ActRebuild
 			}); rebuilt != c.rebuilt {
 				t.Errorf("%s, %d. plan: rebuilt %v", name, round+1, rebuilt)
 			}

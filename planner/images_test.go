@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -24,8 +26,8 @@ func imageFleet(hosts int, shared bool, instances ...spec.Instance) *spec.Spec {
 	return s
 }
 
-func uploadsOf(p *Plan) []Change {
-	return slices.DeleteFunc(slices.Clone(p.Changes), func(ch Change) bool { return ch.Action != ActUpload })
+func uploadsOf(p *plan.Plan) []plan.Change {
+	return slices.DeleteFunc(slices.Clone(p.Changes), func(ch plan.Change) bool { return ch.Action != plan.ActUpload })
 }
 
 // TestImageChoosesTheMachine: an image's machine settings override the host's default, and are recorded so that they
@@ -39,7 +41,7 @@ func TestImageChoosesTheMachine(t *testing.T) {
 			h.Inventory.Machine = "pc-q35-7.2"
 		}
 		created := 0
-		for _, op := range w.plan(s, Options{}).Operations {
+		for _, op := range w.plan(s, plan.Options{}).Operations {
 			if op.Build != nil {
 				created++
 				if op.Build.Machine != want {
@@ -97,11 +99,11 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 			if c.before != nil {
 				w.converge(c.before)
 			}
-			w.obs.Images = map[spec.Address]ImageSeen{"image.i": {Bytes: c.size}}
-			p := w.plan(c.after, Options{})
+			w.obs.Images = map[spec.Address]observed.Image{"image.i": {Bytes: c.size}}
+			p := w.plan(c.after, plan.Options{})
 			var got []places
 			for _, ch := range uploadsOf(p) {
-				if ch.Address != "image.i" || ch.Name != "i" || ch.Reason.Code != ReasonFirstUse ||
+				if ch.Address != "image.i" || ch.Name != "i" || ch.Reason.Code != plan.ReasonFirstUse ||
 					len(ch.Operations) > 0 {
 					t.Errorf("%+v", ch)
 				}
@@ -112,7 +114,7 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 			}
 			claims := 0
 			for _, ch := range p.Changes {
-				if ch.Action == ActClaim {
+				if ch.Action == plan.ActClaim {
 					claims++
 				}
 			}
@@ -141,8 +143,8 @@ func TestMoveBringsTheImage(t *testing.T) {
 		s := imageFleet(2, shared, pinned("a", "host.h1"))
 		w := newTestFleet(t, s)
 		w.converge(s)
-		w.obs.Images = map[spec.Address]ImageSeen{"image.i": {Bytes: imageSize}}
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Host = "host.h2" }), Options{})
+		w.obs.Images = map[spec.Address]observed.Image{"image.i": {Bytes: imageSize}}
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Host = "host.h2" }), plan.Options{})
 		if got := uploadsOf(p); p.Summary.Live != 1 || len(got) != want {
 			t.Errorf("shared %v: %d moves, uploads %+v", shared, p.Summary.Live, got)
 		}
@@ -162,9 +164,9 @@ func TestImagePlacesAddUp(t *testing.T) {
 		nfs.Path = "/nfs"
 		h.Inventory.Pools = append(h.Inventory.Pools, nfs)
 	}
-	without := w.plan(s, Options{})
-	w.obs.Images = map[spec.Address]ImageSeen{"image.i": {Bytes: 4 << 30}}
-	p := w.plan(s, Options{})
+	without := w.plan(s, plan.Options{})
+	w.obs.Images = map[spec.Address]observed.Image{"image.i": {Bytes: 4 << 30}}
+	p := w.plan(s, plan.Options{})
 	got := uploadsOf(p)
 	if len(got) != 1 || got[0].Details[0] != "4 GiB to 2 hosts and a shared pool on first use" {
 		t.Fatalf("%+v\n%+v", got, p.Unplaced)
@@ -181,14 +183,14 @@ func TestImagePlacesAddUp(t *testing.T) {
 func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 	s := imageFleet(2, false, pinned("a", "host.h1"))
 	w := newTestFleet(t, s)
-	w.approve(s, Options{})
+	w.approve(s, plan.Options{})
 	if got := uploadsOf(w.replan()); len(got) != 0 {
 		t.Errorf("approved already: %+v", got)
 	}
 	more := edit(s, func(s *spec.Spec) {
 		s.Instances = append(s.Instances, pinned("b", "host.h1"), pinned("c", "host.h2"))
 	})
-	if got := uploadsOf(w.plan(more, Options{})); len(got) != 1 || got[0].Details[0] != "to 1 host on first use" {
+	if got := uploadsOf(w.plan(more, plan.Options{})); len(got) != 1 || got[0].Details[0] != "to 1 host on first use" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -221,9 +223,9 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 			next.ImageDigest = c.built
 			w.must(state.Command{Restore: &state.RecordFound{Instances: []state.Instance{next}}})
 		}
-		w.obs.Hosts["host.h2"].Images = []CachedImage{{Pool: "/p", Digest: c.seen}, {Pool: "/other", Digest: ones}}
+		w.obs.Hosts["host.h2"].Images = []observed.CachedImage{{Pool: "/p", Digest: c.seen}, {Pool: "/other", Digest: ones}}
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("b", "host.h2")) }),
-			Options{})
+			plan.Options{})
 		if got := uploadsOf(p); len(got) != c.want {
 			t.Errorf("%s: %+v, want %d", name, got, c.want)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,16 +19,16 @@ func TestKeptSourceHoldsItsHardware(t *testing.T) {
 	was, _ := w.st.Instances.Get("instance.a")
 	checkRoom := func(when string, unplaced int) {
 		t.Helper()
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("b", "gpu")) }), Options{})
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("b", "gpu")) }), plan.Options{})
 		if len(p.Unplaced) != unplaced || len(p.Cancel) > 0 {
 			t.Errorf("%s: %s", when, shown(p))
 		}
 	}
-	w.approve(s, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a", Cold: true}}})
+	w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.a", Cold: true}}})
 	checkRoom("before the migration", 1)
 	w.run()
 	checkRoom("after the migration", 1)
-	w.approve(s, Options{Asks: []Ask{{Action: AskRevert, Instance: "instance.a"}}})
+	w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskRevert, Instance: "instance.a"}}})
 	checkRoom("before the revert", 0)
 	w.run()
 	checkRoom("after the revert", 0)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,10 +18,10 @@ func TestPortSecurityOnALibvirtNetworkWithoutFilters(t *testing.T) {
 	}
 	w := newTestFleet(t, with(spec.NIC{}))
 	h := w.obs.Hosts["host.h1"]
-	h.Links, h.Inventory.Networks = []Link{{Network: "lan", Unfiltered: "macvtap"}}, []string{"lan"}
+	h.Links, h.Inventory.Networks = []observed.Link{{Network: "lan", Unfiltered: "macvtap"}}, []string{"lan"}
 	w.recordHost("host.h1")
 	isRefused := func(nic spec.NIC) bool {
-		text := messageText(w.plan(with(nic), Options{}).Errors, CodeUnsupported)
+		text := messageText(w.plan(with(nic), plan.Options{}).Errors, plan.CodeUnsupported)
 		return strings.Contains(text, "can't have port security")
 	}
 	if !isRefused(spec.NIC{}) {
@@ -32,7 +34,7 @@ func TestPortSecurityOnALibvirtNetworkWithoutFilters(t *testing.T) {
 	}
 	in, _ := w.st.Instances.Get("instance.a")
 	in.Security, in.NICs[0].Open = nil, false // as an adopted guest has it
-	if p := w.plan(with(spec.NIC{}), Options{}); len(p.Errors)+len(p.Operations) > 0 {
+	if p := w.plan(with(spec.NIC{}), plan.Options{}); len(p.Errors)+len(p.Operations) > 0 {
 		t.Errorf("a guest without filters: %+v, %+v", p.Errors, p.Operations)
 	}
 	if !isRefused(spec.NIC{PortSecurity: spec.PortSecurityOn}) {

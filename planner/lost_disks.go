@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -24,7 +25,7 @@ type DiskLoss struct {
 }
 
 // FindDiskLosses returns the instances that may have lost disks. Evidently unmounted pools don't count.
-func FindDiskLosses(st state.State, obs *Observed) map[spec.Address]DiskLoss {
+func FindDiskLosses(st state.State, obs *observed.Fleet) map[spec.Address]DiskLoss {
 	var given *input.Given
 	losses := map[spec.Address]DiskLoss{}
 	for _, h := range st.Hosts.All() {
@@ -33,11 +34,11 @@ func FindDiskLosses(st state.State, obs *Observed) map[spec.Address]DiskLoss {
 			continue
 		}
 		if given == nil {
-			given = input.New(st, obs, obs.At, Options{})
+			given = input.New(st, obs, obs.At, plan.Options{})
 		}
 		for _, in := range given.InstancesOn(h.Address) {
-			var domain *Domain
-			if i := slices.IndexFunc(seen.Domains, func(d Domain) bool { return d.UUID == in.UUID }); i >= 0 {
+			var domain *observed.Domain
+			if i := slices.IndexFunc(seen.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID }); i >= 0 {
 				domain = &seen.Domains[i]
 			}
 			if loss := survey.FindLoss(given, in, domain); loss.MayBeFinal() && st.Busy(in.Address) == nil {

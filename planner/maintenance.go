@@ -78,7 +78,7 @@ func surveyDecided(given *input.Given) decided {
 }
 
 // planMaintenance is the pipeline of a rebalance or a roll.
-func planMaintenance(given *input.Given) *Plan {
+func planMaintenance(given *input.Given) *plan.Plan {
 	d := surveyDecided(given)
 	maintain.Run(given, d.hosts, d.picker, d.future,
 		relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out), d.out)
@@ -90,17 +90,17 @@ func planMaintenance(given *input.Given) *Plan {
 
 // keepSurvival shortens a rebalance until the fleet survives every loss that it does now, if the survive block blocks
 // or nobody would see its warning.
-func keepSurvival(given *input.Given, p *Plan) *Plan {
+func keepSurvival(given *input.Given, p *plan.Plan) *plan.Plan {
 	if p.Survival == nil || len(p.Survival.Failing) == 0 || len(p.Operations) == 0 ||
 		!given.Spec.Scheduler.Survive.Blocks() && !given.Options.Unasked {
 		return p
 	}
-	limited := func(moves int) *Plan {
+	limited := func(moves int) *plan.Plan {
 		with, rebalance := *given, *given.Options.Rebalance
 		with.Options.Rebalance, rebalance.MaxMoves = &rebalance, cmp.Or(moves, -1)
 		p := planMaintenance(&with)
 		p.Warnings = append(p.Warnings,
-			Message{Code: CodeSurvival, Summary: "further moves are left out, because they would break N+1"})
+			plan.Message{Code: CodeSurvival, Summary: "further moves are left out, because they would break N+1"})
 		return p
 	}
 	failing := limited(0).Survival.Failing
@@ -114,7 +114,7 @@ func keepSurvival(given *input.Given, p *Plan) *Plan {
 // finishPlan completes a draft whose jobs are in order.
 func finishPlan(
 	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, out *draft.Draft,
-) *Plan {
+) *plan.Plan {
 	guard.RefuseOneWayJobs(given, out)
 	guard.RefuseRestartsWithoutPool(given, out)
 	guard.RefuseOutdatedDisks(given, hosts, out)
@@ -136,16 +136,16 @@ func finishPlan(
 
 // CapacityOf counts how many more instances of each flavor fit, with their disks in a pool. Without one it takes the
 // pool that most instances use. An external scheduler isn't asked.
-func CapacityOf(st state.State, obs *Observed, pool spec.Address) *Capacity {
-	given := input.New(st, obs, time.Time{}, Options{})
+func CapacityOf(st state.State, obs *observed.Fleet, pool spec.Address) *Capacity {
+	given := input.New(st, obs, time.Time{}, plan.Options{})
 	d := surveyDecided(given)
 	return capacity.Count(given, d.hosts, d.picker, d.future, d.out, pool)
 }
 
 // Offers lists the resources of a host that the spec's guests need, such as "network lan" and "pool /srv/vms". If it
 // can't be used at all, problem says why.
-func Offers(st state.State, obs *Observed, host spec.Address) (offers []string, problem string) {
-	given := input.New(st, obs, time.Time{}, Options{})
+func Offers(st state.State, obs *observed.Fleet, host spec.Address) (offers []string, problem string) {
+	given := input.New(st, obs, time.Time{}, plan.Options{})
 	hosts := survey.Hosts(given, draft.New(given))
 	return maintain.Offers(given, hosts.Get(host), fleet.Current(given, hosts))
 }

@@ -14,11 +14,13 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // maintain approves a plan for the applied spec.
-func (w *testFleet) maintain(o Options) *Plan {
+func (w *testFleet) maintain(o plan.Options) *plan.Plan {
 	w.t.Helper()
 	p := Compute(w.st, w.obs, w.now(), o)
 	if len(p.Errors) > 0 {
@@ -65,7 +67,7 @@ func TestRebalance(t *testing.T) {
 		if test.edit != nil {
 			w.converge(edit(s, test.edit))
 		}
-		p := w.maintain(Options{Rebalance: &test.want})
+		p := w.maintain(plan.Options{Rebalance: &test.want})
 		w.run()
 		w.checkConverged()
 		for i, h := range p.Balance.Hosts {
@@ -79,8 +81,8 @@ func TestRebalance(t *testing.T) {
 
 func TestAServerMovesNoGuestBackAndForth(t *testing.T) {
 	w, _ := filledFleet(t, []int{2, 2}, []int{2})
-	byLoad := func(busy ...string) *Plan {
-		o := Options{Unasked: true, Rebalance: &spec.Rebalance{By: spec.ByLoad}, Loads: map[string]Load{}}
+	byLoad := func(busy ...string) *plan.Plan {
+		o := plan.Options{Unasked: true, Rebalance: &spec.Rebalance{By: spec.ByLoad}, Loads: map[string]Load{}}
 		for _, name := range busy {
 			in, _ := w.st.Instances.Get("instance." + name)
 			o.Loads[in.UUID] = Load{CPUs: 1}
@@ -98,7 +100,7 @@ func TestRebalancingIsSafe(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		w, _ := crowdedFleet(r)
 		strategy := rapid.SampledFrom([]spec.Strategy{spec.Spread, spec.Pack}).Draw(r, "strategy")
-		o := Options{Rebalance: &spec.Rebalance{Strategy: strategy}}
+		o := plan.Options{Rebalance: &spec.Rebalance{Strategy: strategy}}
 		b := w.maintain(o).Balance
 		w.runAtRandom(r, forever)
 		w.checkConverged()
@@ -132,9 +134,9 @@ func TestWavesAreCarriedOutAsProven(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
-		o := Options{MakeRoom: rapid.Bool().Draw(r, "room"),
+		o := plan.Options{MakeRoom: rapid.Bool().Draw(r, "room"),
 			Roll: &RollOptions{Max: rapid.IntRange(0, 2).Draw(r, "max"), StopUnmovable: true}}
-		proof, next, hosts := Compute(w.st, w.obs, w.now(), o), Options{Roll: &RollOptions{Continue: true}}, 0
+		proof, next, hosts := Compute(w.st, w.obs, w.now(), o), plan.Options{Roll: &RollOptions{Continue: true}}, 0
 		for n, wave := range proof.Waves {
 			w.setWave(proof.Waves, n, state.RollDraining, o.MakeRoom)
 			if got := w.maintain(next).Summary; got.Live != wave.Moves || got.Interrupt != len(wave.Stops) {
@@ -143,7 +145,7 @@ func TestWavesAreCarriedOutAsProven(t *testing.T) {
 			w.runAtRandom(r, forever)
 			w.checkConverged() // Nothing starts the stopped guests meanwhile.
 			for _, a := range wave.Hosts {
-				if hosts++; slices.ContainsFunc(w.obs.Hosts[a].Domains, func(d Domain) bool { return d.Power.Active() }) {
+				if hosts++; slices.ContainsFunc(w.obs.Hosts[a].Domains, func(d observed.Domain) bool { return d.Power.Active() }) {
 					r.Fatalf("%s isn't empty", a)
 				}
 			}
@@ -161,7 +163,7 @@ func TestWavesAreCarriedOutAsProven(t *testing.T) {
 
 func TestWaves(t *testing.T) {
 	w, s := filledFleet(t, []int{8}, []int{8}, []int{8}, []int{8})
-	waves := func(o RollOptions) *Plan { return Compute(w.st, w.obs, w.now(), Options{Roll: &o}) }
+	waves := func(o RollOptions) *plan.Plan { return Compute(w.st, w.obs, w.now(), plan.Options{Roll: &o}) }
 	if most, one := waves(RollOptions{}), waves(RollOptions{Max: 1}); len(most.Waves) != 2 || len(one.Waves) != 4 {
 		t.Errorf("%+v, %+v", most.Waves, one.Waves)
 	}
@@ -176,8 +178,8 @@ func TestWaves(t *testing.T) {
 	if p := waves(RollOptions{StopUnmovable: true}); len(p.Waves) != 3 || p.Blocked() != nil {
 		t.Errorf("members of a group are down together: %+v", p.Waves)
 	}
-	w.obs.Hosts["host.h4"].Domains = append(w.obs.Hosts["host.h4"].Domains, Domain{Name: "theirs", Power: PowerRunning})
-	if m := waves(RollOptions{StopUnmovable: true}).Blocked(); m == nil || m.Code != CodeForeignGuests {
+	w.obs.Hosts["host.h4"].Domains = append(w.obs.Hosts["host.h4"].Domains, observed.Domain{Name: "theirs", Power: observed.PowerRunning})
+	if m := waves(RollOptions{StopUnmovable: true}).Blocked(); m == nil || m.Code != plan.CodeForeignGuests {
 		t.Errorf("%+v", m)
 	}
 }
@@ -185,7 +187,7 @@ func TestWaves(t *testing.T) {
 func TestAnEarlierWaveMakesNoGuestUnmovable(t *testing.T) {
 	w, s := filledFleet(t, []int{2}, []int{12}, []int{4})
 	w.converge(drain(s, "h1", spec.ModeCordon))
-	p := Compute(w.st, w.obs, w.now(), Options{Roll: &RollOptions{Hosts: []spec.Address{"h1", "h2"}, Max: 1}})
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &RollOptions{Hosts: []spec.Address{"h1", "h2"}, Max: 1}})
 	if len(p.Waves) != 2 || len(p.Errors) > 0 {
 		t.Errorf("%+v %s", p.Waves, messagesOf(p))
 	}
@@ -229,7 +231,7 @@ func mixedFleet(b *testing.B, hosts int, spare func(host int, first []spec.MiB) 
 	return w, s
 }
 
-func benchmarkPlan(b *testing.B, name string, plan func() *Plan, ok func(*Plan) bool) {
+func benchmarkPlan(b *testing.B, name string, plan func() *plan.Plan, ok func(*plan.Plan) bool) {
 	b.Run(name, func(b *testing.B) {
 		for b.Loop() {
 			if p := plan(); !ok(p) {
@@ -248,22 +250,22 @@ func BenchmarkTightDrain(b *testing.B) {
 		return first[host/10] + first[10+host/10]
 	})
 	s = drain(s, "h1", spec.ModeDrain)
-	if p, _ := runPhases(input.New(Propose(w.st, s, Options{}), w.obs, testTime, Options{})); len(p.Unplaced) == 0 {
+	if p, _ := runPhases(input.New(Propose(w.st, s, plan.Options{}), w.obs, testTime, plan.Options{})); len(p.Unplaced) == 0 {
 		b.Fatal("this drain needs no search")
 	}
-	isDone := func(p *Plan) bool { return len(p.Errors) == 0 && p.Summary.Live >= 20 }
-	benchmarkPlan(b, "search", func() *Plan { return w.plan(s, Options{}) }, isDone)
+	isDone := func(p *plan.Plan) bool { return len(p.Errors) == 0 && p.Summary.Live >= 20 }
+	benchmarkPlan(b, "search", func() *plan.Plan { return w.plan(s, plan.Options{}) }, isDone)
 	w, s = mixedFleet(b, 100, func(int, []spec.MiB) spec.MiB { return 10 << 10 })
 	s = drain(s, "h1", spec.ModeDrain)
-	benchmarkPlan(b, "make-room", func() *Plan { return w.plan(s, Options{MakeRoom: true}) }, isDone)
+	benchmarkPlan(b, "make-room", func() *plan.Plan { return w.plan(s, plan.Options{MakeRoom: true}) }, isDone)
 }
 
 func BenchmarkMaintenance(b *testing.B) {
 	for _, hosts := range []int{50, 500} {
 		w, s := mixedFleet(b, hosts, func(host int, _ []spec.MiB) spec.MiB { return spec.MiB(host%8) << 14 })
 		s = edit(s, func(s *spec.Spec) { s.Scheduler.Survive = &spec.Survive{} })
-		benchmarkPlan(b, fmt.Sprint("survive/", hosts), func() *Plan { return w.plan(s, Options{}) },
-			func(p *Plan) bool { return p.Survival.Checked == hosts && len(p.Survival.Failing) == 0 })
+		benchmarkPlan(b, fmt.Sprint("survive/", hosts), func() *plan.Plan { return w.plan(s, plan.Options{}) },
+			func(p *plan.Plan) bool { return p.Survival.Checked == hosts && len(p.Survival.Failing) == 0 })
 		b.Run(fmt.Sprint("capacity/", hosts), func(b *testing.B) {
 			for b.Loop() {
 				CapacityOf(w.st, w.obs, "")
@@ -274,33 +276,33 @@ func BenchmarkMaintenance(b *testing.B) {
 				FailoverOf(w.st, w.obs, testTime, FailoverOptions{})
 			}
 		})
-		run := func(name string, o Options) {
-			benchmarkPlan(b, fmt.Sprint(name, "/", hosts), func() *Plan { return Compute(w.st, w.obs, testTime, o) },
-				func(p *Plan) bool { return len(p.Errors) == 0 && len(p.Operations)+len(p.Waves) > 0 })
+		run := func(name string, o plan.Options) {
+			benchmarkPlan(b, fmt.Sprint(name, "/", hosts), func() *plan.Plan { return Compute(w.st, w.obs, testTime, o) },
+				func(p *plan.Plan) bool { return len(p.Errors) == 0 && len(p.Operations)+len(p.Waves) > 0 })
 		}
-		run("spread", Options{Rebalance: &spec.Rebalance{}})
-		run("pack", Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
-		run("roll-max10", Options{Roll: &RollOptions{Max: 10}})
-		run("roll-max0", Options{Roll: &RollOptions{}})
+		run("spread", plan.Options{Rebalance: &spec.Rebalance{}})
+		run("pack", plan.Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
+		run("roll-max10", plan.Options{Roll: &RollOptions{Max: 10}})
+		run("roll-max0", plan.Options{Roll: &RollOptions{}})
 	}
 }
 
 // Every host has 1 GiB free and all guests have 3, so no move helps, but there are too many to try.
 func TestMakeRoomSaysThatItGaveUp(t *testing.T) {
 	w, s := filledFleet(t, append([][]int{{3}}, slices.Repeat([][]int{{3, 3, 3, 3, 3}}, 12)...)...)
-	p := w.plan(drain(s, "h1", spec.ModeDrain), Options{MakeRoom: true})
+	p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{MakeRoom: true})
 	wantMessage(t, p, "h1 is not emptied: no way to make room was found, but there may be one")
 
 	w, s = filledFleet(t, []int{3}, []int{14}, []int{14})
-	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), Options{MakeRoom: true}), "h1 can't be emptied")
+	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{MakeRoom: true}), "h1 can't be emptied")
 }
 
 // Only one host can be emptied, although the total room would allow more.
 func TestPackSaysThatItGaveUp(t *testing.T) {
 	for hosts, want := range map[int]bool{5: false, 30: true} {
 		w, _ := filledFleet(t, append(slices.Repeat([][]int{{10}}, hosts), []int{1, 1})...)
-		p := w.maintain(Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
-		if slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeSearchLimit }) != want {
+		p := w.maintain(plan.Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
+		if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeSearchLimit }) != want {
 			t.Errorf("%d hosts: %s", hosts, messagesOf(p))
 		}
 	}

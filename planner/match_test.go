@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -149,18 +150,18 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			if c.destroy != "" {
-				w.approve(nil, Options{Destroy: true, Target: []spec.Address{c.destroy}})
+				w.approve(nil, plan.Options{Destroy: true, Target: []spec.Address{c.destroy}})
 				w.run()
 			}
 			before := w.owners()
-			if w.plan(c.after, Options{}).Blocked() == nil {
+			if w.plan(c.after, plan.Options{}).Blocked() == nil {
 				t.Fatal("nobody is asked")
 			}
 			w.agree(t, c.after)
 			if got := became(before, w.owners()); got != c.became {
 				t.Errorf("%s, want %s", got, c.became)
 			}
-			if p := w.plan(c.after, Options{}); !p.Empty() || len(p.Errors) > 0 {
+			if p := w.plan(c.after, plan.Options{}); !p.Empty() || len(p.Errors) > 0 {
 				t.Errorf("something is left to do: %+v %+v", p.Changes, p.Errors)
 			}
 		})
@@ -186,7 +187,7 @@ func TestDoubtsAreNoGuesses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, c.before)
 			w.converge(c.before)
-			p := w.plan(c.after, Options{})
+			p := w.plan(c.after, plan.Options{})
 			if len(p.Errors) != 1 || !p.Errors[0].Blocks ||
 				!strings.Contains(p.Errors[0].Summary, "nothing tells which one is which") || len(p.Operations) > 0 {
 				t.Fatalf("%+v %+v", p.Errors, p.Changes)
@@ -266,9 +267,9 @@ func TestNamesAreHandedOn(t *testing.T) {
 			}
 			// The blocks stay in the folder, whatever is applied then.
 			more := with(next, inst("other", "big"))
-			w.approve(more, Options{Target: []spec.Address{"instance.other"}})
+			w.approve(more, plan.Options{Target: []spec.Address{"instance.other"}})
 			w.run()
-			w.approve(nil, Options{Destroy: true, Target: []spec.Address{"instance.old"}})
+			w.approve(nil, plan.Options{Destroy: true, Target: []spec.Address{"instance.old"}})
 			w.run()
 			w.converge(more)
 			for id, was := range after {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,12 +24,12 @@ type ModeChange struct {
 	Noun string // such as "drain"
 }
 
-func modeChanges(p *Plan) (all []ModeChange) {
+func modeChanges(p *plan.Plan) (all []ModeChange) {
 	for i := range p.Changes {
 		ch := &p.Changes[i]
 		for _, a := range ch.Attributes {
 			old, mode := cmp.Or(spec.Mode(a.Old), spec.ModeActive), cmp.Or(spec.Mode(a.New), spec.ModeActive)
-			if a.Name == "mode" && ch.Address.Kind() == "host" && ch.Reason.Code == ReasonStateChanged && old != mode {
+			if a.Name == "mode" && ch.Address.Kind() == "host" && ch.Reason.Code == plan.ReasonStateChanged && old != mode {
 				all = append(all, ModeChange{ch.Address, modeNouns[mode]})
 			}
 		}
@@ -39,7 +40,7 @@ func modeChanges(p *Plan) (all []ModeChange) {
 // FindModesAhead looks for the hosts whose new modes need no approval without the rest of a plan, and reports whether
 // there are any. planFor returns the plan with some hosts as Options.Target, or nil if it fails. If the result is true,
 // the plan from its last call is the one to approve.
-func FindModesAhead(whole *Plan, policy Policy, planFor func(hosts []spec.Address) *Plan) bool {
+func FindModesAhead(whole *plan.Plan, policy Policy, planFor func(hosts []spec.Address) *plan.Plan) bool {
 	var hosts []spec.Address
 	for _, m := range modeChanges(whole) {
 		hosts = append(hosts, m.Host)
@@ -68,7 +69,7 @@ func FindModesAhead(whole *Plan, policy Policy, planFor func(hosts []spec.Addres
 const heldSuffix = " can't go ahead by itself"
 
 // DescribeHeldModes returns a clause for each edit of a mode in a plan that awaits approval, for Submitted.Why.
-func DescribeHeldModes(p *Plan) (clauses []string) {
+func DescribeHeldModes(p *plan.Plan) (clauses []string) {
 	for _, m := range modeChanges(p) {
 		clauses = append(clauses, "the "+m.Noun+" of "+string(m.Host)+heldSuffix)
 	}

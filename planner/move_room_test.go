@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,15 +21,15 @@ func TestMovesNeedNoRoomInASharedPool(t *testing.T) {
 			if c := CapacityOf(w.st, w.obs, ""); len(c.Survival.Failing) > 0 || c.Flavors[0].Now != 0 {
 				t.Errorf("capacity: %+v", c)
 			}
-			for _, o := range []Options{{Lose: []spec.Address{"host.h1"}}, {Roll: &RollOptions{}}} {
+			for _, o := range []plan.Options{{Lose: []spec.Address{"host.h1"}}, {Roll: &RollOptions{}}} {
 				if p := Compute(w.st, w.obs, w.now(), o); len(p.Errors)+len(p.Unplaced) > 0 {
 					t.Errorf("%+v: %v", o, messagesOf(p))
 				}
 			}
-			if p := w.plan(withNew(s, 2), Options{MakeRoom: true}); len(p.Operations) > 0 {
+			if p := w.plan(withNew(s, 2), plan.Options{MakeRoom: true}); len(p.Operations) > 0 {
 				t.Errorf("guests that move aside free nothing of the pool: %+v", p.Operations)
 			}
-			if p := w.maintain(Options{Rebalance: &spec.Rebalance{}}); p.Summary.Live != 2 {
+			if p := w.maintain(plan.Options{Rebalance: &spec.Rebalance{}}); p.Summary.Live != 2 {
 				t.Errorf("rebalance: %+v", p.Summary)
 			}
 			w.run()
@@ -65,7 +66,7 @@ func TestThinLocalDisksMoveIfTheirDataFits(t *testing.T) {
 			if w.converge(s); len(w.st.Residents("host.h2")) != 2 {
 				t.Errorf("%+v: the guests have not moved", tc)
 			}
-		} else if p := w.plan(s, Options{}); len(p.Unplaced) == 0 ||
+		} else if p := w.plan(s, plan.Options{}); len(p.Unplaced) == 0 ||
 			!strings.Contains(p.Unplaced[0].Placement.Nearest.Message, tc.refusal) {
 			t.Errorf("%+v: %v", tc, messagesOf(p))
 		}
@@ -83,7 +84,7 @@ func TestDrainChoosesAHostOnWhichAVolumeCanGrow(t *testing.T) {
 	w.converge(s)
 	p := w.plan(edit(drain(s, "h1", spec.ModeDrain), func(s *spec.Spec) {
 		s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 2048}}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Operations) != 2 || p.Operations[0].To != "host.h3" {
 		t.Errorf("%+v %s", p.Operations, messagesOf(p))
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -50,12 +51,12 @@ func TestNetworksInAList(t *testing.T) {
 	p := w.plan(edit(later, func(s *spec.Spec) {
 		s.Instances = s.Instances[:2]
 		s.Instances[1].State = spec.Shelved
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Changes) != 1 || !effectsOf(p).Empty() || len(p.Errors)+len(p.Warnings) > 0 {
 		t.Errorf("one more network in front: %+v %+v %+v", p.Changes, p.Errors, p.Warnings)
 	}
 	w.converge(edit(later, func(s *spec.Spec) { s.Instances = s.Instances[:2] }))
-	w.approve(later, Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.i2"}}})
+	w.approve(later, plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.i2"}}})
 	w.run()
 	w.checkConverged()
 	for a, want := range map[string]spec.Address{
@@ -68,15 +69,15 @@ func TestNetworksInAList(t *testing.T) {
 
 	// A reference by index means the network that now has that index, and the plan says so.
 	w.plugIn("br10")
-	p = w.plan(wired([]int{10, 20}, 1, 1, 0), Options{})
+	p = w.plan(wired([]int{10, 20}, 1, 1, 0), plan.Options{})
 	if len(p.Errors) > 0 || p.Changes[0].Address != "instance.i0" ||
-		p.Changes[0].Attributes[0] != (AttributeChange{Name: "nic0 bridge", Old: "br10", New: "br20"}) ||
-		p.Changes[0].Reason.Code != ReasonNetwork {
+		p.Changes[0].Attributes[0] != (plan.AttributeChange{Name: "nic0 bridge", Old: "br10", New: "br20"}) ||
+		p.Changes[0].Reason.Code != plan.ReasonNetwork {
 		t.Errorf("from br10 to br20: %+v %+v", p.Changes, p.Errors)
 	}
-	p = w.plan(wired([]int{5, 30, 20}, 1, 2, 1), Options{})
+	p = w.plan(wired([]int{5, 30, 20}, 1, 2, 1), plan.Options{})
 	if len(p.Errors) > 0 || p.Changes[0].Address != "network.n[1]" ||
-		p.Changes[0].Attributes[0] != (AttributeChange{Name: "bridge", Old: "br10", New: "br30"}) {
+		p.Changes[0].Attributes[0] != (plan.AttributeChange{Name: "bridge", Old: "br10", New: "br30"}) {
 		t.Errorf("another bridge in the same block: %+v %+v", p.Changes, p.Errors)
 	}
 }

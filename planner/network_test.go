@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,7 +19,7 @@ func (w *testFleet) plugIn(bridge string) {
 			d := &h.Domains[i]
 			d.Plugs = nil
 			for range d.MACs {
-				d.Plugs = append(d.Plugs, Plug{Kind: "bridge", Source: bridge})
+				d.Plugs = append(d.Plugs, observed.Plug{Kind: "bridge", Source: bridge})
 			}
 		}
 	}
@@ -30,7 +32,7 @@ func onNetwork(s *spec.Spec, change func(*spec.Network)) *spec.Spec {
 	})
 }
 
-func messageText(all []Message, code string) string {
+func messageText(all []plan.Message, code string) string {
 	for _, m := range all {
 		if m.Code == code {
 			return m.Summary + "\n" + strings.Join(m.Detail, "\n")
@@ -51,9 +53,9 @@ func TestNetworkChanges(t *testing.T) {
 		"bridge": {func(n *spec.Network) { n.Bridge = "br1" },
 			"bridge: br0 -> br1; nic0 bridge: br0 -> br1; nic0 bridge: br0 -> br1", 2, "", ""},
 		"dns": {func(n *spec.Network) { n.DNS = []string{"10.0.0.53"} }, "dns:  -> 10.0.0.53", 0,
-			CodeFirstBoot, "a, b: as before"},
+			plan.CodeFirstBoot, "a, b: as before"},
 		"gateway": {func(n *spec.Network) { n.Gateway = "10.0.0.254" }, "gateway: 10.0.0.1 -> 10.0.0.254", 0,
-			CodeFirstBoot, "network.n: gateway changed"},
+			plan.CodeFirstBoot, "network.n: gateway changed"},
 		"mtu": {func(n *spec.Network) {
 			n.MTU = 9000
 		}, "mtu:  -> 9000; nic0 mtu, from its next start:  -> 9000; nic0 mtu, from its next start:  -> 9000", 2,
@@ -62,9 +64,9 @@ func TestNetworkChanges(t *testing.T) {
 			"allocation_pool:  -> 10.0.1.0-10.0.1.9", 0, "", ""},
 		"cidr": {func(n *spec.Network) { n.CIDR, n.Gateway = "10.1.0.0/16", "" },
 			"cidr: 10.0.0.0/16 -> 10.1.0.0/16; gateway: 10.0.0.1 -> ", 0,
-			CodeOutsideCIDR, "a (10.0.0.2), b (10.0.0.3)"},
+			plan.CodeOutsideCIDR, "a (10.0.0.2), b (10.0.0.3)"},
 		"wider cidr": {func(n *spec.Network) { n.CIDR = "10.0.0.0/8" }, "cidr: 10.0.0.0/16 -> 10.0.0.0/8", 0,
-			CodeOutsideCIDR, ""},
+			plan.CodeOutsideCIDR, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, s)
@@ -72,7 +74,7 @@ func TestNetworkChanges(t *testing.T) {
 			w.recordHost("host.h1")
 			w.converge(s)
 			w.plugIn("br0")
-			p := w.approve(onNetwork(s, c.change), Options{})
+			p := w.approve(onNetwork(s, c.change), plan.Options{})
 			if got := shown(p); got != c.shown || len(p.Operations) != c.operations || p.Summary.Interrupt != 0 ||
 				len(p.Errors) > 0 {
 				t.Errorf("%s, %d operations, errors %+v\nwant %s", got, len(p.Operations), p.Errors, c.shown)
@@ -97,33 +99,33 @@ func TestMissingBridge(t *testing.T) {
 		w.plugIn("br0")
 		return w
 	}
-	refused := func(t *testing.T, p *Plan) {
+	refused := func(t *testing.T, p *plan.Plan) {
 		t.Helper()
-		if got := messageText(p.Errors, CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") ||
+		if got := messageText(p.Errors, plan.CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") ||
 			!strings.Contains(got, "a stays as it is") || len(p.Operations) > 0 {
 			t.Errorf("it says %q, and does %+v", got, p.Operations)
 		}
 	}
-	t.Run("named in the spec", func(t *testing.T) { refused(t, begin(t).plan(typo, Options{})) })
+	t.Run("named in the spec", func(t *testing.T) { refused(t, begin(t).plan(typo, plan.Options{})) })
 	t.Run("and another state", func(t *testing.T) {
-		refused(t, begin(t).plan(edit(typo, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), Options{}))
+		refused(t, begin(t).plan(edit(typo, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), plan.Options{}))
 	})
 	t.Run("and another size", func(t *testing.T) {
-		refused(t, begin(t).plan(edit(typo, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.big" }), Options{}))
+		refused(t, begin(t).plan(edit(typo, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.big" }), plan.Options{}))
 	})
 	t.Run("a reboot", func(t *testing.T) {
-		refused(t, begin(t).plan(typo, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a", Hard: true}}}))
+		refused(t, begin(t).plan(typo, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a", Hard: true}}}))
 	})
 	t.Run("gone from the host", func(t *testing.T) {
 		w := begin(t)
 		w.obs.Hosts["host.h1"].Inventory.Bridges = nil
-		p := w.plan(s, Options{})
-		if got := messageText(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") ||
+		p := w.plan(s, plan.Options{})
+		if got := messageText(p.Warnings, plan.CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") ||
 			len(p.Errors) > 0 {
 			t.Errorf("a guest that runs: %q, %+v", got, p.Errors)
 		}
-		w.obs.Hosts["host.h1"].Domains[0].Power = PowerOff
-		if p := w.plan(s, Options{}); messageText(p.Errors, CodeNetworkMissing) == "" || len(p.Operations) > 0 {
+		w.obs.Hosts["host.h1"].Domains[0].Power = observed.PowerOff
+		if p := w.plan(s, plan.Options{}); messageText(p.Errors, plan.CodeNetworkMissing) == "" || len(p.Operations) > 0 {
 			t.Errorf("one that should be started: %+v, %+v", p.Errors, p.Operations)
 		}
 	})
@@ -136,17 +138,17 @@ func TestPluggedInElsewhere(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.plugIn("br7")
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine ||
-		p.Operations[0].Reason.Code != ReasonFoundChanged {
+		p.Operations[0].Reason.Code != plan.ReasonFoundChanged {
 		t.Errorf("plugged in elsewhere by hand: %+v", p.Operations)
 	}
-	if p := w.plan(s, Options{Leave: []string{ReasonFoundChanged}}); len(p.Operations) > 0 {
+	if p := w.plan(s, plan.Options{Leave: []string{plan.ReasonFoundChanged}}); len(p.Operations) > 0 {
 		t.Errorf("though it is to be left: %+v", p.Operations)
 	}
 	w.plugIn("br0")
-	w.obs.Hosts["host.h1"].Domains[0].LivePlugs = []Plug{{Kind: "bridge", Source: "br7"}}
-	if p := w.plan(s, Options{}); !strings.Contains(messageText(p.Warnings, CodeNextStart), "br7, not br0") ||
+	w.obs.Hosts["host.h1"].Domains[0].LivePlugs = []observed.Plug{{Kind: "bridge", Source: "br7"}}
+	if p := w.plan(s, plan.Options{}); !strings.Contains(messageText(p.Warnings, plan.CodeNextStart), "br7, not br0") ||
 		len(p.Operations) > 0 {
 		t.Errorf("until its next start: %+v, %+v", p.Warnings, p.Operations)
 	}
@@ -158,16 +160,16 @@ func TestStrangersOnADrainingHost(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains,
-		Domain{UUID: "1", Name: "old-db", Power: PowerRunning}, Domain{UUID: "2", Name: "x\x1b[2J", Power: PowerOff})
+		observed.Domain{UUID: "1", Name: "old-db", Power: observed.PowerRunning}, observed.Domain{UUID: "2", Name: "x\x1b[2J", Power: observed.PowerOff})
 	drained := edit(s, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain })
-	if got := messageText(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got,
+	if got := messageText(w.plan(drained, plan.Options{}).Warnings, plan.CodeForeignGuests); !strings.Contains(got,
 		`h1 is draining, and keeps 2 guests that aren't novaplan's: old-db, "x\x1b[2J"`) {
 		t.Errorf("it says %q", got)
 	}
-	if !slices.ContainsFunc(w.plan(drained, Options{}).Warnings, func(m Message) bool { return m.Unreached }) {
+	if !slices.ContainsFunc(w.plan(drained, plan.Options{}).Warnings, func(m plan.Message) bool { return m.Unreached }) {
 		t.Error("the drain counts as reached, although one of them runs")
 	}
-	if got := messageText(w.plan(s, Options{}).Warnings, CodeForeignGuests); got != "" {
+	if got := messageText(w.plan(s, plan.Options{}).Warnings, plan.CodeForeignGuests); got != "" {
 		t.Errorf("of a host that stays: %q", got)
 	}
 }
@@ -183,7 +185,7 @@ func TestNICModelChanges(t *testing.T) {
 		t.Errorf("%s, %+v", shown(p), p.Summary)
 	}
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "by me" })
-	if p := w.plan(locked, Options{}); len(p.Operations) > 0 || messageText(p.Errors, CodeLocked) == "" {
+	if p := w.plan(locked, plan.Options{}); len(p.Operations) > 0 || messageText(p.Errors, plan.CodeLocked) == "" {
 		t.Errorf("of a locked one: %+v %+v", p.Operations, p.Errors)
 	}
 }
@@ -193,7 +195,7 @@ func TestGatewayIsNobodysAddress(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Gateway = "10.0.0.2" }), Options{})
+	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Gateway = "10.0.0.2" }), plan.Options{})
 	if m := p.Blocked(); m == nil || m.Summary != "network.n: gateway 10.0.0.2 is the address of instance.a" {
 		t.Errorf("%+v", p.Errors)
 	}
@@ -207,7 +209,7 @@ func TestANetworkWithAnotherMTUThanItsBridge(t *testing.T) {
 		s := onNetwork(fleetSpec(1, inst("a", "small"), inst("b", "small")), func(n *spec.Network) { n.MTU = c.network })
 		w := newTestFleet(t, s)
 		w.obs.Hosts["host.h1"].MTUs = map[string]int{"br0": c.bridge}
-		if got := messageText(w.plan(s, Options{}).Warnings, CodeMTU); !strings.Contains(got, c.says) ||
+		if got := messageText(w.plan(s, plan.Options{}).Warnings, plan.CodeMTU); !strings.Contains(got, c.says) ||
 			c.says == "" && got != "" {
 			t.Errorf("%d on a bridge with %d: the plan says %q", c.network, c.bridge, got)
 		}
@@ -234,7 +236,7 @@ func TestAMacvtapThatAppArmorMayTake(t *testing.T) {
 		}
 		w := newTestFleet(t, s)
 		w.obs.Hosts["host.h1"].Inventory.Capabilities = map[string]string{"drops_macvtap": c.host}
-		if got := messageText(w.plan(s, Options{}).Warnings, CodeMacvtap); strings.Contains(got, "instance.a") != c.warns {
+		if got := messageText(w.plan(s, plan.Options{}).Warnings, plan.CodeMacvtap); strings.Contains(got, "instance.a") != c.warns {
 			t.Errorf("%+v: the plan says %q", c, got)
 		}
 	}
@@ -245,7 +247,7 @@ func TestANewMTUIsComparedWithoutGuests(t *testing.T) {
 	s := onNetwork(fleetSpec(2), func(n *spec.Network) { n.MTU = 1400 })
 	w := newTestFleet(t, s)
 	w.obs.Hosts["host.h2"].MTUs = map[string]int{"br0": 1500}
-	if got := messageText(w.plan(s, Options{}).Warnings, CodeMTU); !strings.Contains(got, "br0 on h2 has 1500") {
+	if got := messageText(w.plan(s, plan.Options{}).Warnings, plan.CodeMTU); !strings.Contains(got, "br0 on h2 has 1500") {
 		t.Errorf("the plan says %q", got)
 	}
 }

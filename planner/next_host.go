@@ -6,6 +6,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -13,8 +16,8 @@ import (
 // Retry is the choice of another host for an operation.
 type Retry struct {
 	Host      spec.Address // "" if there is none, or if there are errors
-	Placement *Placement
-	Errors    []Message       // failures of the spec's own filters and weighers, or of its external scheduler
+	Placement *placement.Placement
+	Errors    []plan.Message  // failures of the spec's own filters and weighers, or of its external scheduler
 	Questions *external.Call  // see Plan.Questions
 	Decision  *state.Decision // nil if the record can't have one
 	// Assignment and KeptAssignment are the hardware on Host, for state.Retarget.
@@ -24,14 +27,14 @@ type Retry struct {
 // NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
 // host that the operation has tried. If none is left, it returns "" and the placement explains why. A spec with an
 // external scheduler needs PlanRetry instead, and so does an operation with an assignment.
-func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation) (spec.Address, *Placement) {
+func NextHost(st state.State, obs *observed.Fleet, now time.Time, op *state.Operation) (spec.Address, *placement.Placement) {
 	r := PlanRetry(st, obs, now, op, external.Answers{})
 	return r.Host, r.Placement
 }
 
 // PlanRetry is NextHost with the answers of an external scheduler.
-func PlanRetry(st state.State, obs *Observed, now time.Time, op *state.Operation, answers external.Answers) Retry {
-	picker := surveyDecided(input.New(st, obs, now, Options{Unasked: true, Answers: answers, Decisions: true})).picker
+func PlanRetry(st state.State, obs *observed.Fleet, now time.Time, op *state.Operation, answers external.Answers) Retry {
+	picker := surveyDecided(input.New(st, obs, now, plan.Options{Unasked: true, Answers: answers, Decisions: true})).picker
 	var r Retry
 	r.Host, r.Placement = picker.NextHost(op)
 	r.Decision = picker.Decision(op.Instance)

@@ -3,6 +3,7 @@ package planner
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +19,7 @@ func TestNICsInAnotherOrder(t *testing.T) {
 	}
 	w := newTestFleet(t, with(front, back))
 	w.converge(with(front, back))
-	if p := w.plan(with(back, front), Options{}); !p.Empty() || len(p.Errors) > 0 {
+	if p := w.plan(with(back, front), plan.Options{}); !p.Empty() || len(p.Errors) > 0 {
 		t.Errorf("sorted: %+v %+v", p.Changes, p.Errors)
 	}
 	open := front
@@ -31,7 +32,7 @@ func TestNICsInAnotherOrder(t *testing.T) {
 	}
 	renamed := front
 	renamed.Name = "outside"
-	if p := w.plan(with(back, renamed), Options{}); len(p.Errors) > 0 {
+	if p := w.plan(with(back, renamed), plan.Options{}); len(p.Errors) > 0 {
 		t.Errorf("another label: %+v", p.Errors)
 	}
 }

@@ -3,6 +3,7 @@ package planner
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,8 +24,8 @@ func TestObjectionAgreesWithCommand(t *testing.T) {
 			w.converge(s)
 			w.converge(edit(s, func(s *spec.Spec) { change(&s.Instances[0]) }))
 			in, _ := w.st.Instances.Get("instance.a")
-			for _, action := range []AskAction{AskReboot, AskRebuild} {
-				p := Compute(w.st, w.obs, w.now(), Options{Asks: []Ask{{Action: action, Instance: in.Address}}})
+			for _, action := range []plan.AskAction{plan.AskReboot, plan.AskRebuild} {
+				p := Compute(w.st, w.obs, w.now(), plan.Options{Asks: []plan.Ask{{Action: action, Instance: in.Address}}})
 				if objection := Objection(w.st, in, action); (objection != "") != (len(p.Errors) > 0) {
 					t.Errorf("%s: the objection is %q, and the errors are %+v", action, objection, p.Errors)
 				}

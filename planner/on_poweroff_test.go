@@ -3,28 +3,30 @@ package planner
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // An instance's own policy for a guest that powered off overrides the cluster's settings.
 func TestWhenAGuestWentOff(t *testing.T) {
-	mended, ignored := Options{}, Options{Leave: []string{ReasonFoundStopped, ReasonFoundCrashed}}
-	kept := Options{Unasked: true}
+	mended, ignored := plan.Options{}, plan.Options{Leave: []string{plan.ReasonFoundStopped, plan.ReasonFoundCrashed}}
+	kept := plan.Options{Unasked: true}
 	for name, c := range map[string]struct {
 		off, crash spec.WhenOff
-		found      Power
-		options    Options
+		found      observed.Power
+		options    plan.Options
 		starts     bool
 	}{
-		"nothing said":               {found: PowerOff, options: mended, starts: true},
-		"nothing said, ignored":      {found: PowerOff, options: ignored},
-		"restart, ignored":           {off: spec.OffRestart, found: PowerOff, options: ignored, starts: true},
-		"stop, a controller":         {off: spec.OffStop, found: PowerOff, options: kept},
-		"stop, somebody applies":     {off: spec.OffStop, found: PowerOff, options: mended, starts: true},
-		"leave, somebody applies":    {off: spec.OffLeave, found: PowerOff, options: mended},
-		"leave, but it crashed":      {off: spec.OffLeave, found: PowerCrashed, options: kept, starts: true},
-		"leave a crash, powered off": {crash: spec.OffLeave, found: PowerOff, options: kept, starts: true},
-		"leave a crash":              {crash: spec.OffLeave, found: PowerCrashed, options: mended},
+		"nothing said":               {found: observed.PowerOff, options: mended, starts: true},
+		"nothing said, ignored":      {found: observed.PowerOff, options: ignored},
+		"restart, ignored":           {off: spec.OffRestart, found: observed.PowerOff, options: ignored, starts: true},
+		"stop, a controller":         {off: spec.OffStop, found: observed.PowerOff, options: kept},
+		"stop, somebody applies":     {off: spec.OffStop, found: observed.PowerOff, options: mended, starts: true},
+		"leave, somebody applies":    {off: spec.OffLeave, found: observed.PowerOff, options: mended},
+		"leave, but it crashed":      {off: spec.OffLeave, found: observed.PowerCrashed, options: kept, starts: true},
+		"leave a crash, powered off": {crash: spec.OffLeave, found: observed.PowerOff, options: kept, starts: true},
+		"leave a crash":              {crash: spec.OffLeave, found: observed.PowerCrashed, options: mended},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, d := singleInstance(t)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -117,9 +119,9 @@ func TestOneEditTakesOneApply(t *testing.T) {
 			}
 			w.converge(before)
 			if in, _ := w.st.Instances.Get("instance.a"); c.saved {
-				w.domain(in).Power = PowerSaved
+				w.domain(in).Power = observed.PowerSaved
 			}
-			p := w.approve(after, Options{})
+			p := w.approve(after, plan.Options{})
 			if len(p.Errors)+len(p.Unplaced) > 0 {
 				t.Fatalf("errors %+v, unplaced %+v", p.Errors, p.Unplaced)
 			}
@@ -142,12 +144,12 @@ func TestVolumeStaysUntilItsNextGuestCanHaveIt(t *testing.T) {
 		withVolumes(after, 100, "v")
 		w := newTestFleet(t, before)
 		w.converge(before)
-		p := w.plan(after, Options{Target: []spec.Address{"instance.a"}})
-		if !strings.Contains(messageText(p.Warnings, CodeVolume), "nobody will have volume.v") {
+		p := w.plan(after, plan.Options{Target: []spec.Address{"instance.a"}})
+		if !strings.Contains(messageText(p.Warnings, plan.CodeVolume), "nobody will have volume.v") {
 			t.Errorf("with a target: %+v", p.Warnings)
 		}
-		p = w.approve(edit(after, func(s *spec.Spec) { s.Instances[0].Locked = "audit" }), Options{})
-		if text := messageText(p.Errors, CodeVolume); len(p.Operations) > 0 || !strings.HasPrefix(text, says) {
+		p = w.approve(edit(after, func(s *spec.Spec) { s.Instances[0].Locked = "audit" }), plan.Options{})
+		if text := messageText(p.Errors, plan.CodeVolume); len(p.Operations) > 0 || !strings.HasPrefix(text, says) {
 			t.Errorf("%s: %+v", text, p.Operations)
 		}
 		w.converge(after)
@@ -171,7 +173,7 @@ func TestPlanSaysWhatIsLeftToTheNextApply(t *testing.T) {
 	} {
 		w := withDisks(t, addressed("a=10"))
 		leave(w)
-		if p := w.approve(addressed("a=11"), Options{}); !strings.Contains(fmt.Sprint(p.Changes), "for the next apply") {
+		if p := w.approve(addressed("a=11"), plan.Options{}); !strings.Contains(fmt.Sprint(p.Changes), "for the next apply") {
 			t.Errorf("%s: %+v", name, p.Changes)
 		}
 		w.run()
@@ -190,7 +192,7 @@ func TestGuestMovesBeforeItShrinksIfThatFits(t *testing.T) {
 func TestFailedShrinkMovesNothing(t *testing.T) {
 	w := newTestFleet(t, sized(2, ""))
 	w.converge(sized(2, "a:8@1 b:12@2"))
-	w.approve(sized(2, "a:8 b:8 h1"), Options{})
+	w.approve(sized(2, "a:8 b:8 h1"), plan.Options{})
 	if w.runEagerly(0); w.at("instance.a") != "host.h1" {
 		t.Error("it has moved to a full host")
 	}
@@ -201,7 +203,7 @@ func TestFailedShrinkMovesNothing(t *testing.T) {
 func TestShrinkGivesNoRoomAtAnOlderLevel(t *testing.T) {
 	w, s := newTestFleet(t, sized(2, "")), sized(2, "a:8 b:8 h1")
 	w.converge(sized(2, "a:12@1 b:8@2"))
-	ops := w.approve(s, Options{}).Operations
+	ops := w.approve(s, plan.Options{}).Operations
 	w.st.Level = state.LevelDrift - 1
 	w.moves(ops[0].ID)
 	if r := w.start(ops[1].ID); r == nil || r.Code != state.NoCapacity {
@@ -211,7 +213,7 @@ func TestShrinkGivesNoRoomAtAnOlderLevel(t *testing.T) {
 	w.converge(sized(2, "a:12@1 b:8@2"))
 	w.st.Level = state.LevelDrift - 1
 	isMove := func(op state.Operation) bool { return op.Action == state.Migrate }
-	if p := w.plan(s, Options{}); len(p.Unplaced) != 1 || slices.ContainsFunc(p.Operations, isMove) {
+	if p := w.plan(s, plan.Options{}); len(p.Unplaced) != 1 || slices.ContainsFunc(p.Operations, isMove) {
 		t.Errorf("%+v", p)
 	}
 }
@@ -220,7 +222,7 @@ func TestPausedGuestIsRedefinedBeforeItIsResumed(t *testing.T) {
 	w, s := newTestFleet(t, sized(1, "")), sized(1, "a:4")
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Paused }))
 	s.Instances[0].XMLPatch = []spec.XMLEdit{{Remove: "/domain/devices/rng"}}
-	ops := w.approve(s, Options{}).Operations
+	ops := w.approve(s, plan.Options{}).Operations
 	if len(ops) != 2 || ops[0].Action != state.Redefine || !slices.Contains(ops[1].After, ops[0].ID) {
 		t.Errorf("%+v", ops)
 	}
@@ -238,7 +240,7 @@ func TestGuestIsTerminatedIfItsHeirHasTheVolumeAlready(t *testing.T) {
 	heir := *b
 	heir.Disks = append(slices.Clip(b.Disks), a.AttachedVolumes()...)
 	w.st.Instances = w.st.Instances.With("instance.b", &heir)
-	if p := w.plan(after, Options{}); messageText(p.Errors, CodeVolume) != "" || p.Summary.Terminate != 1 {
+	if p := w.plan(after, plan.Options{}); messageText(p.Errors, plan.CodeVolume) != "" || p.Summary.Terminate != 1 {
 		t.Errorf("errors %+v, changes %+v", p.Errors, p.Changes)
 	}
 }

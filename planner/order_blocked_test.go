@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -26,13 +27,13 @@ func crossing(t *testing.T) (*testFleet, *spec.Spec) {
 
 func TestWhatComesAfterAGivenUpMoveIsSaid(t *testing.T) {
 	w, s := crossing(t)
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	unplaced := map[spec.Address]string{}
 	for _, u := range p.Unplaced {
 		unplaced[u.Address] = u.Reason.Code
 	}
 	for _, a := range []spec.Address{"instance.db[0]", "instance.db[1]", "instance.a", "instance.b", "instance.c"} {
-		if unplaced[a] != CodeNoOrder {
+		if unplaced[a] != plan.CodeNoOrder {
 			t.Errorf("%s vanished: unplaced %v, operations %+v", a, unplaced, p.Operations)
 		}
 	}
@@ -45,7 +46,7 @@ func TestAStartThatComesAfterAGivenUpCreationIsSaid(t *testing.T) {
 	w, s := crossing(t)
 	app := &s.Instances[4]
 	app.State, app.DependsOn = spec.Running, []spec.Address{"instance.c"}
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	said := false
 	for _, e := range p.Errors {
 		said = said || e.Address == app.Address && strings.Contains(e.Summary, "no start yet")
@@ -58,7 +59,7 @@ func TestAStartThatComesAfterAGivenUpCreationIsSaid(t *testing.T) {
 // A move that only depends on an impossible swap isn't reported as lacking room, because more room wouldn't help.
 func TestDroppedSaysWhatHangsOnWhat(t *testing.T) {
 	w, s := crossing(t)
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	says := map[spec.Address]string{}
 	for _, e := range p.Errors {
 		says[e.Address] = e.Summary

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -32,7 +33,7 @@ func TestCirclesInAnyOrder(t *testing.T) {
 		}
 		w := newTestFleet(r, s)
 		w.resize(rapid.SampledFrom([]int64{1 << 20, 12 << 10, 6 << 10, 4 << 10}).Draw(r, "pool"))
-		w.approve(s, Options{})
+		w.approve(s, plan.Options{})
 		w.runAtRandom(r, forever)
 		for round := range 3 {
 			s = edit(s, func(s *spec.Spec) {
@@ -51,8 +52,8 @@ func TestCirclesInAnyOrder(t *testing.T) {
 					s.Instances = append(s.Instances, in)
 				}
 			})
-			for _, op := range w.approve(s, Options{}).Operations {
-				if op.Reason.Code == ReasonHop {
+			for _, op := range w.approve(s, plan.Options{}).Operations {
+				if op.Reason.Code == plan.ReasonHop {
 					hops++
 				}
 			}
@@ -91,7 +92,7 @@ func TestTwoHopsOverOneHost(t *testing.T) {
 	pin(s, "host.h1", "host.h2", "host.h3", "host.h4")
 	w := newTestFleet(t, s)
 	w.converge(s)
-	w.approve(edit(s, func(s *spec.Spec) { pin(s, "host.h2", "host.h1", "host.h4", "host.h3") }), Options{})
+	w.approve(edit(s, func(s *spec.Spec) { pin(s, "host.h2", "host.h1", "host.h4", "host.h3") }), plan.Options{})
 	var visits, leaves []*state.Operation
 	for _, id := range w.pending() {
 		switch op, _ := w.st.Operations.Get(id); spec.Address("host.h5") {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -33,7 +34,7 @@ func withPolicy(t testing.TB, s *spec.Spec, body string) *spec.Spec {
 }
 
 // planAnswered plans s, and answers the questions with judge. Nothing is ever sent to the spec's URL.
-func (w *testFleet) planAnswered(s *spec.Spec, o Options, judge func(external.Question) external.Answer) *Plan {
+func (w *testFleet) planAnswered(s *spec.Spec, o plan.Options, judge func(external.Question) external.Answer) *plan.Plan {
 	for {
 		p := w.plan(s, o)
 		if p.Questions == nil {
@@ -50,7 +51,7 @@ func (w *testFleet) planAnswered(s *spec.Spec, o Options, judge func(external.Qu
 	}
 }
 
-func destinations(p *Plan) (hosts []spec.Address) {
+func destinations(p *plan.Plan) (hosts []spec.Address) {
 	for _, op := range p.Operations {
 		if op.Action == state.Create || op.Action == state.Migrate {
 			hosts = append(hosts, op.To)
@@ -69,17 +70,19 @@ func TestOwnPolicyHoldsWhereverAHostIsChosen(t *testing.T) {
 	judge := func(external.Question) external.Answer {
 		return external.Answer{Reject: map[string]string{"h1": "no", "h2": "no"}}
 	}
-	set := func(change func(*spec.Spec)) func(*testFleet, *spec.Spec) (*spec.Spec, Options) {
-		return func(_ *testFleet, s *spec.Spec) (*spec.Spec, Options) { return edit(s, change), Options{} }
+	set := func(change func(*spec.Spec)) func(*testFleet, *spec.Spec) (*spec.Spec, plan.Options) {
+		return func(_ *testFleet, s *spec.Spec) (*spec.Spec, plan.Options) { return edit(s, change), plan.Options{} }
 	}
-	for occasion, arrange := range map[string]func(*testFleet, *spec.Spec) (*spec.Spec, Options){
+	for occasion, arrange := range map[string]func(*testFleet, *spec.Spec) (*spec.Spec, plan.Options){
 		"create": set(func(s *spec.Spec) { s.Instances = append(s.Instances, inst("new", "two")) }),
 		"drain":  set(func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }),
 		"resize": set(func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }),
-		"migrate": func(_ *testFleet, s *spec.Spec) (*spec.Spec, Options) {
-			return s, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}}
+		"migrate": func(_ *testFleet, s *spec.Spec) (*spec.Spec, plan.Options) {
+			return s, plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.a"}}}
 		},
-		"evacuate": func(w *testFleet, s *spec.Spec) (*spec.Spec, Options) { return w.fenceHost(s, "h1"), Options{} },
+		"evacuate": func(w *testFleet, s *spec.Spec) (*spec.Spec, plan.Options) {
+			return w.fenceHost(s, "h1"), plan.Options{}
+		},
 	} {
 		for name, policy := range policies {
 			if occasion == "resize" && name == "weigher" {
@@ -103,7 +106,7 @@ func TestResizeDoesNotCountTheInstanceTwice(t *testing.T) {
 	s := withPolicy(t, fleetSpec(2, inst("a", "small")), `filter "alone" { condition = candidate.instances == 0 }`)
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), Options{})
+	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), plan.Options{})
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.Resize {
 		t.Errorf("%+v", p.Changes)
 	}
@@ -117,13 +120,13 @@ func TestFailingRuleBlocksAllButRepairs(t *testing.T) {
 		s.Hosts[0].Labels, s.Hosts[1].Labels = map[string]string{"gen": "new"}, map[string]string{"gen": "4"}
 		w := newTestFleet(t, s)
 		const want = `"gen" failed for instance.web[0] on h1: candidate.labels.gen is "new", where a number is needed`
-		p := w.plan(s, Options{})
+		p := w.plan(s, plan.Options{})
 		m := p.Blocked()
 		if m == nil || !strings.HasSuffix(m.Summary, want) || m.Source.Line != 2 || len(p.Errors) != 1 {
 			t.Fatalf("%s: %+v", rule, p.Errors)
 		}
-		w.approve(s, Options{Hold: []spec.Address{"instance.web[0]", "instance.web[1]", "instance.web[2]"}})
-		p = Compute(w.st, w.obs, w.now(), Options{Unasked: true})
+		w.approve(s, plan.Options{Hold: []spec.Address{"instance.web[0]", "instance.web[1]", "instance.web[2]"}})
+		p = Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true})
 		if to := slices.Compact(destinations(p)); p.Blocked() != nil || len(p.Errors) != 1 ||
 			!slices.Equal(to, []spec.Address{"host.h2"}) {
 			t.Errorf("%s: a repair goes to %v; %+v", rule, to, p.Errors)
@@ -140,7 +143,7 @@ func TestInvalidPolicyOfAnotherClientBlocks(t *testing.T) {
 		"http or https":   {External: "file:///x"},
 	} {
 		s := edit(fleetSpec(1), func(s *spec.Spec) { s.Scheduler = policy })
-		if m := newTestFleet(t, s).plan(s, Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, want) {
+		if m := newTestFleet(t, s).plan(s, plan.Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, want) {
 			t.Errorf("want %q: %+v", want, m)
 		}
 		if level := state.LevelOf(s, nil); level != state.LevelClients {
@@ -154,7 +157,7 @@ func TestAnswersReproduceAPlan(t *testing.T) {
 	s = withPolicy(t, s, "external = \"http://127.0.0.1:1/\"\nweigher \"external\" { multiplier = 100 }")
 	w := newTestFleet(t, s)
 	var asked []string
-	p := w.planAnswered(s, Options{}, func(q external.Question) external.Answer {
+	p := w.planAnswered(s, plan.Options{}, func(q external.Question) external.Answer {
 		asked = append(asked, q.Block)
 		return external.Answer{Weights: map[string]float64{fmt.Sprint("h", 1+len(asked)): 1}}
 	})
@@ -162,10 +165,10 @@ func TestAnswersReproduceAPlan(t *testing.T) {
 	if got != "[instance.web instance.db] [host.h2 host.h2 host.h2 host.h3]" {
 		t.Errorf("asked and placed: %s", got)
 	}
-	if again := w.plan(s, Options{Answers: p.Answers}); !reflect.DeepEqual(again, p) {
+	if again := w.plan(s, plan.Options{Answers: p.Answers}); !reflect.DeepEqual(again, p) {
 		t.Errorf("with its answers the plan is\n%+v, not\n%+v", again, p)
 	}
-	failed := w.plan(s, Options{Answers: external.Answers{Failure: "it is down"}})
+	failed := w.plan(s, plan.Options{Answers: external.Answers{Failure: "it is down"}})
 	if m := failed.Blocked(); m == nil || !strings.HasSuffix(m.Summary, "failed for instance.web[0]: it is down") ||
 		failed.Questions != nil || len(destinations(failed)) > 0 {
 		t.Errorf("without answers: %+v", failed)
@@ -183,7 +186,7 @@ func TestEditsOfThePolicyAreShown(t *testing.T) {
 	for _, ch := range w.plan(withPolicy(t, s, `
 		weigher "w" { value = -candidate.ram }
 		filter "kept" { condition = true }
-		external = "http://127.0.0.1:1/"`), Options{}).Changes {
+		external = "http://127.0.0.1:1/"`), plan.Options{}).Changes {
 		got = append(got, fmt.Sprint(ch.Address, ch.Attributes))
 	}
 	want := []string{
@@ -220,7 +223,7 @@ func BenchmarkOwnPolicy(b *testing.B) {
 		with := withPolicy(b, s, c[1])
 		b.Run(c[0], func(b *testing.B) {
 			for b.Loop() {
-				p := w.planAnswered(with, Options{}, func(external.Question) (a external.Answer) { return a })
+				p := w.planAnswered(with, plan.Options{}, func(external.Question) (a external.Answer) { return a })
 				if p.Summary.Create != 10_000 || len(p.Errors) > 0 {
 					b.Fatalf("%d creates, %v", p.Summary.Create, p.Errors)
 				}

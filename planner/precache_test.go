@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -35,24 +36,24 @@ func TestPrecachePlaces(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change  func(s *spec.Spec)
-		options Options
+		options plan.Options
 		want    string
 	}{
-		"everywhere":    {func(*spec.Spec) {}, Options{}, "h1/p h2/p h3/p"},
-		"not asked for": {func(s *spec.Spec) { s.Images[0].Precache = nil }, Options{}, ""},
+		"everywhere":    {func(*spec.Spec) {}, plan.Options{}, "h1/p h2/p h3/p"},
+		"not asked for": {func(s *spec.Spec) { s.Images[0].Precache = nil }, plan.Options{}, ""},
 		"a host": {func(s *spec.Spec) {
 			s.Images[0].Precache.Hosts = []spec.Address{"host.h2"}
-		}, Options{}, "h2/p"},
-		"no host":        {func(s *spec.Spec) { s.Images[0].Precache.Hosts = []spec.Address{} }, Options{}, ""},
-		"a drained host": {func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }, Options{}, "h2/p h3/p"},
-		"shared":         {func(s *spec.Spec) { s.Pools[0].Shared = true }, Options{}, "h1/p"},
-		"two pools":      {second, Options{}, "h1/p h1/q h2/p h2/q h3/p h3/q"},
+		}, plan.Options{}, "h2/p"},
+		"no host":        {func(s *spec.Spec) { s.Images[0].Precache.Hosts = []spec.Address{} }, plan.Options{}, ""},
+		"a drained host": {func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }, plan.Options{}, "h2/p h3/p"},
+		"shared":         {func(s *spec.Spec) { s.Pools[0].Shared = true }, plan.Options{}, "h1/p"},
+		"two pools":      {second, plan.Options{}, "h1/p h1/q h2/p h2/q h3/p h3/q"},
 		"one of the two": {func(s *spec.Spec) {
 			second(s)
 			s.Images[0].Precache.Pools = []spec.Address{"pool.q"}
-		}, Options{}, "h1/q h2/q h3/q"},
-		"no pool":         {func(s *spec.Spec) { s.Pools = nil }, Options{}, "h1 h2 h3"},
-		"a few at a time": {second, Options{Unasked: true}, "h1/p h1/q h2/p h2/q"},
+		}, plan.Options{}, "h1/q h2/q h3/q"},
+		"no pool":         {func(s *spec.Spec) { s.Pools = nil }, plan.Options{}, "h1 h2 h3"},
+		"a few at a time": {second, plan.Options{Unasked: true}, "h1/p h1/q h2/p h2/q"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := imageFleet(3, false)
@@ -65,7 +66,7 @@ func TestPrecachePlaces(t *testing.T) {
 			if got := cached(p.Operations); got != c.want {
 				t.Errorf("%q, want %q", got, c.want)
 			}
-			if without := w.plan(s, Options{Leave: []string{ReasonPrecache}}); p.Summary.Change !=
+			if without := w.plan(s, plan.Options{Leave: []string{plan.ReasonPrecache}}); p.Summary.Change !=
 				without.Summary.Change || p.Digest != without.Digest {
 				t.Error("it makes the plan another one")
 			}
@@ -81,7 +82,7 @@ func TestPrecacheNeedsThePool(t *testing.T) {
 		w := newTestFleet(t, s)
 		w.obs.Hosts["host.h1"].Inventory.Pools = nil
 		w.recordHost("host.h1")
-		if got := cached(w.plan(s, Options{}).Operations); got != "h2/p" {
+		if got := cached(w.plan(s, plan.Options{}).Operations); got != "h2/p" {
 			t.Errorf("shared %v: it goes to %q, want h2/p", shared, got)
 		}
 	}
@@ -96,11 +97,11 @@ func TestPrecacheIsWithdrawn(t *testing.T) {
 		s.Images = slices.Clone(s.Images)
 		s.Images[0].Precache = &spec.Precache{}
 	})
-	approved := w.approve(ready, Options{})
+	approved := w.approve(ready, plan.Options{})
 	if p := w.replan(); cached(p.Operations) != "" || len(p.Cancel) > 0 {
 		t.Errorf("approved twice: %+v", p)
 	}
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	if len(approved.Operations) != 2 ||
 		!slices.Equal(p.Cancel, []string{approved.Operations[0].ID, approved.Operations[1].ID}) {
 		t.Errorf("of %d operations %v are withdrawn", len(approved.Operations), p.Cancel)
@@ -114,8 +115,8 @@ func TestPrecacheCountsHosts(t *testing.T) {
 	s.Images[0].Precache = &spec.Precache{}
 	w := newTestFleet(t, s)
 	w.addPool("/q")
-	p := w.plan(s, Options{})
-	i := slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action == ActPrecache })
+	p := w.plan(s, plan.Options{})
+	i := slices.IndexFunc(p.Changes, func(ch plan.Change) bool { return ch.Action == plan.ActPrecache })
 	if i < 0 || p.Changes[i].Details[0] != "to 3 hosts and a shared pool" {
 		t.Errorf("%+v", p.Changes)
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,18 +31,18 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 		for round := range rapid.IntRange(1, 5).Draw(r, "rounds") {
 			s = mutate(r, s, round)
 			w.passed += time.Duration(rapid.IntRange(0, 30).Draw(r, "hours")) * time.Hour // some backups are due
-			o := Options{AllowPartial: rapid.Bool().Draw(r, "partial")}
+			o := plan.Options{AllowPartial: rapid.Bool().Draw(r, "partial")}
 			checkDeterminism(r, w, s, o)
 			kept := w.wellPlaced(s)
 			p := w.approve(s, o)
 			for _, op := range p.Operations {
-				if op.Action == state.Migrate && kept[op.Instance] && op.Reason.Code != ReasonHop &&
-					op.Reason.Code != ReasonResize {
+				if op.Action == state.Migrate && kept[op.Instance] && op.Reason.Code != plan.ReasonHop &&
+					op.Reason.Code != plan.ReasonResize {
 					r.Fatalf("%s moves without need: %+v", op.Instance, op)
 				}
 			}
 			w.convergeAtRandom(r, s, o)
-			if slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool {
+			if slices.ContainsFunc(p.Unplaced, func(u plan.Unplaced) bool {
 				return strings.HasPrefix(u.Reason.Message, "keeps its size")
 			}) {
 				w.approve(s, o) // another instance took the room first, so a further move may be needed
@@ -55,15 +57,15 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 
 // convergeAtRandom runs the operations approved for s. Some changes need a second apply: further edits of an instance
 // that is resumed, unshelved or ending a resize, and shelving an evacuated one.
-func (w *testFleet) convergeAtRandom(r *rapid.T, s *spec.Spec, o Options) {
+func (w *testFleet) convergeAtRandom(r *rapid.T, s *spec.Spec, o plan.Options) {
 	later := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
 		have, placed := w.st.Instances.Get(string(in.Address))
 		_, shelved := w.st.Shelved.Get(string(in.Address))
-		d := (*Domain)(nil)
+		d := (*observed.Domain)(nil)
 		if placed {
 			d = w.domain(have)
 		}
-		wakes := shelved || d != nil && d.Power == PowerPaused
+		wakes := shelved || d != nil && d.Power == observed.PowerPaused
 		return placed && have.Kept != nil || in.State == spec.Running && wakes ||
 			in.State == spec.Shelved && placed && !w.obs.Hosts[have.Host].Reachable
 	})
@@ -88,8 +90,8 @@ func TestReplanningInTheMiddleConverges(t *testing.T) {
 		for round := range rapid.IntRange(1, 5).Draw(r, "rounds") {
 			s = mutate(r, s, round)
 			w.passed += time.Duration(rapid.IntRange(0, 30).Draw(r, "hours")) * time.Hour
-			checkDeterminism(r, w, s, Options{})
-			p := w.approve(s, Options{})
+			checkDeterminism(r, w, s, plan.Options{})
+			p := w.approve(s, plan.Options{})
 			checkOneAtATime(r, w, p)
 			w.failures = rapid.Bool().Draw(r, "failures")
 			w.runAtRandom(r, rapid.IntRange(0, 12).Draw(r, "steps"))
@@ -97,7 +99,7 @@ func TestReplanningInTheMiddleConverges(t *testing.T) {
 		w.failures = false
 		w.runAtRandom(r, forever)
 		for tries := 0; ; tries++ {
-			p := w.approve(s, Options{})
+			p := w.approve(s, plan.Options{})
 			if p.Empty() {
 				break
 			}
@@ -110,7 +112,7 @@ func TestReplanningInTheMiddleConverges(t *testing.T) {
 }
 
 // checkOneAtATime checks that an instance with an unfinished operation gets no second one.
-func checkOneAtATime(r *rapid.T, w *testFleet, p *Plan) {
+func checkOneAtATime(r *rapid.T, w *testFleet, p *plan.Plan) {
 	planned := map[string]bool{}
 	for _, op := range p.Operations {
 		planned[op.ID] = true
@@ -199,7 +201,7 @@ func manualResize(end spec.ResizeEnd) *spec.Resize {
 }
 
 // checkDeterminism computes the same plan again from inputs in another order.
-func checkDeterminism(r *rapid.T, w *testFleet, s *spec.Spec, o Options) {
+func checkDeterminism(r *rapid.T, w *testFleet, s *spec.Spec, o plan.Options) {
 	want := w.plan(s, o)
 	for _, h := range w.obs.Hosts {
 		slices.Reverse(h.Domains)
@@ -385,7 +387,7 @@ func (w *testFleet) isGroupMoving(g spec.Address, on map[spec.Address]bool) bool
 func TestInputOrderOfInstancesDecidesTiesOnly(t *testing.T) {
 	s := fleetSpec(4, many("web", "small", 8)...)
 	w := newTestFleet(t, s)
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	count := map[spec.Address]int{}
 	for _, op := range p.Operations {
 		if op.Action == state.Create {
@@ -408,7 +410,7 @@ func TestSwapOfFullHosts(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	swapped := edit(s, func(s *spec.Spec) { s.Instances[0].Host, s.Instances[1].Host = "host.h2", "host.h1" })
-	p := w.plan(swapped, Options{})
+	p := w.plan(swapped, plan.Options{})
 	if len(p.Operations) != 3 {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
@@ -418,8 +420,8 @@ func TestSwapOfFullHosts(t *testing.T) {
 	}
 	// Without a third host there is no first step.
 	tight := edit(s, func(s *spec.Spec) { s.Hosts[2].Mode = spec.ModeCordon })
-	p = w.plan(tight, Options{})
-	if len(p.Operations) != 0 || len(p.Errors) != 2 || p.Errors[0].Code != CodeNoOrder || p.Summary.Unplaced != 2 ||
+	p = w.plan(tight, plan.Options{})
+	if len(p.Operations) != 0 || len(p.Errors) != 2 || p.Errors[0].Code != plan.CodeNoOrder || p.Summary.Unplaced != 2 ||
 		len(effectsOf(p).Changes) != 1 {
 		t.Errorf("%+v %+v %+v", p.Operations, p.Errors, p.Changes)
 	}

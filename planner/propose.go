@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/identity"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/target"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
@@ -16,11 +17,11 @@ import (
 // Propose returns st as if proposed were approved. Compute previews that state, and the leader computes it again before
 // it commits. proposed is the spec of one stack, and the result has the blocks of all. The spec to approve is that
 // stack's Part of the result rather than proposed, because it includes the effect of the options and the implied moves.
-func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
+func Propose(st state.State, proposed *spec.Spec, o plan.Options) state.State {
 	o = o.Within(cmp.Or(o.Tenant, proposed.TenantName()))
 	proposal := &state.Proposal{Tenant: o.Tenant, Conflicts: checkProposed(st, proposed, o)}
 	if len(proposal.Conflicts) > 0 {
-		proposed, o = st.Part(o.Tenant), Options{Tenant: o.Tenant}
+		proposed, o = st.Part(o.Tenant), plan.Options{Tenant: o.Tenant}
 	}
 	before := withRenumberedHosts(withoutOtherMoves(st, o.Tenant), proposed, o)
 	proposal.Replaces = before.Whole()
@@ -47,7 +48,7 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 }
 
 // proposeWhole is Propose without the checks between stacks.
-func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
+func proposeWhole(st state.State, proposed *spec.Spec, o plan.Options) state.State {
 	base := st.Desired
 	if base == nil {
 		base = state.NewDesired(&spec.Spec{})
@@ -85,13 +86,13 @@ func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 }
 
 // onlyRebuilds reports whether there are one-off commands and all of them are rebuilds.
-func onlyRebuilds(asks []Ask) bool {
-	return len(asks) > 0 && !slices.ContainsFunc(asks, func(a Ask) bool { return a.Action != AskRebuild })
+func onlyRebuilds(asks []plan.Ask) bool {
+	return len(asks) > 0 && !slices.ContainsFunc(asks, func(a plan.Ask) bool { return a.Action != plan.AskRebuild })
 }
 
 // withRenumberedHosts returns st with the hosts of lists at the addresses that the proposal gives them. A destroy or
 // rebuild does not take hosts from the proposal.
-func withRenumberedHosts(st state.State, proposed *spec.Spec, o Options) state.State {
+func withRenumberedHosts(st state.State, proposed *spec.Spec, o plan.Options) state.State {
 	if o.Destroy || onlyRebuilds(o.Asks) {
 		return st
 	}
@@ -151,6 +152,6 @@ func DestroySpec(base *spec.Spec, targets, exclude []spec.Address) *spec.Spec {
 // RebuildSpec returns base with the image and the config drive data of the asked instances taken from proposed. Locks
 // and prevent_destroy in proposed apply too; its other edits are left for the next plan. An asked instance that
 // proposed lacks is left out, which blocks the plan.
-func RebuildSpec(base, proposed *spec.Spec, asks []Ask) *spec.Spec {
+func RebuildSpec(base, proposed *spec.Spec, asks []plan.Ask) *spec.Spec {
 	return target.Rebuild(base, proposed, asks)
 }

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // checkProposed returns the reasons why a spec can't stand for the stack that the options name. A destroy takes only
 // protections from the spec, but must not end the host stack's guests from a folder that is meant for a tenant.
-func checkProposed(st state.State, proposed *spec.Spec, o Options) []stack.Conflict {
+func checkProposed(st state.State, proposed *spec.Spec, o plan.Options) []stack.Conflict {
 	switch whole := st.Whole(); {
 	case o.Destroy && o.Tenant != "":
 		return stack.CheckPart(&spec.Spec{Stack: o.Tenant, Tenant: true})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -31,19 +32,19 @@ func TestProtectionCountsBeforeItIsApplied(t *testing.T) {
 		destroy       bool
 		code          string
 	}{
-		"fewer, and protected":            {"---", "pp", false, CodePreventDestroy},
-		"fewer, and locked":               {"---", "ll", false, CodeLocked},
-		"fewer volumes, and protected":    {"---", "vv", false, CodePreventDestroy},
-		"destroy of a protected instance": {"---", "-p-", true, CodePreventDestroy},
-		"destroy of a locked instance":    {"---", "l--", true, CodeLocked},
-		"destroy of a protected volume":   {"---", "--v", true, CodePreventDestroy},
+		"fewer, and protected":            {"---", "pp", false, plan.CodePreventDestroy},
+		"fewer, and locked":               {"---", "ll", false, plan.CodeLocked},
+		"fewer volumes, and protected":    {"---", "vv", false, plan.CodePreventDestroy},
+		"destroy of a protected instance": {"---", "-p-", true, plan.CodePreventDestroy},
+		"destroy of a locked instance":    {"---", "l--", true, plan.CodeLocked},
+		"destroy of a protected volume":   {"---", "--v", true, plan.CodePreventDestroy},
 		"only another is protected":       {"---", "p-", false, ""},
 		"it was left out on purpose":      {"pp-", "pp", false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, list(c.before))
 			w.converge(list(c.before))
-			p := w.plan(list(c.after), Options{Destroy: c.destroy})
+			p := w.plan(list(c.after), plan.Options{Destroy: c.destroy})
 			refused := c.code != ""
 			if (p.Blocked() != nil) != refused || slices.Contains(codes(p.Errors), c.code) != refused {
 				t.Errorf("want %q, got %+v", c.code, p.Errors)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,24 +20,24 @@ func (w *testFleet) withQuota(base *spec.Spec, quotas ...spec.Quota) *spec.Spec 
 	return base
 }
 
-func wantOverQuota(t *testing.T, p *Plan, text string) {
+func wantOverQuota(t *testing.T, p *plan.Plan, text string) {
 	t.Helper()
-	if m := p.Blocked(); m == nil || m.Code != CodeQuota || !strings.Contains(fmt.Sprint(m.Summary, m.Detail), text) {
+	if m := p.Blocked(); m == nil || m.Code != plan.CodeQuota || !strings.Contains(fmt.Sprint(m.Summary, m.Detail), text) {
 		t.Errorf("want a refusal with %q, got %+v", text, p.Errors)
 	}
 }
 
-func warnsOf(p *Plan, text string) bool {
-	return slices.ContainsFunc(p.Warnings, func(m Message) bool { return strings.Contains(m.Summary, text) })
+func warnsOf(p *plan.Plan, text string) bool {
+	return slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return strings.Contains(m.Summary, text) })
 }
 
 func TestDefaultQuota(t *testing.T) {
 	w, base, shop := sharedFleet(t)
-	wantOverQuota(t, w.plan(tenantSpec("new", many("web", "small", 1001)...), Options{}), "1001 wanted, 1000 allowed")
+	wantOverQuota(t, w.plan(tenantSpec("new", many("web", "small", 1001)...), plan.Options{}), "1001 wanted, 1000 allowed")
 	base = w.withQuota(base, spec.Quota{Stack: "*", Limits: limits{spec.QuotaInstances: 1}},
 		spec.Quota{Stack: "shop", Limits: limits{spec.QuotaVolumes: 1}},
 		spec.Quota{Stack: "ci", Limits: limits{spec.QuotaInstances: spec.Unlimited}})
-	wantOverQuota(t, w.plan(tenantSpec("shop", many("web", "two", 3)...), Options{}), "3 wanted, 1 allowed")
+	wantOverQuota(t, w.plan(tenantSpec("shop", many("web", "two", 3)...), plan.Options{}), "3 wanted, 1 allowed")
 	if p := w.converge(shop); !warnsOf(p, "over its quota of instances") {
 		t.Errorf("%+v", p.Warnings)
 	}
@@ -51,7 +52,7 @@ func TestQuotaOfAddresses(t *testing.T) {
 		nic := &shop.Instances[0].NICs[0]
 		nic.ExtraIPs = append(nic.ExtraIPs, fmt.Sprint("10.0.9.", i))
 	}
-	wantOverQuota(t, w.plan(shop, Options{}), "addresses: 9 wanted, 8 allowed, 2 in use")
+	wantOverQuota(t, w.plan(shop, plan.Options{}), "addresses: 9 wanted, 8 allowed, 2 in use")
 }
 
 func TestConsent(t *testing.T) {
@@ -107,15 +108,15 @@ func TestConsent(t *testing.T) {
 		w := newTestFleet(t, base)
 		w.converge(base)
 		ask(shop, 0)
-		wantOverQuota(t, w.plan(shop, Options{}), text)
+		wantOverQuota(t, w.plan(shop, plan.Options{}), text)
 		w.withQuota(base, all)
-		w.approve(shop, Options{})
-		w.approve(base, Options{})
-		if p := w.approve(shop, Options{}); p.Blocked() != nil || !warnsOf(p, text) {
+		w.approve(shop, plan.Options{})
+		w.approve(base, plan.Options{})
+		if p := w.approve(shop, plan.Options{}); p.Blocked() != nil || !warnsOf(p, text) {
 			t.Errorf("%s, which the stack has already: %+v, %+v", text, p.Errors, p.Warnings)
 		}
 		ask(shop, 1)
-		wantOverQuota(t, w.plan(shop, Options{}), text)
+		wantOverQuota(t, w.plan(shop, plan.Options{}), text)
 	}
 }
 
@@ -127,13 +128,13 @@ func TestPrecacheNeedsConsentForPools(t *testing.T) {
 	w := newTestFleet(t, base)
 	w.addPool("/q")
 	w.converge(base)
-	wantOverQuota(t, w.plan(shop, Options{}), "is precached in pool.q")
+	wantOverQuota(t, w.plan(shop, plan.Options{}), "is precached in pool.q")
 	shop.Images[0].Precache.Pools = nil
-	if p := w.plan(shop, Options{}); len(p.Operations) != 1 || p.Operations[0].Pool.Path == "/q" {
+	if p := w.plan(shop, plan.Options{}); len(p.Operations) != 1 || p.Operations[0].Pool.Path == "/q" {
 		t.Errorf("without consent: %+v, %+v", p.Operations, p.Errors)
 	}
 	w.withQuota(base, spec.Quota{Stack: "shop", Pools: []spec.Address{"pool.q"}})
-	if p := w.plan(shop, Options{}); len(p.Operations) != 2 {
+	if p := w.plan(shop, plan.Options{}); len(p.Operations) != 2 {
 		t.Errorf("with consent: %+v, %+v", p.Operations, p.Errors)
 	}
 }
@@ -168,13 +169,13 @@ func TestFullTrashRefusesOnlyNewDisks(t *testing.T) {
 	}
 	w.converge(withVolumes("x", "y"))
 	w.converge(withVolumes("x"))
-	wantOverQuota(t, w.plan(withVolumes("x", "z"), Options{}), "128 MiB in the trash")
-	snapshot := Options{Tenant: "lab", Asks: []Ask{{Action: AskSnapshot, Instance: "instance.a"}}}
+	wantOverQuota(t, w.plan(withVolumes("x", "z"), plan.Options{}), "128 MiB in the trash")
+	snapshot := plan.Options{Tenant: "lab", Asks: []plan.Ask{{Action: plan.AskSnapshot, Instance: "instance.a"}}}
 	wantOverQuota(t, Compute(w.st, w.obs, w.now(), snapshot), "trash delete")
 	if w.converge(lab); w.st.Trash.Len() != 2 {
 		t.Errorf("the trash has %d entries", w.st.Trash.Len())
 	}
-	undelete := Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.x"}}}
+	undelete := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "volume.x"}}}
 	if p := w.plan(withVolumes("x"), undelete); p.Blocked() != nil {
 		t.Errorf("an undelete: %+v", p.Errors)
 	}
@@ -184,7 +185,7 @@ func TestFullTrashRefusesOnlyNewDisks(t *testing.T) {
 func TestQuotaOfSpecSize(t *testing.T) {
 	w, base, shop := sharedFleet(t)
 	shop.Keypairs = []spec.Keypair{{Address: "shop/keypair.k", PublicKey: strings.Repeat("x", 4<<20)}}
-	wantOverQuota(t, w.plan(shop, Options{}), "5 MiB, and its quota of spec_size is 4 MiB")
+	wantOverQuota(t, w.plan(shop, plan.Options{}), "5 MiB, and its quota of spec_size is 4 MiB")
 	w.withQuota(base, spec.Quota{Stack: "shop", Limits: limits{spec.QuotaSpecSize: 5}})
 	w.converge(shop)
 	w.withQuota(base)
@@ -230,21 +231,21 @@ func TestDrainOverrulesTenants(t *testing.T) {
 				func(s *spec.Spec) { s.Hosts[0].Mode, s.Hosts[1].Mode = spec.ModeDrain, spec.ModeDrain },
 			} {
 				s := edit(drained, hopeless)
-				if p := w.plan(s, Options{}); len(p.Errors) == 0 || len(p.Operations) > 0 ||
+				if p := w.plan(s, plan.Options{}); len(p.Errors) == 0 || len(p.Operations) > 0 ||
 					strings.Contains(fmt.Sprint(p.Errors), "hold_hosts") != (s.Quotas != nil) {
 					t.Errorf("a drain that can't succeed: %q, %+v", subjects(p), p.Errors)
 				}
 			}
-			if Judge(w.plan(drained, Options{}), Policy{}).Auto {
+			if Judge(w.plan(drained, plan.Options{}), Policy{}).Auto {
 				t.Error("the drain needs no approval")
 			}
-			if p := w.approve(drained, Options{}); len(p.Errors) > 0 || !warnsOf(p, "against the wishes") {
+			if p := w.approve(drained, plan.Options{}); len(p.Errors) > 0 || !warnsOf(p, "against the wishes") {
 				t.Fatalf("%+v, %+v", p.Errors, p.Warnings)
 			}
-			if p := w.plan(base, Options{}); len(p.Cancel) != len(w.pending()) {
+			if p := w.plan(base, plan.Options{}); len(p.Cancel) != len(w.pending()) {
 				t.Errorf("taking the drain back withdraws %q of %q", p.Cancel, w.pending())
 			}
-			for _, o := range []Options{{Tenant: "shop"}, {Unasked: true}} {
+			for _, o := range []plan.Options{{Tenant: "shop"}, {Unasked: true}} {
 				if p := Compute(w.st, w.obs, w.now(), o); len(p.Cancel) > 0 {
 					t.Errorf("%+v withdraws %q", o, p.Cancel)
 				}
@@ -253,7 +254,7 @@ func TestDrainOverrulesTenants(t *testing.T) {
 				t.Errorf("%s keeps %s", from, w.st.Residents(from))
 			}
 			shop.Instances[0].Locked = ""
-			if p := w.plan(shop, Options{}); (name == "host" || name == "zone") &&
+			if p := w.plan(shop, plan.Options{}); (name == "host" || name == "zone") &&
 				(len(p.Unplaced)+len(p.Errors) > 0 || !warnsOf(p, "is out of service")) {
 				t.Errorf("the tenant's plan during the drain: %+v, %+v, %+v", p.Unplaced, p.Errors, p.Warnings)
 			}
@@ -267,14 +268,14 @@ func TestDrainTellsWhatTenantsHaveDoneMeanwhile(t *testing.T) {
 	w, base, shop := sharedFleet(t)
 	from := w.at("shop/instance.web[0]")
 	drained := edit(base, func(s *spec.Spec) { spec.NewIndex(s).Hosts[from].Mode = spec.ModeDrain })
-	seen := w.plan(drained, Options{})
+	seen := w.plan(drained, plan.Options{})
 	shop.Instances[0].Host = from
-	if w.converge(shop); w.plan(drained, Options{}).Digest == seen.Digest {
+	if w.converge(shop); w.plan(drained, plan.Options{}).Digest == seen.Digest {
 		t.Error("the approval of an ordinary drain would overrule the pin")
 	}
 	shop.Instances[0].State = spec.Stopped
-	w.approve(shop, Options{})
-	if p := w.plan(drained, Options{}); !warnsOf(p, "shop/instance.web[0] stays on") {
+	w.approve(shop, plan.Options{})
+	if p := w.plan(drained, plan.Options{}); !warnsOf(p, "shop/instance.web[0] stays on") {
 		t.Errorf("a busy guest is passed over in silence: %+v", p.Warnings)
 	}
 }

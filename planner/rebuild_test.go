@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,43 +19,43 @@ func TestRebuild(t *testing.T) {
 		})
 		s.Instances[0].Image = "image.j"
 	}
-	asked := []Ask{{Action: AskRebuild, Instance: "instance.a"}}
+	asked := []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}
 	for name, c := range map[string]struct {
 		edit  func(*spec.Spec)
-		asks  []Ask
-		power Power
+		asks  []plan.Ask
+		power observed.Power
 		want  string // reason, image and whether it interrupts, or the code of the error
 	}{
-		"other image": {newImage, nil, PowerRunning, "image-changed image.j true"},
+		"other image": {newImage, nil, observed.PowerRunning, "image-changed image.j true"},
 		"other source": {func(s *spec.Spec) {
 			s.Images = slices.Clone(s.Images)
 			s.Images[0].Location = "/new"
 			s.Instances[1].Lifecycle.IgnoreChanges = []string{"image"}
-		}, nil, PowerRunning, "image-changed image.i true"},
-		"while off":    {newImage, nil, PowerOff, "image-changed image.j false"},
-		"while paused": {newImage, nil, PowerPaused, CodeTransition},
-		"asked for":    {func(*spec.Spec) {}, asked, PowerRunning, "requested image.i true"},
+		}, nil, observed.PowerRunning, "image-changed image.i true"},
+		"while off":    {newImage, nil, observed.PowerOff, "image-changed image.j false"},
+		"while paused": {newImage, nil, observed.PowerPaused, plan.CodeTransition},
+		"asked for":    {func(*spec.Spec) {}, asked, observed.PowerRunning, "requested image.i true"},
 		"locked": {func(s *spec.Spec) { newImage(s); s.Instances[0].Locked = "audit" }, nil,
-			PowerRunning, CodeLocked},
+			observed.PowerRunning, plan.CodeLocked},
 		"prevent_destroy": {func(s *spec.Spec) {
 			newImage(s)
 			s.Instances[0].Lifecycle.PreventDestroy = true
-		}, nil, PowerRunning, CodePreventDestroy},
+		}, nil, observed.PowerRunning, plan.CodePreventDestroy},
 		"ignored": {func(s *spec.Spec) { newImage(s); s.Instances[0].Lifecycle.IgnoreChanges = []string{"image"} }, nil,
-			PowerRunning, ""},
+			observed.PowerRunning, ""},
 		"asked for, image ignored": {func(s *spec.Spec) {
 			newImage(s)
 			s.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
 		}, asked,
-			PowerRunning, "requested image.i true"},
+			observed.PowerRunning, "requested image.i true"},
 		"too large": {func(s *spec.Spec) {
 			newImage(s)
 			s.Images[len(s.Images)-1].MinDisk = 1 << 30
-		}, nil, PowerRunning, CodeFlavorTooSmall},
+		}, nil, observed.PowerRunning, plan.CodeFlavorTooSmall},
 		"another architecture": {func(s *spec.Spec) {
 			newImage(s)
 			s.Images[len(s.Images)-1].Properties = map[string]string{"hw_architecture": "riscv64"}
-		}, nil, PowerRunning, CodeNoValidHost},
+		}, nil, observed.PowerRunning, plan.CodeNoValidHost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
@@ -68,15 +70,15 @@ func TestRebuild(t *testing.T) {
 			w.domain(a).Power = c.power
 			st := w.st
 			if c.asks == nil {
-				st = Propose(w.st, next, Options{})
+				st = Propose(w.st, next, plan.Options{})
 			}
-			p := Compute(st, w.obs, testTime, Options{Asks: c.asks})
+			p := Compute(st, w.obs, testTime, plan.Options{Asks: c.asks})
 			got := ""
 			for _, op := range p.Operations {
 				if op.Action != state.Rebuild {
 					continue // separate operations start and resume it
 				}
-				line := p.Changes[slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action == ActRebuild })]
+				line := p.Changes[slices.IndexFunc(p.Changes, func(ch plan.Change) bool { return ch.Action == plan.ActRebuild })]
 				got += fmt.Sprint(op.Reason.Code, " ", op.Build.Image, " ", line.Interrupts)
 				if op.Build.UUID != a.UUID || op.Build.NICs[0] != a.NICs[0] || op.Instance != a.Address ||
 					op.Block != "instance.a" {
@@ -105,7 +107,7 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
 		s.Instances[0].Image, s.Instances[0].Flavor = "image.j", "flavor.big"
-	}), Options{})
+	}), plan.Options{})
 	if len(effectsOf(p).Changes) != 3 || p.Summary.Interrupt != 1 {
 		t.Errorf("%d interrupted by %+v", p.Summary.Interrupt, p.Changes)
 	}
@@ -114,7 +116,9 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 // In edited but unapplied files, the requested address may denote a different instance. The rebuild is then refused,
 // and the error explains which is which.
 func TestRebuildOfWhoKnowsWhom(t *testing.T) {
-	asked := func(a spec.Address) Options { return Options{Asks: []Ask{{Action: AskRebuild, Instance: a}}} }
+	asked := func(a spec.Address) plan.Options {
+		return plan.Options{Asks: []plan.Ask{{Action: plan.AskRebuild, Instance: a}}}
+	}
 	for name, tt := range map[string]struct {
 		next  func() *spec.Spec
 		ask   spec.Address
@@ -175,14 +179,14 @@ func TestRebuildIsForOne(t *testing.T) {
 			{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("2")},
 		}
 	})
-	w.approve(next, Options{Asks: []Ask{{Action: AskRebuild, Instance: "instance.a"}}})
+	w.approve(next, plan.Options{Asks: []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}})
 	for _, ch := range w.replan().Changes {
 		if ch.Address == "instance.b" {
 			t.Errorf("%+v", ch)
 		}
 	}
-	if p := w.plan(next, Options{}); !slices.ContainsFunc(p.Changes, func(ch Change) bool {
-		return ch.Address == "instance.b" && ch.Action == ActRebuild
+	if p := w.plan(next, plan.Options{}); !slices.ContainsFunc(p.Changes, func(ch plan.Change) bool {
+		return ch.Address == "instance.b" && ch.Action == plan.ActRebuild
 	}) {
 		t.Errorf("the folder as a whole: %+v", p.Changes)
 	}

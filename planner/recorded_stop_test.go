@@ -10,23 +10,25 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func recordedStopOf(a spec.Address) Options {
-	return Options{Asks: []Ask{{Action: AskStop, Instance: a, Record: true, Reason: "leaks `rm`"}}}
+func recordedStopOf(a spec.Address) plan.Options {
+	return plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: a, Record: true, Reason: "leaks `rm`"}}}
 }
 
 func TestRecordStop(t *testing.T) {
 	type fixture struct {
 		w *testFleet
 		s *spec.Spec
-		d *Domain
+		d *observed.Domain
 	}
 	apply := func(change func(*spec.Instance)) func(fixture) {
 		return func(f fixture) {
 			change(&f.s.Instances[0])
-			f.w.approve(edit(f.s, func(*spec.Spec) {}), Options{})
+			f.w.approve(edit(f.s, func(*spec.Spec) {}), plan.Options{})
 		}
 	}
 	for name, c := range map[string]struct {
@@ -35,17 +37,17 @@ func TestRecordStop(t *testing.T) {
 		stops, cancels   int
 	}{
 		"running":        {func(fixture) {}, "stop", "", 1, 0},
-		"crashed":        {func(f fixture) { f.d.Power = PowerCrashed }, "stop", "", 1, 0},
-		"paused":         {func(f fixture) { f.d.Power = PowerPaused }, "stop", "", 1, 0},
-		"suspended":      {func(f fixture) { f.d.Power = PowerSaved }, "", "", 1, 0},
-		"silent":         {func(f fixture) { f.w.silence(f.w.at("instance.a")) }, "", CodeNotKnownOff, 1, 0},
-		"fenced":         {func(f fixture) { f.w.switchOff(f.w.at("instance.a")) }, "", CodeNotKnownOff, 1, 0},
-		"locked":         {apply(func(in *spec.Instance) { in.Locked = "audit" }), "", CodeLocked, 0, 0},
+		"crashed":        {func(f fixture) { f.d.Power = observed.PowerCrashed }, "stop", "", 1, 0},
+		"paused":         {func(f fixture) { f.d.Power = observed.PowerPaused }, "stop", "", 1, 0},
+		"suspended":      {func(f fixture) { f.d.Power = observed.PowerSaved }, "", "", 1, 0},
+		"silent":         {func(f fixture) { f.w.silence(f.w.at("instance.a")) }, "", plan.CodeNotKnownOff, 1, 0},
+		"fenced":         {func(f fixture) { f.w.switchOff(f.w.at("instance.a")) }, "", plan.CodeNotKnownOff, 1, 0},
+		"locked":         {apply(func(in *spec.Instance) { in.Locked = "audit" }), "", plan.CodeLocked, 0, 0},
 		"level 12":       {func(f fixture) { f.w.st.Level = state.LevelDrift - 1 }, "", "is upgraded", 0, 0},
 		"resize pending": {apply(func(in *spec.Instance) { in.Flavor = "flavor.two" }), "stop", "", 1, 0},
 		"block agrees":   {apply(func(in *spec.Instance) { in.State = spec.Stopped }), "stop", "", 0, 1},
 		"reboot pending": {func(f fixture) {
-			f.w.approve(f.s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
+			f.w.approve(f.s, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.a"}}})
 		}, "stop", "", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +89,7 @@ func TestWhatEndsARecordedStop(t *testing.T) {
 			}
 			in, _ := w.st.Instances.Get(string(s.Instances[0].Address))
 			_, messages := outline(w.replan())
-			if (in.RecordedStop != nil) != c.lasts || (w.domain(in).Power == PowerOff) != c.lasts ||
+			if (in.RecordedStop != nil) != c.lasts || (w.domain(in).Power == observed.PowerOff) != c.lasts ||
 				strings.Contains(messages, `"leaks 'rm'"`) != c.lasts {
 				t.Errorf("it is %s, with the stop %v; the plan says %q", w.domain(in).Power, in.RecordedStop, messages)
 			}
@@ -100,9 +102,9 @@ func TestRefusedStartKeepsTheStop(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	w.approve(s, recordedStopOf("instance.a"))
 	w.run()
-	start := Options{Asks: []Ask{{Action: AskStart, Instance: "instance.a"}}}
+	start := plan.Options{Asks: []plan.Ask{{Action: plan.AskStart, Instance: "instance.a"}}}
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
-	if p := w.plan(locked, start); len(p.Stops) > 0 || !slices.Contains(codes(p.Errors), CodeLocked) {
+	if p := w.plan(locked, start); len(p.Stops) > 0 || !slices.Contains(codes(p.Errors), plan.CodeLocked) {
 		t.Errorf("stops %v, errors %v", p.Stops, p.Errors)
 	}
 	if p := w.plan(s, start); len(p.Stops) != 1 || !p.Stops[0].Lift || len(p.Operations) != 1 {
@@ -114,16 +116,16 @@ func TestLockHindersNeitherTheFleetsStopNorItsEnd(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
 	w.converge(s)
-	for _, ask := range []Ask{
-		{Action: AskStop, Instance: "instance.a", Record: true, DespiteLock: true, ByFleet: true},
-		{Action: AskStart, Instance: "instance.a", ByFleet: true},
+	for _, ask := range []plan.Ask{
+		{Action: plan.AskStop, Instance: "instance.a", Record: true, DespiteLock: true, ByFleet: true},
+		{Action: plan.AskStart, Instance: "instance.a", ByFleet: true},
 	} {
-		w.approve(s, Options{Asks: []Ask{ask}})
+		w.approve(s, plan.Options{Asks: []plan.Ask{ask}})
 		if p := w.replan(); len(p.Cancel)+len(p.Operations)+len(p.Errors) > 0 {
 			t.Errorf("%s pending: withdrawn %v, planned %v, errors %v", ask.Action, p.Cancel, p.Changes, p.Errors)
 		}
 		w.run()
-		if in, _ := w.st.Instances.Get("instance.a"); (w.domain(in).Power == PowerOff) != (ask.Action == AskStop) {
+		if in, _ := w.st.Instances.Get("instance.a"); (w.domain(in).Power == observed.PowerOff) != (ask.Action == plan.AskStop) {
 			t.Errorf("after the %s it is %s", ask.Action, w.domain(in).Power)
 		}
 	}
@@ -136,16 +138,16 @@ func TestRecordedStopOfRescuedGuestHasAWayOut(t *testing.T) {
 	w.approve(withRescue(s, spec.Rescued), recordedStopOf("instance.a"))
 	w.run()
 	s = withRescue(s, spec.Running, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" })
-	p := w.approve(s, Options{AllowPartial: true})
+	p := w.approve(s, plan.Options{AllowPartial: true})
 	if len(p.Operations) > 0 || len(p.Errors) != 1 ||
 		!strings.Contains(strings.Join(p.Errors[0].Detail, " "), "`novaplan start instance.a`") {
 		t.Fatalf("operations %v, errors %+v", p.Operations, p.Errors)
 	}
-	if p = w.approve(s, Options{Asks: []Ask{{Action: AskStart, Instance: "instance.a"}}}); len(p.Errors) > 0 {
+	if p = w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskStart, Instance: "instance.a"}}}); len(p.Errors) > 0 {
 		t.Fatalf("the start has the errors %+v", p.Errors)
 	}
 	w.run()
-	w.approve(s, Options{AllowPartial: true}) // This ends the rescue.
+	w.approve(s, plan.Options{AllowPartial: true}) // This ends the rescue.
 	w.run()
 	w.converge(s)
 	if in, _ := w.st.Instances.Get("instance.a"); in.Rescued() || in.RecordedStop != nil || in.Flavor != "flavor.two" {
@@ -160,8 +162,8 @@ func TestNoPlanStartsAGuestWithARecordedStop(t *testing.T) {
 		w := newTestFleet(r, s)
 		for round := range rapid.IntRange(2, 5).Draw(r, "rounds") {
 			s = mutate(r, s, round)
-			p := w.approve(s, Options{AllowPartial: true})
-			w.convergeAtRandom(r, s, Options{AllowPartial: true})
+			p := w.approve(s, plan.Options{AllowPartial: true})
+			w.convergeAtRandom(r, s, plan.Options{AllowPartial: true})
 			for _, in := range w.st.RecordedStops() {
 				if _, isShelved := w.st.Shelved.Get(string(in.Address)); isShelved {
 					continue

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,80 +24,80 @@ func TestWhatIsRefused(t *testing.T) {
 			s.Flavors = append(slices.Clone(s.Flavors),
 				spec.Flavor{Address: "flavor.tiny", VCPUs: 1, RAM: 1024, Disk: 512})
 			s.Instances[0].Flavor = "flavor.tiny"
-		}, CodeSmallerDisk, "instance.a can't be resized to tiny: disk 1024 -> 512 MiB, and disks never shrink"},
+		}, plan.CodeSmallerDisk, "instance.a can't be resized to tiny: disk 1024 -> 512 MiB, and disks never shrink"},
 		"other pool": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.q", Path: "/q"})
 			s.Instances[0].Pool = "pool.q"
-		}, CodeUnsupported, "can't move to /q: h1 doesn't have that pool It stays where it is with:  pool = pool.p"},
+		}, plan.CodeUnsupported, "can't move to /q: h1 doesn't have that pool It stays where it is with:  pool = pool.p"},
 		"renamed block": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].Address = "instance.b"
-		}, CodeLikelyRename, "was it renamed?"},
-		"host with guests removed": {func(_ *testFleet, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, CodeHostHoldsGuests,
+		}, plan.CodeLikelyRename, "was it renamed?"},
+		"host with guests removed": {func(_ *testFleet, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, plan.CodeHostHoldsGuests,
 			"h1 left the spec and still holds 1 instance"},
 		"claimed by another": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Owner, w.obs.Hosts["host.h2"].Claimed = "other", false
-		}, CodeHostForeign, "h2 is claimed by cluster other"},
+		}, plan.CodeHostForeign, "h2 is claimed by cluster other"},
 		"one machine twice": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.UUID = "host.h1"
-		}, CodeHostTwin, "same host UUID"},
-		"fenced": {func(_ *testFleet, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, CodeFencedRuns,
+		}, plan.CodeHostTwin, "same host UUID"},
+		"fenced": {func(_ *testFleet, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, plan.CodeFencedRuns,
 			"but answers, and 1 instance runs there"},
 		"unknown domain of ours": {func(w *testFleet, _ *spec.Spec) {
-			w.foreign("host.h2", Domain{UUID: "x", Name: "np-x", Cluster: testCluster, Address: "instance.z"})
-		}, CodeUnknownDomain, "novaplan takeover"},
+			w.foreign("host.h2", observed.Domain{UUID: "x", Name: "np-x", Cluster: testCluster, Address: "instance.z"})
+		}, plan.CodeUnknownDomain, "novaplan takeover"},
 		"wanted address of another cluster": {func(w *testFleet, s *spec.Spec) {
-			w.foreign("host.h2", Domain{UUID: "x", Name: "np-x", Cluster: "other", Address: "instance.z"})
+			w.foreign("host.h2", observed.Domain{UUID: "x", Name: "np-x", Cluster: "other", Address: "instance.z"})
 			s.Instances = append(s.Instances, inst("z", "big"))
-		}, CodeOtherCluster, "instance.z exists"},
+		}, plan.CodeOtherCluster, "instance.z exists"},
 		"domain of the same name": {func(w *testFleet, s *spec.Spec) {
 			name := state.DomainName(state.InstanceUUID(testCluster, "instance.z", 1), "z")
-			w.foreign("host.h2", Domain{UUID: "x", Name: name})
+			w.foreign("host.h2", observed.Domain{UUID: "x", Name: name})
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].Host = "host.h2"
-		}, CodeNameTaken, "isn't ours"},
+		}, plan.CodeNameTaken, "isn't ours"},
 		"address pool exhausted": {func(_ *testFleet, s *spec.Spec) {
 			s.Networks = []spec.Network{
 				{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", PoolFirst: "10.0.0.2",
 					PoolLast: "10.0.0.2"},
 			}
 			s.Instances = append(s.Instances, inst("z", "big"))
-		}, CodeNoAddress, "no free address left between 10.0.0.2 and 10.0.0.2"},
+		}, plan.CodeNoAddress, "no free address left between 10.0.0.2 and 10.0.0.2"},
 		"fixed ip taken": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.0.2"}}
-		}, CodeAddressTaken, "belongs to instance.a"},
+		}, plan.CodeAddressTaken, "belongs to instance.a"},
 		"broadcast address": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.255.255"}}
-		}, CodeAddressTaken, "10.0.255.255 is the broadcast address of 10.0.0.0/16"},
+		}, plan.CodeAddressTaken, "10.0.255.255 is the broadcast address of 10.0.0.0/16"},
 		"flavor too small for the image": {func(_ *testFleet, s *spec.Spec) {
 			s.Images = append(slices.Clone(s.Images),
 				spec.Image{Address: "image.j", Name: "j", MinRAM: 2048, MinDisk: 4096})
 			s.Instances = append(s.Instances, inst("z", "small"))
 			s.Instances[1].Image = "image.j"
-		}, CodeFlavorTooSmall,
+		}, plan.CodeFlavorTooSmall,
 			"min_ram is 2048 MiB, flavor small has 1024 min_disk is 4096 MiB, flavor small has 1024"},
 		"no host takes it": {func(_ *testFleet, s *spec.Spec) {
 			s.Flavors = append(slices.Clone(s.Flavors), spec.Flavor{Address: "flavor.huge", VCPUs: 1, RAM: 99999})
 			s.Instances = append(s.Instances, inst("z", "huge"))
-		}, CodeNoValidHost, "2 hosts: 2 short of memory"},
+		}, plan.CodeNoValidHost, "2 hosts: 2 short of memory"},
 		"group that can't be met": {func(_ *testFleet, s *spec.Spec) {
 			s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity}}
 			s.Instances = append(s.Instances, many("z", "small", 3)...)
 			for i := 1; i < 4; i++ {
 				s.Instances[i].Group = "server_group.g"
 			}
-		}, CodeNoValidHost, "2 taken by its anti-affinity group"},
+		}, plan.CodeNoValidHost, "2 taken by its anti-affinity group"},
 		"network missing": {func(w *testFleet, s *spec.Spec) {
 			s.Networks = append(slices.Clone(s.Networks), spec.Network{Address: "network.m", Name: "m", Bridge: "br9"})
 			s.Instances = append(s.Instances, inst("z", "small"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.m"}}
-		}, CodeNoValidHost, "2 without its network"},
+		}, plan.CodeNoValidHost, "2 without its network"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, _ := singleInstance(t)
 			changed := edit(s, func(s *spec.Spec) { c.change(w, s) })
-			p := w.plan(changed, Options{})
+			p := w.plan(changed, plan.Options{})
 			var said []string
 			for _, m := range append(p.Errors, p.Warnings...) {
 				said = append(said, m.Code+": "+m.Summary+" "+strings.Join(m.Detail, " "))
@@ -108,12 +110,12 @@ func TestWhatIsRefused(t *testing.T) {
 			}) {
 				t.Errorf("said %q", said)
 			}
-			blocks := slices.Contains([]string{CodeLikelyRename, CodeHostHoldsGuests}, c.code)
+			blocks := slices.Contains([]string{plan.CodeLikelyRename, plan.CodeHostHoldsGuests}, c.code)
 			if (p.Blocked() != nil) != blocks {
 				t.Errorf("blocked: %+v", p.Blocked())
 			}
 			for _, op := range p.Operations {
-				if op.Action != state.Create || c.code != CodeNoValidHost {
+				if op.Action != state.Create || c.code != plan.CodeNoValidHost {
 					t.Errorf("operation %+v", op)
 				}
 			}
@@ -122,7 +124,7 @@ func TestWhatIsRefused(t *testing.T) {
 }
 
 // foreign adds to the observation a domain that the record doesn't know.
-func (w *testFleet) foreign(host spec.Address, d Domain) {
+func (w *testFleet) foreign(host spec.Address, d observed.Domain) {
 	w.obs.Hosts[host].Domains = append(w.obs.Hosts[host].Domains, d)
 }
 
@@ -131,9 +133,9 @@ func TestPreventDestroyHoldsWhenTheBlockIsGone(t *testing.T) {
 	s.Instances[0].Lifecycle.PreventDestroy = true
 	w := newTestFleet(t, s)
 	w.converge(s)
-	for _, o := range []Options{{}, {Destroy: true}} {
+	for _, o := range []plan.Options{{}, {Destroy: true}} {
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = nil }), o)
-		if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodePreventDestroy}) ||
+		if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodePreventDestroy}) ||
 			p.Blocked() == nil {
 			t.Errorf("%+v: %+v %+v", o, p.Operations, p.Errors)
 		}
@@ -154,7 +156,7 @@ func TestRemovedBlockForgets(t *testing.T) {
 func TestEmptyHostThatLeavesIsUnclaimed(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	p := w.converge(edit(s, func(s *spec.Spec) { s.Hosts = s.Hosts[:1] }))
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.Unclaim || p.Changes[0].Action != ActUnclaim {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.Unclaim || p.Changes[0].Action != plan.ActUnclaim {
 		t.Errorf("%+v", p)
 	}
 	if _, known := w.st.Hosts.Get("host.h2"); known {
@@ -180,19 +182,19 @@ func TestAddressOfALeavingInstanceIsPassedOn(t *testing.T) {
 func TestDestroyAndTarget(t *testing.T) {
 	s := fleetSpec(2, append(many("web", "small", 3), inst("db", "big"))...)
 	w := newTestFleet(t, s)
-	first := w.approve(s, Options{Target: []spec.Address{"instance.web[1]"}})
+	first := w.approve(s, plan.Options{Target: []spec.Address{"instance.web[1]"}})
 	if first.Summary.Create != 1 {
 		t.Fatalf("%+v %+v", first.Summary, first.Errors)
 	}
 	w.run()
 	w.checkConverged()
-	p := w.approve(s, Options{Exclude: []spec.Address{"instance.db"}})
+	p := w.approve(s, plan.Options{Exclude: []spec.Address{"instance.db"}})
 	if p.Summary.Create != 2 {
 		t.Errorf("%+v", p.Summary)
 	}
 	w.run()
-	p = w.approve(s, Options{Destroy: true})
-	if p.Summary.Terminate != 3 || p.Changes[2].Reason.Code != ReasonDestroy || p.Changes[0].Action != ActUnclaim {
+	p = w.approve(s, plan.Options{Destroy: true})
+	if p.Summary.Terminate != 3 || p.Changes[2].Reason.Code != plan.ReasonDestroy || p.Changes[0].Action != plan.ActUnclaim {
 		t.Errorf("%+v %+v", p.Summary, p.Changes)
 	}
 	for _, op := range p.Operations[3:] {
@@ -221,21 +223,21 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 		w.domain(in).Disks = []string{"/p/" + in.UUID}
 	}
 	w.obs.Hosts["host.h3"].Reachable = false
-	p := w.approve(s, Options{Destroy: true})
+	p := w.approve(s, plan.Options{Destroy: true})
 	if p.Summary.Terminate != 2 || len(p.Operations) != 2 || p.Blocked() != nil {
 		t.Fatalf("%+v %+v", p.Summary, p.Errors)
 	}
-	if !slices.Equal(codes(p.Warnings), []string{CodeHostHoldsTrash}) ||
+	if !slices.Equal(codes(p.Warnings), []string{plan.CodeHostHoldsTrash}) ||
 		!strings.Contains(p.Warnings[0].Detail[0], "from 2026-11-24 09:00 UTC on") ||
 		!strings.Contains(p.Warnings[0].Summary, "with the disks of 2 instances in the trash") {
 		t.Errorf("%+v", p.Warnings)
 	}
-	if !slices.Equal(codes(p.Errors), []string{CodeHostHoldsGuests}) {
+	if !slices.Equal(codes(p.Errors), []string{plan.CodeHostHoldsGuests}) {
 		t.Errorf("%+v", p.Errors)
 	}
 	w.run()
 	w.obs.Hosts["host.h3"].Reachable = true
-	p = w.approve(s, Options{Destroy: true})
+	p = w.approve(s, plan.Options{Destroy: true})
 	if p.Summary.Terminate != 1 || len(p.Errors) != 0 {
 		t.Fatalf("the one that was out of reach: %+v %+v", p.Summary, p.Errors)
 	}
@@ -245,7 +247,7 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	}
 	w.checkConverged() // waiting for trash to expire isn't pending work
 	w.st.Trash = state.Map[*state.Trash]{}
-	p = w.approve(s, Options{Destroy: true})
+	p = w.approve(s, plan.Options{Destroy: true})
 	if len(p.Operations) != 3 || p.Operations[0].Action != state.Unclaim || len(p.Warnings) != 0 {
 		t.Errorf("with the trash empty: %+v", p.Operations)
 	}
@@ -260,7 +262,7 @@ func TestHostLeavesWithItsGuests(t *testing.T) {
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances = nil
 		s.Hosts = slices.DeleteFunc(s.Hosts, func(h spec.Host) bool { return h.Address == w.at("instance.a") })
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate || p.Operations[1].Action != state.Unclaim ||
 		len(p.Errors) != 0 {
 		t.Errorf("%+v %+v", p.Operations, p.Errors)
@@ -271,7 +273,7 @@ func TestHostLeavesWithItsGuests(t *testing.T) {
 
 func TestUnusedHostIsForgotten(t *testing.T) {
 	w := newTestFleet(t, fleetSpec(2))
-	p := w.approve(fleetSpec(1), Options{}) // the second host was recorded for a spec that was never approved
+	p := w.approve(fleetSpec(1), plan.Options{}) // the second host was recorded for a spec that was never approved
 	if _, still := w.st.Hosts.Get("host.h2"); still || len(p.Operations) != 1 {
 		t.Errorf("operations %+v", p.Operations)
 	}
@@ -280,8 +282,8 @@ func TestUnusedHostIsForgotten(t *testing.T) {
 func TestHostThatComesBackIsNotReleased(t *testing.T) {
 	w := newTestFleet(t, fleetSpec(2))
 	w.converge(fleetSpec(2))
-	w.approve(fleetSpec(1), Options{})
-	p := w.approve(fleetSpec(2), Options{})
+	w.approve(fleetSpec(1), plan.Options{})
+	p := w.approve(fleetSpec(2), plan.Options{})
 	if len(p.Cancel) != 1 || len(p.Operations) != 0 {
 		t.Errorf("withdrawn %v, operations %+v", p.Cancel, p.Operations)
 	}
@@ -302,17 +304,17 @@ func TestExplainNamesEveryHost(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	s.Hosts[2].Mode = spec.ModeCordon
 	w := newTestFleet(t, s)
-	e := Explain(Propose(w.st, s, Options{}), w.obs, testTime, Options{}, "instance.a")
+	e := Explain(Propose(w.st, s, plan.Options{}), w.obs, testTime, plan.Options{}, "instance.a")
 	if e == nil || e.Change == nil || len(e.Placement.Ranked) != 2 ||
 		e.Placement.Rejections[0].Reasons[0].Message != "is cordoned" {
 		t.Fatalf("%+v", e)
 	}
 	w.converge(s)
-	e = Explain(w.st, w.obs, testTime, Options{}, "instance.a")
+	e = Explain(w.st, w.obs, testTime, plan.Options{}, "instance.a")
 	if e.Host != "host.h1" || e.Change != nil || len(e.Placement.Ranked) != 2 || e.Placement.Host != "host.h1" {
 		t.Errorf("%+v", e)
 	}
-	if Explain(w.st, w.obs, testTime, Options{}, "instance.nobody") != nil {
+	if Explain(w.st, w.obs, testTime, plan.Options{}, "instance.nobody") != nil {
 		t.Error("explained what doesn't exist")
 	}
 }
@@ -320,7 +322,7 @@ func TestExplainNamesEveryHost(t *testing.T) {
 func TestNextHostLeavesOutTheTried(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	w := newTestFleet(t, s)
-	p := w.approve(s, Options{})
+	p := w.approve(s, plan.Options{})
 	var create state.Operation
 	for _, op := range p.Operations {
 		if op.Action == state.Create {
@@ -353,7 +355,7 @@ func TestDependsOnOrdersBothWays(t *testing.T) {
 	s := fleetSpec(1, inst("app", "small"), inst("db", "small"))
 	s.Instances[0].DependsOn = []spec.Address{"instance.db"}
 	w := newTestFleet(t, s)
-	order := func(p *Plan) (all []string) {
+	order := func(p *plan.Plan) (all []string) {
 		for _, op := range p.Operations {
 			if op.Instance != "" {
 				all = append(all, op.Instance.Label())
@@ -364,27 +366,27 @@ func TestDependsOnOrdersBothWays(t *testing.T) {
 	if p := w.converge(s); !slices.Equal(order(p), []string{"db", "app"}) {
 		t.Errorf("%v", order(p))
 	}
-	if p := w.plan(s, Options{Destroy: true}); !slices.Equal(order(p), []string{"app", "db"}) {
+	if p := w.plan(s, plan.Options{Destroy: true}); !slices.Equal(order(p), []string{"app", "db"}) {
 		t.Errorf("%v", order(p))
 	}
 	circle := edit(s, func(s *spec.Spec) { s.Instances[1].DependsOn = []spec.Address{"instance.app"} })
-	if p := w.plan(circle, Options{}); !slices.Equal(codes(p.Errors), []string{CodeCircular}) {
+	if p := w.plan(circle, plan.Options{}); !slices.Equal(codes(p.Errors), []string{plan.CodeCircular}) {
 		t.Errorf("%+v", p.Errors)
 	}
 }
 
 func TestHalfMigratedGuestIsNotResumed(t *testing.T) {
 	w, _, _, d := singleInstance(t)
-	d.Power, d.PauseReason = PowerPaused, "migration"
+	d.Power, d.PauseReason = observed.PowerPaused, "migration"
 	if p := w.replan(); len(p.Operations) != 1 || p.Operations[0].Action != state.Resume {
 		t.Errorf("with every host seen: %+v", p)
 	}
 	w.obs.Hosts["host.h2"].Reachable = false
-	if p := w.replan(); len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeSplitBrain}) {
+	if p := w.replan(); len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeSplitBrain}) {
 		t.Errorf("with h2 unseen: %+v", p)
 	}
 	w.obs.Hosts["host.h2"].Reachable, d.PauseReason = true, "postcopy-failed"
-	if p := w.replan(); len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeSplitBrain}) {
+	if p := w.replan(); len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeSplitBrain}) {
 		t.Errorf("after post-copy: %+v", p)
 	}
 }

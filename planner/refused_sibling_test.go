@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -44,7 +45,7 @@ func TestNothingIsDestroyedBesideARefusedChange(t *testing.T) {
 			w := newTestFleet(t, base)
 			w.converge(base)
 			next := edit(base, c.change)
-			if p := w.plan(next, Options{}); p.Summary.LostDisks != c.lost {
+			if p := w.plan(next, plan.Options{}); p.Summary.LostDisks != c.lost {
 				t.Errorf("%d disks are lost, want %d: %+v\n%+v", p.Summary.LostDisks, c.lost, p.Changes, p.Errors)
 			}
 		})

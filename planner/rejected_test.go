@@ -3,11 +3,13 @@ package planner
 import (
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func explanations(p *Plan) int {
-	distinct := map[*Placement]bool{}
+func explanations(p *plan.Plan) int {
+	distinct := map[*placement.Placement]bool{}
 	for _, u := range p.Unplaced {
 		distinct[u.Placement] = true
 	}
@@ -20,23 +22,23 @@ func TestEqualRequestsAreExplainedOnce(t *testing.T) {
 	const zones = 2
 	s := benchSpec(40, 10)
 	w := newTestFleet(t, s)
-	check := func(what string, p *Plan, unplaced, explained int) {
+	check := func(what string, p *plan.Plan, unplaced, explained int) {
 		t.Helper()
 		if len(p.Unplaced) != unplaced || explanations(p) != explained {
 			t.Errorf("%s: %d unplaced with %d explanations, want %d with %d",
 				what, len(p.Unplaced), explanations(p), unplaced, explained)
 		}
 	}
-	check("new ones", w.plan(edit(s, wrongFlavor), Options{}), 20, zones)
-	check("asked to explain", w.plan(edit(s, wrongFlavor), Options{Explain: true}), 20, 20)
+	check("new ones", w.plan(edit(s, wrongFlavor), plan.Options{}), 20, zones)
+	check("asked to explain", w.plan(edit(s, wrongFlavor), plan.Options{Explain: true}), 20, 20)
 	w.convergeInBulk(s)
-	check("resized ones", w.plan(edit(s, wrongFlavor), Options{}), 20, zones)
+	check("resized ones", w.plan(edit(s, wrongFlavor), plan.Options{}), 20, zones)
 }
 
 func BenchmarkWrongFlavor(b *testing.B) {
 	s := edit(benchSpec(30_000, 3_000), wrongFlavor)
 	w := newTestFleet(b, s)
 	for b.Loop() {
-		w.plan(s, Options{})
+		w.plan(s, plan.Options{})
 	}
 }

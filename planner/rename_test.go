@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -43,14 +44,14 @@ func TestRenamedThingsKeepTheirData(t *testing.T) {
 			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			before := w.files()
-			if p := w.plan(c.after, Options{}); p.Blocked() == nil || len(p.Operations) > 0 {
+			if p := w.plan(c.after, plan.Options{}); p.Blocked() == nil || len(p.Operations) > 0 {
 				t.Fatalf("not refused: %+v %+v", p.Changes, p.Errors)
 			}
 			w.accept(t, c.after)
 			if after := w.files(); !slices.Equal(before, after) {
 				t.Errorf("there were %q and are %q", before, after)
 			}
-			if p := w.plan(c.after, Options{}); !p.Empty() || len(p.Errors) > 0 {
+			if p := w.plan(c.after, plan.Options{}); !p.Empty() || len(p.Errors) > 0 {
 				t.Errorf("something is left to do: %+v %+v", p.Changes, p.Errors)
 			}
 		})
@@ -83,13 +84,13 @@ func TestNoGuessAtRenames(t *testing.T) {
 			s.Instances[i].Address, s.Instances[i].Name = spec.Address("instance.web").Key(key), "web-"+key
 		}
 	})
-	p := w.plan(next, Options{})
+	p := w.plan(next, plan.Options{})
 	if m := p.Blocked(); m == nil || len(p.Operations) > 0 || strings.Contains(strings.Join(m.Detail, "\n"), "from =") {
 		t.Errorf("%+v", p)
 	}
 	next.Moved = []spec.Moved{{From: "instance.web[0]", To: `instance.web["b"]`}}
 	next.Removed = []spec.Removed{{From: "instance.web[1]", Destroy: true}}
-	if p := w.plan(next, Options{}); p.Blocked() != nil || p.Summary.Terminate != 1 || p.Summary.Create != 1 {
+	if p := w.plan(next, plan.Options{}); p.Blocked() != nil || p.Summary.Terminate != 1 || p.Summary.Create != 1 {
 		t.Errorf("what was written isn't followed: %+v", p)
 	}
 }
@@ -103,7 +104,7 @@ func TestOldRemovedBlockLetsNothingElseGo(t *testing.T) {
 	w.accept(t, s) // its removed blocks name vm[1], which is cid's from now on
 	next := keyed("ann", "cid")
 	next.Removed = s.Removed
-	p := w.plan(next, Options{})
+	p := w.plan(next, plan.Options{})
 	if len(p.Operations) > 0 || len(p.Errors) != 4 {
 		t.Errorf("%+v", p.Errors)
 	}
@@ -152,10 +153,10 @@ func TestMovesWithoutBlocks(t *testing.T) {
 			w := newTestFleet(t, base)
 			w.converge(base)
 			was := w.identities()
-			if p := w.plan(next, Options{}); len(p.Errors) > 0 || p.Summary.Terminate > 0 {
+			if p := w.plan(next, plan.Options{}); len(p.Errors) > 0 || p.Summary.Terminate > 0 {
 				t.Fatalf("%+v %+v", p.Changes, p.Errors)
 			}
-			w.approve(next, Options{})
+			w.approve(next, plan.Options{})
 			w.run()
 			w.checkIdentities(t, next, was)
 		})

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,16 +18,16 @@ func TestAnotherMachineAnswers(t *testing.T) {
 	seen := w.obs.Hosts[in.Host]
 	seen.Inventory.UUID, seen.Domains, seen.Claimed, seen.Inventory.Owner = "another", nil, false, ""
 	p := w.replan()
-	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeHostReplaced}) {
+	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeHostReplaced}) {
 		t.Fatalf("operations %+v, errors %+v", p.Operations, p.Errors)
 	}
 	// A host without instances may be replaced by another machine.
 	w.obs.Hosts["host.h2"].Inventory.UUID = "new"
-	if p := w.plan(s, Options{}); len(p.Errors) != 1 {
+	if p := w.plan(s, plan.Options{}); len(p.Errors) != 1 {
 		t.Errorf("an empty host was replaced: %+v", p.Errors)
 	}
 	w.recordHost(in.Host) // what a takeover does
-	if p := w.replan(); slices.Contains(codes(p.Errors), CodeHostReplaced) {
+	if p := w.replan(); slices.Contains(codes(p.Errors), plan.CodeHostReplaced) {
 		t.Errorf("after a takeover: %+v", p.Errors)
 	}
 }
@@ -38,8 +40,8 @@ func TestOldCopyApprovesNothing(t *testing.T) {
 		t.Errorf("the newest copy: %+v", p.Errors)
 	}
 	w.obs.Hosts["host.h2"].ClaimEpoch = w.st.Epoch + 1
-	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("z", "small")) }), Options{})
-	if why := p.Blocked(); why == nil || why.Code != CodeBehind || !strings.Contains(why.Summary, "h2") {
+	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("z", "small")) }), plan.Options{})
+	if why := p.Blocked(); why == nil || why.Code != plan.CodeBehind || !strings.Contains(why.Summary, "h2") {
 		t.Errorf("blocked: %+v", why)
 	}
 }
@@ -52,12 +54,12 @@ func TestRenamedHost(t *testing.T) {
 	renamed := edit(s, func(s *spec.Spec) { s.Hosts[1].Address, s.Hosts[1].Name = "host.x", "x" })
 	w.obs.Hosts["host.x"] = w.obs.Hosts["host.h2"]
 	delete(w.obs.Hosts, "host.h2")
-	p := w.plan(renamed, Options{})
-	if why := p.Blocked(); why == nil || why.Code != CodeHostRenamed || len(p.Operations) != 0 {
+	p := w.plan(renamed, plan.Options{})
+	if why := p.Blocked(); why == nil || why.Code != plan.CodeHostRenamed || len(p.Operations) != 0 {
 		t.Errorf("blocked %+v, operations %+v", why, p.Operations)
 	}
 	renamed.Moved = []spec.Moved{{From: "host.h2", To: "host.x"}}
-	if p := w.plan(renamed, Options{}); len(p.Operations) != 0 || len(p.Errors) != 0 {
+	if p := w.plan(renamed, plan.Options{}); len(p.Operations) != 0 || len(p.Errors) != 0 {
 		t.Errorf("with a moved block: operations %+v, errors %+v", p.Operations, p.Errors)
 	}
 }
@@ -83,19 +85,19 @@ func TestRenamedHostWithGuests(t *testing.T) {
 			from, to := s.Hosts[i].Address, renamed.Hosts[i].Address
 			w.obs.Hosts[to] = w.obs.Hosts[from]
 			if !seen {
-				w.obs.Hosts[to] = &HostObservation{Error: "timed out"}
+				w.obs.Hosts[to] = &observed.Host{Error: "timed out"}
 			}
 			delete(w.obs.Hosts, from)
 		}
-		p := w.plan(renamed, Options{})
-		if got := codes(p.Errors); !slices.Equal(got, []string{CodeHostRenamed}) {
+		p := w.plan(renamed, plan.Options{})
+		if got := codes(p.Errors); !slices.Equal(got, []string{plan.CodeHostRenamed}) {
 			t.Fatalf("seen %t: errors %v: %+v", seen, got, p.Errors)
 		}
 		if text := strings.Join(p.Errors[0].Detail, "\n"); !strings.Contains(text, "from = host.a\n  to   = host.b\n") {
 			t.Errorf("seen %t: %s", seen, text)
 		}
 		renamed.Moved = []spec.Moved{{From: "host.a", To: "host.b"}}
-		if p := w.plan(renamed, Options{}); len(p.Operations) != 0 || len(p.Errors) != 0 {
+		if p := w.plan(renamed, plan.Options{}); len(p.Operations) != 0 || len(p.Errors) != 0 {
 			t.Errorf("seen %t: with the moved block: operations %+v, errors %+v", seen, p.Operations, p.Errors)
 		}
 	}
@@ -111,12 +113,12 @@ func TestHostLeavesWithTrash(t *testing.T) {
 		s.Hosts = slices.DeleteFunc(s.Hosts, func(h spec.Host) bool { return h.Address == in.Host })
 	})
 	w.st.Trash = w.st.Trash.With(in.UUID, &state.Trash{ID: in.UUID, UUID: in.UUID, Instance: in.Address, Host: in.Host})
-	p := w.plan(left, Options{})
-	if len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeHostHoldsTrash) {
+	p := w.plan(left, plan.Options{})
+	if len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), plan.CodeHostHoldsTrash) {
 		t.Errorf("operations %+v, warnings %+v", p.Operations, p.Warnings)
 	}
 	w.st.Trash = w.st.Trash.Without(in.UUID)
-	if p = w.plan(left, Options{}); len(p.Operations) != 1 || p.Operations[0].Action != state.Unclaim {
+	if p = w.plan(left, plan.Options{}); len(p.Operations) != 1 || p.Operations[0].Action != state.Unclaim {
 		t.Errorf("with the trash empty: %+v", p.Operations)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -37,7 +38,7 @@ func TestMoveComparesAReplicaIfThatIsQuickOrOverdue(t *testing.T) {
 				w.st.Level = c.level
 			}
 			p := Compute(w.st, w.obs, w.now(),
-				Options{NoCompare: c.skips, Asks: []Ask{{Action: AskMigrate, Instance: spec.Address("instance.a")}}})
+				plan.Options{NoCompare: c.skips, Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: spec.Address("instance.a")}}})
 			if len(p.Operations) != 1 || !p.Operations[0].OntoReplica || p.Operations[0].Compares != c.compares ||
 				!strings.Contains(allThatIsSaid(p), c.says) {
 				t.Errorf("the operations are %+v, and the plan says %s", p.Operations, allThatIsSaid(p))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -34,7 +35,7 @@ func failoverFleet(t *testing.T, others []lostGuest, change func(*spec.Spec)) *t
 }
 
 // describeReturn says where guest a goes, and with which disks.
-func describeReturn(p *Plan) string {
+func describeReturn(p *plan.Plan) string {
 	for _, op := range p.Operations {
 		switch {
 		case op.Instance != "instance.a" || op.Action != state.Migrate:
@@ -115,12 +116,12 @@ func TestFailoverToAReplica(t *testing.T) {
 			}
 			w.alter("instance.a", func(in *state.Instance) { in.Disks[0].Format = "qcow2" })
 			asked := Compute(w.st, w.obs, w.now(),
-				Options{Asks: []Ask{{Action: AskRestore, Instance: "instance.a", Replica: true}}})
+				plan.Options{Asks: []plan.Ask{{Action: plan.AskRestore, Instance: "instance.a", Replica: true}}})
 			if (describeReturn(asked) == replica) != (c.refuses == "") ||
 				!strings.Contains(allThatIsSaid(asked), c.refuses) {
 				t.Errorf("on request it gets %q: %s", describeReturn(asked), allThatIsSaid(asked))
 			}
-			for _, p := range []*Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
+			for _, p := range []*plan.Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
 				if describeReturn(p) != c.want || !strings.Contains(allThatIsSaid(p), c.says) {
 					t.Errorf("got %q: %s", describeReturn(p), allThatIsSaid(p))
 				}
@@ -134,17 +135,17 @@ func TestFailoverToAReplica(t *testing.T) {
 
 func TestRestoreBesideAReplica(t *testing.T) {
 	w := failoverFleet(t, nil, nil)
-	says := func(ask Ask, want string) {
+	says := func(ask plan.Ask, want string) {
 		t.Helper()
-		ask.Action, ask.Instance = AskRestore, "instance.a"
-		got := allThatIsSaid(Compute(w.st, w.obs, w.now(), Options{Asks: []Ask{ask}}))
+		ask.Action, ask.Instance = plan.AskRestore, "instance.a"
+		got := allThatIsSaid(Compute(w.st, w.obs, w.now(), plan.Options{Asks: []plan.Ask{ask}}))
 		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %q", got, want)
 		}
 	}
-	says(Ask{Replica: true}, "whose host is fenced, and h1 is not")
+	says(plan.Ask{Replica: true}, "whose host is fenced, and h1 is not")
 	w.switchOff("host.h1")
-	says(Ask{}, "has a replica, which a restore from a backup gives up")
+	says(plan.Ask{}, "has a replica, which a restore from a backup gives up")
 }
 
 func TestCapacityKnowsReplicas(t *testing.T) {

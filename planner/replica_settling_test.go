@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -57,7 +58,7 @@ func TestTheHostStackMovesATenantOntoItsReplica(t *testing.T) {
 
 	p := w.converge(edit(base, func(s *spec.Spec) { s.Hosts = s.Hosts[1:] }))
 	wantMessage(t, p, "h1 left the spec with the replica of shop/instance.db")
-	w.maintain(Options{Unasked: true})
+	w.maintain(plan.Options{Unasked: true})
 	w.run()
 	w.wantPairs("h2>h3")
 }
@@ -69,7 +70,7 @@ func TestATenantsReplicaIsBoundByItsQuota(t *testing.T) {
 	more.Instances = slices.Concat(shop.Instances, more.Instances)
 	w.converge(more)
 	wantOverQuota(t, w.plan(edit(more, func(s *spec.Spec) { s.Instances[1].Replica = s.Instances[0].Replica }),
-		Options{}), "disk")
+		plan.Options{}), "disk")
 }
 
 // The plan of all stacks is the source of what the status tells a tenant.
@@ -79,7 +80,7 @@ func TestATenantIsNotToldWhoDisabledTheHostOfItsReplica(t *testing.T) {
 		By: "alice", Hosts: []state.HostRef{state.RefTo(w.st.Desired.Index.Hosts["host.h2"])},
 	}})
 	w.switchOff("host.h1")
-	p := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true})
 	if len(p.Unplaced) != 1 || strings.Contains(p.Unplaced[0].Reason.Message, "alice") {
 		t.Errorf("%+v", p.Unplaced)
 	}
@@ -96,7 +97,7 @@ func TestLooserRulesOfAReplicaNeedApproval(t *testing.T) {
 		{Interval: 5 * minute, MaxAge: 90 * minute}:  false,
 		{Interval: 5 * minute}:                       false,
 	} {
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Replica = &rules }), Options{})
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Replica = &rules }), plan.Options{})
 		if Judge(p, Policy{}).Auto != isSafe {
 			t.Errorf("%+v: %+v", rules, Judge(p, Policy{}))
 		}
@@ -116,12 +117,12 @@ func TestReplicasStayOnceTheyArePlaced(t *testing.T) {
 		w := newTestFleet(r, s)
 		w.resize(1024 * rapid.Int64Range(3, 8).Draw(r, "pool"))
 		for range 6 {
-			if p := w.plan(s, Options{}); len(p.Errors)+len(p.Unplaced) == 0 {
+			if p := w.plan(s, plan.Options{}); len(p.Errors)+len(p.Unplaced) == 0 {
 				w.converge(s)
 				if rapid.Bool().Draw(r, "round") {
 					w.fillReplicas()
 				}
-				if p := Compute(w.st, w.obs, w.now(), Options{Unasked: true}); slices.ContainsFunc(p.Operations,
+				if p := Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true}); slices.ContainsFunc(p.Operations,
 					func(op state.Operation) bool { return op.Action == state.PlaceReplica }) {
 					r.Fatalf("%s, and then %+v", w.pairs(), p.Changes)
 				}

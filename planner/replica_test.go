@@ -13,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -175,7 +177,7 @@ func TestAReplicaTakesRoom(t *testing.T) {
 	wantMessage(t, w.converge(s), "disk: wants 1024 MiB, 0 of 2048 left")
 	w.wantPairs("h1>h2 h2> h1>")
 	if p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("web", "small")) }),
-		Options{}); len(p.Unplaced) != 1 {
+		plan.Options{}); len(p.Unplaced) != 1 {
 		t.Errorf("a new guest got the room of a replica: %+v", p.Changes)
 	}
 }
@@ -250,8 +252,8 @@ func TestWhenAReplicaLeavesItsHost(t *testing.T) {
 func TestDisksDoNotOutgrowTheirReplica(t *testing.T) {
 	s := replicaSpec(2, inst("db", "small"))
 	s.Hosts[1].Capacity, s.Flavors[2].Disk = &spec.Capacity{Disk: 2048}, 4096
-	p := replicatedFleet(t, s, 1).plan(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), Options{})
-	if m := p.Blocked(); m == nil || m.Code != CodeNoReplicaHost {
+	p := replicatedFleet(t, s, 1).plan(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), plan.Options{})
+	if m := p.Blocked(); m == nil || m.Code != plan.CodeNoReplicaHost {
 		t.Errorf("the resize isn't blocked: %s", messagesOf(p))
 	}
 }
@@ -268,7 +270,7 @@ func TestAReplicaReturnsToItsCopy(t *testing.T) {
 func TestUnsupportedDisksGetNoReplica(t *testing.T) {
 	s := replicaSpec(2, inst("db", "small"))
 	s.Pools[0].Shared, s.Instances[0].Source = true, spec.Source{File: "db.np.hcl", Line: 3}
-	p := newTestFleet(t, s).plan(s, Options{})
+	p := newTestFleet(t, s).plan(s, plan.Options{})
 	wantMessage(t, p, "instance.db can't have a replica: its root disk is in the shared pool /p")
 	if len(p.Errors) != 1 || p.Errors[0].Source.Line != 3 {
 		t.Errorf("%+v", p.Errors)
@@ -280,9 +282,9 @@ func TestAPlacementHoldsUpNoRepair(t *testing.T) {
 	w := replicatedFleet(t, drain(drain(s, "h2", spec.ModeCordon), "h3", spec.ModeCordon), 1)
 	w.st.Desired = state.NewDesired(s)
 	in, _ := w.st.Instances.Get("instance.db")
-	for power, want := range map[Power]state.Action{PowerOff: state.StartUp, PowerRunning: state.PlaceReplica} {
+	for power, want := range map[observed.Power]state.Action{observed.PowerOff: state.StartUp, observed.PowerRunning: state.PlaceReplica} {
 		w.domain(in).Power = power
-		p := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
+		p := Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true})
 		if len(p.Operations) != 1 || p.Operations[0].Action != want || !Judge(p, Policy{}).Auto {
 			t.Errorf("%s: %+v", power, p.Operations)
 		}
@@ -300,11 +302,11 @@ func TestDrainGoesOntoReplicas(t *testing.T) {
 	p := w.converge(drain(s, "h1", spec.ModeDrain))
 	wantMoves(t, p.Operations, 2, 0)
 	if w.wantPairs("h2>h1 h3>h1"); p.Summary.Bytes>>20 != 2*(614+15) || len(p.Warnings) != 1 ||
-		p.Warnings[0].Code != CodeNoFailover {
+		p.Warnings[0].Code != plan.CodeNoFailover {
 		t.Errorf("%d MiB: %s", p.Summary.Bytes>>20, messagesOf(p))
 	}
 	w.converge(s)
-	p = w.maintain(Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.db", Cold: true}}})
+	p = w.maintain(plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.db", Cold: true}}})
 	wantMoves(t, p.Operations, 2, 0)
 	w.run()
 	w.wantPairs("h1>h2 h1>h3")
@@ -397,7 +399,7 @@ func TestAFailedMoveOntoAReplicaIsRepeatedOnce(t *testing.T) {
 	s := replicaSpec(3, inst("db", "small"))
 	w := replicatedFleet(t, s, 1)
 	for range 2 {
-		op := w.approve(drain(s, "h1", spec.ModeDrain), Options{}).Operations[0]
+		op := w.approve(drain(s, "h1", spec.ModeDrain), plan.Options{}).Operations[0]
 		if refused := w.start(op.ID); refused != nil || !op.OntoReplica {
 			t.Fatalf("%+v: %v", op, refused)
 		}
@@ -414,17 +416,17 @@ func TestAFailedMoveOntoAReplicaIsRepeatedOnce(t *testing.T) {
 func TestRollOfReplicatedGuestsCopiesNoDisk(t *testing.T) {
 	for _, on := range [][]int{{1, 2}, {1, 1, 2, 2}, {1, 1, 2, 2, 3, 3, 4, 4}} {
 		w := replicatedFleet(t, replicaSpec(slices.Max(on), many("db", "small", len(on))...), on...)
-		proof := Compute(w.st, w.obs, w.now(), Options{Roll: &RollOptions{}})
+		proof := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &RollOptions{}})
 		ops := proof.Foreseen
 		for n, wave := range proof.Waves {
 			w.setWave(proof.Waves, n, state.RollDraining, false)
-			p := w.maintain(Options{Roll: &RollOptions{Continue: true}})
+			p := w.maintain(plan.Options{Roll: &RollOptions{Continue: true}})
 			wantMoves(t, p.Operations, wave.Moves, 0)
 			w.run()
 			w.checkConverged()
 			w.setWave(proof.Waves, n, state.RollDone, false)
 		}
-		home := w.maintain(Options{Rebalance: &spec.Rebalance{}}).Operations
+		home := w.maintain(plan.Options{Rebalance: &spec.Rebalance{}}).Operations
 		if _, full := countMoves(slices.Concat(ops, home)); full > 0 || len(home) == 0 || len(proof.Waves) < 2 {
 			t.Errorf("%v: %d full copies, %d moves home, waves %+v", on, full, len(home), proof.Waves)
 		}
@@ -435,7 +437,7 @@ func TestRebalanceCopiesDisksOnlyToReachOtherHosts(t *testing.T) {
 	s := replicaSpec(3, many("db", "two", 6)...)
 	w := replicatedFleet(t, drain(s, "h3", spec.ModeCordon), 1, 1, 1, 1, 1, 1)
 	w.converge(s)
-	wantMoves(t, w.maintain(Options{Rebalance: &spec.Rebalance{}}).Operations, 3, 1)
+	wantMoves(t, w.maintain(plan.Options{Rebalance: &spec.Rebalance{}}).Operations, 3, 1)
 }
 
 // Whatever is edited, the record accepts the plan's operations, no pool is overcommitted, and nothing is left to do.
@@ -446,7 +448,7 @@ func TestPlansWithReplicasConverge(t *testing.T) {
 		w, poolMiB := newTestFleet(r, s), 1024*rapid.Int64Range(4, 8).Draw(r, "pool")
 		w.resize(poolMiB)
 		for range 5 {
-			if p := w.plan(s, Options{}); len(p.Errors)+len(p.Unplaced) == 0 {
+			if p := w.plan(s, plan.Options{}); len(p.Errors)+len(p.Unplaced) == 0 {
 				w.converge(s)
 			}
 			for a := range w.obs.Hosts {
@@ -482,7 +484,7 @@ func BenchmarkReplicas(b *testing.B) {
 		})
 		b.Run(fmt.Sprint("place/", n), func(b *testing.B) {
 			for b.Loop() {
-				if p := w.plan(s, Options{}); len(p.Operations) != n {
+				if p := w.plan(s, plan.Options{}); len(p.Operations) != n {
 					b.Fatalf("%d operations: %s", len(p.Operations), messagesOf(p))
 				}
 			}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,54 +29,54 @@ func TestRescue(t *testing.T) {
 	image := func(s *spec.Spec) { s.Instances[0].Image = "image.rescue" }
 	for name, c := range map[string]struct {
 		rescued bool // before the edit
-		power   Power
+		power   observed.Power
 		want    spec.Power
 		edit    func(*spec.Spec)
-		asks    []Ask
+		asks    []plan.Ask
 		expect  string // actions and their impact, or codes of errors and of instances that stay
 	}{
-		"running":   {false, PowerRunning, spec.Rescued, nil, nil, "rescue !"},
-		"stopped":   {false, PowerOff, spec.Rescued, nil, nil, "rescue"},
-		"crashed":   {false, PowerCrashed, spec.Rescued, nil, nil, "rescue"},
-		"paused":    {false, PowerPaused, spec.Rescued, nil, nil, CodeTransition},
-		"suspended": {false, PowerSaved, spec.Rescued, nil, nil, CodeTransition},
-		"locked": {false, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		"running":   {false, observed.PowerRunning, spec.Rescued, nil, nil, "rescue !"},
+		"stopped":   {false, observed.PowerOff, spec.Rescued, nil, nil, "rescue"},
+		"crashed":   {false, observed.PowerCrashed, spec.Rescued, nil, nil, "rescue"},
+		"paused":    {false, observed.PowerPaused, spec.Rescued, nil, nil, plan.CodeTransition},
+		"suspended": {false, observed.PowerSaved, spec.Rescued, nil, nil, plan.CodeTransition},
+		"locked": {false, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Instances[0].Locked = "audit"
-		}, nil, CodeLocked},
-		"image is gone": {false, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		}, nil, plan.CodeLocked},
+		"image is gone": {false, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Images = s.Images[:1]
-		}, nil, CodeNoValidHost},
-		"end":             {true, PowerRunning, spec.Running, nil, nil, "unrescue !"},
-		"end while off":   {true, PowerOff, spec.Running, nil, nil, "unrescue"},
-		"end while saved": {true, PowerSaved, spec.Running, nil, nil, "start unrescue"},
-		"found off":       {true, PowerOff, spec.Rescued, nil, nil, "start"},
-		"found paused":    {true, PowerPaused, spec.Rescued, nil, nil, "resume"},
-		"to be stopped":   {true, PowerRunning, spec.Stopped, nil, nil, CodeTransition},
-		"to be paused":    {true, PowerRunning, spec.Paused, nil, nil, CodeTransition},
-		"another image":   {true, PowerRunning, spec.Rescued, image, nil, CodeTransition},
-		"another flavor": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		}, nil, plan.CodeNoValidHost},
+		"end":             {true, observed.PowerRunning, spec.Running, nil, nil, "unrescue !"},
+		"end while off":   {true, observed.PowerOff, spec.Running, nil, nil, "unrescue"},
+		"end while saved": {true, observed.PowerSaved, spec.Running, nil, nil, "start unrescue"},
+		"found off":       {true, observed.PowerOff, spec.Rescued, nil, nil, "start"},
+		"found paused":    {true, observed.PowerPaused, spec.Rescued, nil, nil, "resume"},
+		"to be stopped":   {true, observed.PowerRunning, spec.Stopped, nil, nil, plan.CodeTransition},
+		"to be paused":    {true, observed.PowerRunning, spec.Paused, nil, nil, plan.CodeTransition},
+		"another image":   {true, observed.PowerRunning, spec.Rescued, image, nil, plan.CodeTransition},
+		"another flavor": {true, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Instances[0].Flavor = "flavor.big"
-		}, nil, CodeTransition},
-		"another rescue image": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		}, nil, plan.CodeTransition},
+		"another rescue image": {true, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Instances[0].RescueImage = "image.i"
 		}, nil, ""},
-		"removed": {true, PowerRunning, "", func(s *spec.Spec) {
+		"removed": {true, observed.PowerRunning, "", func(s *spec.Spec) {
 			s.Instances = s.Instances[1:]
 		}, nil, "terminate !"},
-		"its host drains": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		"its host drains": {true, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Hosts[0].Mode = spec.ModeDrain
-		}, nil, CodeDrainRefused + " " + CodeRescued},
-		"to be pinned": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+		}, nil, plan.CodeDrainRefused + " " + plan.CodeRescued},
+		"to be pinned": {true, observed.PowerRunning, spec.Rescued, func(s *spec.Spec) {
 			s.Instances[0].Host = "host.h2"
-		}, nil, CodeRescued},
-		"reboot": {true, PowerRunning, spec.Rescued, nil,
-			[]Ask{{Action: AskReboot, Instance: "instance.a"}}, CodeTransition},
-		"snapshot": {true, PowerRunning, spec.Rescued, nil,
-			[]Ask{{Action: AskSnapshot, Instance: "instance.a"}}, CodeTransition},
-		"migrate": {true, PowerRunning, spec.Rescued, nil,
-			[]Ask{{Action: AskMigrate, Instance: "instance.a"}}, CodeTransition},
-		"rebuild": {true, PowerRunning, spec.Rescued, nil,
-			[]Ask{{Action: AskRebuild, Instance: "instance.a"}}, CodeTransition},
+		}, nil, plan.CodeRescued},
+		"reboot": {true, observed.PowerRunning, spec.Rescued, nil,
+			[]plan.Ask{{Action: plan.AskReboot, Instance: "instance.a"}}, plan.CodeTransition},
+		"snapshot": {true, observed.PowerRunning, spec.Rescued, nil,
+			[]plan.Ask{{Action: plan.AskSnapshot, Instance: "instance.a"}}, plan.CodeTransition},
+		"migrate": {true, observed.PowerRunning, spec.Rescued, nil,
+			[]plan.Ask{{Action: plan.AskMigrate, Instance: "instance.a"}}, plan.CodeTransition},
+		"rebuild": {true, observed.PowerRunning, spec.Rescued, nil,
+			[]plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}, plan.CodeTransition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
@@ -94,7 +96,7 @@ func TestRescue(t *testing.T) {
 			if c.edit != nil {
 				next = edit(next, c.edit)
 			}
-			p := w.plan(next, Options{Asks: c.asks})
+			p := w.plan(next, plan.Options{Asks: c.asks})
 			if got := describeRescue(p); got != c.expect {
 				t.Errorf("got %q, want %q\n%+v\n%+v", got, c.expect, p.Errors, p.Unplaced)
 			}
@@ -102,12 +104,12 @@ func TestRescue(t *testing.T) {
 	}
 }
 
-func describeRescue(p *Plan) string {
+func describeRescue(p *plan.Plan) string {
 	var parts []string
 	for _, op := range p.Operations {
 		parts = append(parts, string(op.Action))
 	}
-	if slices.ContainsFunc(p.Changes, func(ch Change) bool { return ch.Interrupts }) {
+	if slices.ContainsFunc(p.Changes, func(ch plan.Change) bool { return ch.Interrupts }) {
 		parts = append(parts, "!")
 	}
 	for _, m := range p.Errors {
@@ -122,25 +124,25 @@ func describeRescue(p *Plan) string {
 // TestNothingIsBornRescued: a new instance can't start in the rescued state.
 func TestNothingIsBornRescued(t *testing.T) {
 	s := withRescue(fleetSpec(1, inst("a", "small")), spec.Rescued)
-	p := newTestFleet(t, s).plan(s, Options{})
-	if got := describeRescue(p); got != "claim "+CodeTransition {
+	p := newTestFleet(t, s).plan(s, plan.Options{})
+	if got := describeRescue(p); got != "claim "+plan.CodeTransition {
 		t.Errorf("got %q", got)
 	}
 }
 
 // TestRescueNeedsRoom: the rescue disk counts in its pool, from the plan on, and gives its space back.
 func TestRescueNeedsRoom(t *testing.T) {
-	for pool, want := range map[int64]string{2 * 1024: CodeNoValidHost, 3 * 1024: "rescue !"} {
+	for pool, want := range map[int64]string{2 * 1024: plan.CodeNoValidHost, 3 * 1024: "rescue !"} {
 		t.Run(fmt.Sprint(pool), func(t *testing.T) {
 			s := fleetSpec(1, inst("a", "small"))
 			w := newTestFleet(t, s)
 			w.resize(pool)
 			w.converge(s)
 			next := withRescue(s, spec.Rescued)
-			if got := describeRescue(w.plan(next, Options{})); got != want {
+			if got := describeRescue(w.plan(next, plan.Options{})); got != want {
 				t.Fatalf("got %q, want %q", got, want)
 			}
-			if want == CodeNoValidHost {
+			if want == plan.CodeNoValidHost {
 				return
 			}
 			w.converge(next)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,39 +21,39 @@ func TestResize(t *testing.T) {
 	for name, c := range map[string]struct {
 		beside string // flavor of the other instance on the host
 		to     spec.Flavor
-		power  Power
+		power  observed.Power
 		edit   func(*spec.Instance)
 		want   string // actions and what the line says, or the code of an error
 	}{
-		"where it is": {"", larger, PowerRunning, nil,
+		"where it is": {"", larger, observed.PowerRunning, nil,
 			"resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, disk 1 -> 2 GiB, swap 0 -> 1 GiB"},
-		"smaller": {"", spec.Flavor{Address: "flavor.s", VCPUs: 1, RAM: 512, Disk: 1024}, PowerRunning, nil,
+		"smaller": {"", spec.Flavor{Address: "flavor.s", VCPUs: 1, RAM: 512, Disk: 1024}, observed.PowerRunning, nil,
 			"resize !restart flavor small -> s, ram 1024 -> 512 MiB"},
-		"off": {"", larger, PowerOff, func(in *spec.Instance) {
+		"off": {"", larger, observed.PowerOff, func(in *spec.Instance) {
 			in.State = spec.Stopped
 		}, "resize update flavor small -> l"},
-		"to be stopped": {"", larger, PowerRunning, func(in *spec.Instance) {
+		"to be stopped": {"", larger, observed.PowerRunning, func(in *spec.Instance) {
 			in.State = spec.Stopped
 		}, "stop resize !stop  update flavor small -> l"},
-		"no room": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerRunning, nil,
+		"no room": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, observed.PowerRunning, nil,
 			"migrate resize live-migrate  !restart flavor small -> l, ram 1 -> 8 GiB"},
-		"found off": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerOff, nil,
+		"found off": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, observed.PowerOff, nil,
 			"migrate resize start "},
-		"no room at all": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 32768, Disk: 1024}, PowerRunning, nil,
-			CodeNoValidHost},
-		"smaller disk": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 2048, Disk: 512}, PowerRunning, nil,
-			CodeSmallerDisk},
-		"paused": {"", larger, PowerPaused, func(in *spec.Instance) {
+		"no room at all": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 32768, Disk: 1024}, observed.PowerRunning, nil,
+			plan.CodeNoValidHost},
+		"smaller disk": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 2048, Disk: 512}, observed.PowerRunning, nil,
+			plan.CodeSmallerDisk},
+		"paused": {"", larger, observed.PowerPaused, func(in *spec.Instance) {
 			in.State = spec.Paused
-		}, CodeTransition},
-		"locked": {"", larger, PowerRunning, func(in *spec.Instance) { in.Locked = "audit" }, CodeLocked},
+		}, plan.CodeTransition},
+		"locked": {"", larger, observed.PowerRunning, func(in *spec.Instance) { in.Locked = "audit" }, plan.CodeLocked},
 		"the same": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 1024, Disk: 1024},
-			PowerRunning, nil, ""},
-		"ignored": {"", larger, PowerRunning, func(in *spec.Instance) {
+			observed.PowerRunning, nil, ""},
+		"ignored": {"", larger, observed.PowerRunning, func(in *spec.Instance) {
 			in.Lifecycle.IgnoreChanges = []string{"flavor"}
 		}, ""},
-		"too small by it": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 256, Disk: 1024}, PowerRunning, nil,
-			CodeFlavorTooSmall},
+		"too small by it": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 256, Disk: 1024}, observed.PowerRunning, nil,
+			plan.CodeFlavorTooSmall},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := flavored(fleetSpec(2, inst("a", "small")), c.to)
@@ -74,7 +76,7 @@ func TestResize(t *testing.T) {
 					c.edit(&s.Instances[0])
 				}
 			})
-			p := w.approve(s, Options{})
+			p := w.approve(s, plan.Options{})
 			if got := describeResize(p); !strings.HasPrefix(got, c.want) || c.want == "" && len(p.Operations) > 0 {
 				t.Errorf("got %q, want %q\n%+v %+v", got, c.want, p.Errors, p.Unplaced)
 			}
@@ -87,7 +89,7 @@ func TestResize(t *testing.T) {
 }
 
 // describeResize sums up a plan: its operations, then its lines, or the code of what it can't do.
-func describeResize(p *Plan) string {
+func describeResize(p *plan.Plan) string {
 	for _, m := range p.Errors {
 		return m.Code
 	}
@@ -143,7 +145,7 @@ func TestGrowsWhileItRuns(t *testing.T) {
 				if c.edit != nil {
 					c.edit(&s.Instances[0])
 				}
-			}), Options{})
+			}), plan.Options{})
 			if len(p.Operations) != 1 || (p.Operations[0].Kind == state.Hot) != c.hot ||
 				p.Changes[0].Interrupts == c.hot {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
@@ -162,7 +164,7 @@ func TestResizeCountsBothSizes(t *testing.T) {
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances[0].Flavor, s.Instances[1].Flavor = "flavor.ten", "flavor.small"
-	}), Options{})
+	}), plan.Options{})
 	for _, op := range p.Operations {
 		if r := w.start(op.ID); r != nil {
 			t.Fatal(r)
@@ -188,7 +190,7 @@ func TestFailedResizeKeepsItsDisk(t *testing.T) {
 	s := flavored(fleetSpec(1, inst("a", "small")), spec.Flavor{Address: "flavor.l", VCPUs: 2, RAM: 2048, Disk: 4096})
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.l" }), Options{})
+	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.l" }), plan.Options{})
 	id := p.Operations[0].ID
 	w.start(id)
 	w.must(state.Command{Step: &state.Step{Operation: id, Epoch: 1, Step: state.StepGrow}})
@@ -213,7 +215,7 @@ func TestResizeOfABlockKeepsItsLimit(t *testing.T) {
 		for i := range s.Instances {
 			s.Instances[i].Flavor = "flavor.two"
 		}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Operations) != 5 || p.Summary.Restart != 5 || p.Summary.Interrupt != 5 {
 		t.Fatalf("%+v", p.Summary)
 	}
@@ -237,7 +239,7 @@ func TestFailedResizeStopsTheRest(t *testing.T) {
 		for i := range s.Instances {
 			s.Instances[i].Flavor = "flavor.two"
 		}
-	}), Options{})
+	}), plan.Options{})
 	w.start(p.Operations[0].ID)
 	w.must(state.Command{
 		Finish: &state.Finish{Operation: p.Operations[0].ID, Epoch: 1, Error: "it came up, and was crashed"},
@@ -270,7 +272,7 @@ func TestRestartsWhatRefusedToGrow(t *testing.T) {
 	for name, step := range map[string]string{"refused": state.StepPlug, "not asked": ""} {
 		t.Run(name, func(t *testing.T) {
 			w, s := hotResizeFleet(t, nil)
-			p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), Options{})
+			p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), plan.Options{})
 			id := p.Operations[0].ID
 			w.must(state.Command{Start: &state.Start{Operation: id, Epoch: 1}})
 			if step != "" {
@@ -302,7 +304,7 @@ func TestGrowsDuringOtherWork(t *testing.T) {
 				s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 10}}
 				s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
 			})
-			p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two"; change(s) }), Options{})
+			p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two"; change(s) }), plan.Options{})
 			if len(p.Operations) != 2 || p.Summary.Interrupt != 0 {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
 			}

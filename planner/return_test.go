@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -64,12 +65,12 @@ func TestTerminationKeepsRoomForReturn(t *testing.T) {
 			other := pinnedTo("host.h2", inst("other", "three")) // It makes h1 the better host.
 			w := withDisks(t, localSpec(2, pinnedTo("host.h1", guest("a")), other))
 			was := w.uuidOf("instance.a")
-			ending := w.approve(localSpec(2, other), Options{}).Operations[0].ID
+			ending := w.approve(localSpec(2, other), plan.Options{}).Operations[0].ID
 			if r := w.start(ending); r != nil {
 				t.Fatal(r)
 			}
 			s := localSpec(2, guest("a"), guest("b"), other)
-			w.approve(s, Options{})
+			w.approve(s, plan.Options{})
 			w.finish(ending)
 			w.run()
 			if w.converge(s); w.uuidOf("instance.a") != was {
@@ -98,12 +99,12 @@ func TestRoomIsMadeForReturn(t *testing.T) {
 				w.converge(localSpec(3))
 				w.converge(localSpec(3, append(kept, pinnedTo("host.h1", guest("b")))...))
 				s := localSpec(3, slices.Concat(kept, more, []spec.Instance{guest("a"), guest("b")})...)
-				p := w.plan(s, Options{})
-				advises := slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeMakeRoom })
+				p := w.plan(s, plan.Options{})
+				advises := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeMakeRoom })
 				if !advises || len(p.Operations) > 0 {
 					t.Errorf("unasked: %+v, %+v", p.Changes, p.Warnings)
 				}
-				p = w.approve(s, Options{MakeRoom: true, AllowPartial: true})
+				p = w.approve(s, plan.Options{MakeRoom: true, AllowPartial: true})
 				if w.run(); w.uuidOf("instance.a") != was || len(p.Unplaced) != len(more) {
 					t.Errorf("it is not back: %+v, %+v", p.Changes, p.Errors)
 				}
@@ -118,8 +119,8 @@ func TestReturnWithoutHostLeadsToTheReason(t *testing.T) {
 	w := withDisks(t, localSpec(1, guest("a")))
 	w.converge(localSpec(1))
 	w.converge(localSpec(1, guest("b")))
-	for _, asks := range [][]Ask{nil, {{Action: AskUndelete, Instance: "instance.a"}}} {
-		p := w.plan(localSpec(1, guest("a"), guest("b")), Options{Asks: asks})
+	for _, asks := range [][]plan.Ask{nil, {{Action: plan.AskUndelete, Instance: "instance.a"}}} {
+		p := w.plan(localSpec(1, guest("a"), guest("b")), plan.Options{Asks: asks})
 		if len(p.Errors) != 1 || !strings.Contains(fmt.Sprint(p.Errors[0].Detail), "novaplan explain instance.a") {
 			t.Errorf("with %v: %+v", asks, p.Errors)
 		}
@@ -152,7 +153,7 @@ func TestDrainLeavesRoomForReturnBesideTooManyGuests(t *testing.T) {
 	w.converge(localSpec(3, b, other))
 	s := localSpec(3, guest("a"), guest("b"), guest("new"), other)
 	s.Hosts[2].Mode = spec.ModeDrain
-	p := w.approve(s, Options{AllowPartial: true})
+	p := w.approve(s, plan.Options{AllowPartial: true})
 	if w.run(); w.uuidOf("instance.a") != was {
 		t.Errorf("it is not back: %+v, %+v", p.Changes, p.Errors)
 	}
@@ -175,12 +176,12 @@ func TestReturnAfterVolumeHasMoved(t *testing.T) {
 	v.Pool = state.NewPool(withVolume().Pools[0])
 	w.st.Volumes = w.st.Volumes.With("volume.data", v)
 	s := withVolume(a)
-	if p := w.plan(s, Options{}); len(p.Operations) > 0 || len(p.Errors) != 1 ||
-		p.Errors[0].Remedy.Kind != RemedyUndelete ||
+	if p := w.plan(s, plan.Options{}); len(p.Operations) > 0 || len(p.Errors) != 1 ||
+		p.Errors[0].Remedy.Kind != plan.RemedyUndelete ||
 		!strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), advise.Command("undelete %s", a.Address)) {
 		t.Errorf("%+v, %+v", p.Changes, p.Errors)
 	}
-	p := w.approve(s, Options{Asks: []Ask{{Action: AskUndelete, Instance: a.Address}}})
+	p := w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: a.Address}}})
 	if w.run(); w.uuidOf("instance.a") != was {
 		t.Fatalf("it is not back: %+v", p.Unplaced)
 	}
@@ -207,10 +208,10 @@ func TestReturnAfterBootVolumeHasMoved(t *testing.T) {
 	moved := *v
 	moved.Host = "host.h2"
 	w.st.Volumes = w.st.Volumes.With("volume.sys", &moved)
-	if p := w.plan(withVolume(a), Options{}); len(p.Errors) != 1 || p.Errors[0].Remedy.Kind != RemedyFresh {
+	if p := w.plan(withVolume(a), plan.Options{}); len(p.Errors) != 1 || p.Errors[0].Remedy.Kind != plan.RemedyFresh {
 		t.Errorf("%+v, %+v", p.Changes, p.Errors)
 	}
-	w.approve(withVolume(a), Options{Fresh: []spec.Address{a.Address}})
+	w.approve(withVolume(a), plan.Options{Fresh: []spec.Address{a.Address}})
 	w.run()
 	if v, _ = w.st.Volumes.Get("volume.sys"); v.UUID != moved.UUID || v.Instance != a.Address {
 		t.Errorf("the new guest doesn't have the volume: %+v", v)
@@ -239,7 +240,7 @@ func TestNoRoomIsMadeForRefusedReturn(t *testing.T) {
 			w.converge(localSpec(2, pinnedTo("host.h1", b)))
 			s := localSpec(2, a, b)
 			refuse(s, &s.Instances[0])
-			p := w.plan(s, Options{MakeRoom: true, AllowPartial: true})
+			p := w.plan(s, plan.Options{MakeRoom: true, AllowPartial: true})
 			if len(p.Errors) != 2 || len(p.Unplaced) > 0 || p.Summary.Live > 0 {
 				t.Errorf("%v, %+v, %+v", subjects(p), p.Errors, p.Unplaced)
 			}
@@ -269,7 +270,7 @@ func TestRoomIsMadeForReturnAfterManyOthers(t *testing.T) {
 		w.converge(localSpec(5, pinnedTo("host.h1", guest("b"))))
 		s := localSpec(5, append(others, c, d, guest("z"), guest("b"))...)
 		s.Hosts[2].Mode, s.Hosts[3].Mode = mode, mode
-		p := w.approve(s, Options{MakeRoom: true, AllowPartial: true})
+		p := w.approve(s, plan.Options{MakeRoom: true, AllowPartial: true})
 		if w.run(); w.uuidOf("instance.z") != was {
 			t.Errorf("%s: it is not back: %s", mode, messagesOf(p))
 		}
@@ -292,7 +293,7 @@ func TestRoomIsMadeForReturnAfterSearchGaveUp(t *testing.T) {
 	for i := range fill {
 		fill[i].Host = ""
 	}
-	p := w.approve(localSpec(hosts, append(fill, x, guest("a"))...), Options{MakeRoom: true, AllowPartial: true})
+	p := w.approve(localSpec(hosts, append(fill, x, guest("a"))...), plan.Options{MakeRoom: true, AllowPartial: true})
 	if w.run(); w.uuidOf("instance.a") != was || strings.Count(messagesOf(p), "gave up") != 1 {
 		t.Errorf("%v: %s", subjects(p), messagesOf(p))
 	}
@@ -305,7 +306,7 @@ func TestRoomForReturnsIsAdvisedOnce(t *testing.T) {
 	w := withDisks(t, localSpec(3, back...))
 	w.converge(localSpec(3))
 	w.converge(localSpec(3, on("c", "host.h1"), on("d", "host.h2")))
-	p := w.plan(localSpec(3, append(back, inst("c", "big"), inst("d", "big"))...), Options{})
+	p := w.plan(localSpec(3, append(back, inst("c", "big"), inst("d", "big"))...), plan.Options{})
 	if all := messagesOf(p); strings.Count(all, "-make-room") != 1 || strings.Contains(all, "new instance") {
 		t.Error(all)
 	}
@@ -317,21 +318,21 @@ func TestTerminationKeepsRoomOnlyForReturn(t *testing.T) {
 	type setup struct {
 		*testFleet
 		back        *spec.Spec
-		ends, plans Options
+		ends, plans plan.Options
 	}
 	for name, c := range map[string]struct {
 		before, after func(*setup) // the start of the termination
 		keeps         bool
 	}{
 		"it returns":   {keeps: true},
-		"destroy":      {before: func(c *setup) { c.ends = Options{Destroy: true, Tenant: "shop"} }},
+		"destroy":      {before: func(c *setup) { c.ends = plan.Options{Destroy: true, Tenant: "shop"} }},
 		"no retention": {after: func(c *setup) { c.back.Instances[0].TrashRetention = 0 }},
 		"shared pool":  {after: func(c *setup) { c.alter(a, func(in *state.Instance) { in.Pool.Shared = true }) }},
 		"fresh":        {after: func(c *setup) { c.plans.Fresh = []spec.Address{a} }},
 		"older record": {after: func(c *setup) { c.st.Level = state.LevelRealSize - 1 }},
 		"other image":  {after: func(c *setup) { c.back.Instances[0].Image = "image.other" }},
 		"API": {after: func(c *setup) {
-			c.st = Propose(c.st, c.back, Options{})
+			c.st = Propose(c.st, c.back, plan.Options{})
 			c.st.Desired.Base, c.back, c.plans.Tenant = nil, nil, "shop"
 			for _, rev := range c.st.Revisions.All() {
 				rev.API = rev.Stack == "shop"

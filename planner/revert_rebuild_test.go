@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -15,7 +16,7 @@ func TestMigrateAgain(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	from := w.at("instance.a")
-	asked := Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}}
+	asked := plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.a"}}}
 	first := w.approve(s, asked).Operations[0]
 	w.fails(first.ID)
 	if p := w.plan(s, asked); len(p.Operations) != 1 || p.Operations[0].To != first.To {
@@ -28,7 +29,7 @@ func TestMigrateAgain(t *testing.T) {
 			}
 		}
 	})
-	if p := w.plan(drained, Options{}); len(p.Operations) != 1 || p.Operations[0].To == first.To {
+	if p := w.plan(drained, plan.Options{}); len(p.Operations) != 1 || p.Operations[0].To == first.To {
 		t.Errorf("a drain goes where it failed: %+v", p.Operations)
 	}
 }
@@ -47,7 +48,7 @@ func TestRebuildSpec(t *testing.T) {
 				spec.Secret{HMAC: []byte("new")}, "flavor.large"
 		}
 	})
-	got := RebuildSpec(base, files, []Ask{{Action: AskRebuild, Instance: "instance.a"}})
+	got := RebuildSpec(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}})
 	a, b := got.Instances[0], got.Instances[1]
 	if a.Name != "other" || a.Metadata["role"] != "db" || string(a.UserData.HMAC) != "new" ||
 		got.Keypairs[0].PublicKey != "new" {
@@ -58,7 +59,7 @@ func TestRebuildSpec(t *testing.T) {
 		t.Errorf("more than was asked for: %+v %+v %+v", a, b, got.Hosts[0])
 	}
 	files.Instances[0].Locked, files.Instances[0].Lifecycle.PreventDestroy = "audit", true
-	if a := RebuildSpec(base, files, []Ask{{Action: AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked ==
+	if a := RebuildSpec(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked ==
 		"" || !a.Lifecycle.PreventDestroy {
 		t.Errorf("unprotected: %+v", a)
 	}

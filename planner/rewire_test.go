@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -73,24 +75,24 @@ func TestRewireIsRefused(t *testing.T) {
 		change     func(*testFleet, *spec.Spec)
 		code, says string
 	}{
-		"one of two alike": {nil, nil, CodeWhichNIC, "# nic1 10.0.0.3"},
-		"taken address": {[]spec.NIC{{Network: "network.n", ExtraIPs: []string{"10.0.0.9"}}}, nil, CodeAddressTaken,
+		"one of two alike": {nil, nil, plan.CodeWhichNIC, "# nic1 10.0.0.3"},
+		"taken address": {[]spec.NIC{{Network: "network.n", ExtraIPs: []string{"10.0.0.9"}}}, nil, plan.CodeAddressTaken,
 			"extra_ips 10.0.0.9 belongs to instance.b"},
-		"tag on a bridge": {[]spec.NIC{{Network: "network.n", VLAN: 5}}, nil, CodeFilter, "vlan-tagged=1"},
+		"tag on a bridge": {[]spec.NIC{{Network: "network.n", VLAN: 5}}, nil, plan.CodeFilter, "vlan-tagged=1"},
 		"tag on an old host": {[]spec.NIC{{Network: "network.n", VLAN: 5}},
 			func(_ *testFleet, s *spec.Spec) { s.Networks[0].VLANFiltering = true },
-			CodeNetworkMissing, "needs libvirt 11"},
+			plan.CodeNetworkMissing, "needs libvirt 11"},
 		"no such device": {[]spec.NIC{{Network: "network.tap"}}, func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h1"].Devices = []string{"lo", "eno1"}
-		}, CodeNetworkMissing, "device eno9"},
+		}, plan.CodeNetworkMissing, "device eno9"},
 		"can't be filtered": {[]spec.NIC{{Network: "network.tap", PortSecurity: spec.PortSecurityOn}}, nil,
-			CodeUnsupported, "would have no effect"},
+			plan.CodeUnsupported, "would have no effect"},
 		"locked": {[]spec.NIC{onDual}, func(_ *testFleet, s *spec.Spec) { s.Instances[0].Locked = "audit" },
-			CodeLocked, "its NICs"},
+			plan.CodeLocked, "its NICs"},
 		"paused": {[]spec.NIC{onDual}, func(w *testFleet, s *spec.Spec) {
 			in, _ := w.st.Instances.Get("instance.a")
-			w.domain(in).Power, s.Instances[0].State = PowerPaused, spec.Paused
-		}, CodeTransition, "running or stopped"},
+			w.domain(in).Power, s.Instances[0].State = observed.PowerPaused, spec.Paused
+		}, plan.CodeTransition, "running or stopped"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, withNICs(onN, onN))
@@ -99,7 +101,7 @@ func TestRewireIsRefused(t *testing.T) {
 			if c.change != nil {
 				c.change(w, s)
 			}
-			p := w.plan(s, Options{})
+			p := w.plan(s, plan.Options{})
 			if !strings.Contains(messageText(p.Errors, c.code), c.says) ||
 				slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Action == state.Rewire }) {
 				t.Errorf("errors %+v, operations %+v", p.Errors, p.Operations)
@@ -113,11 +115,11 @@ func TestRewireHoldsBothAddresses(t *testing.T) {
 	w := newTestFleet(t, withNICs(onN))
 	w.converge(withNICs(onN))
 	s := withNICs(onDual)
-	rewire := w.approve(s, Options{}).Operations[0]
+	rewire := w.approve(s, plan.Options{}).Operations[0]
 	c := inst("c", "three")
 	c.NICs = []spec.NIC{onN, onDual}
 	s = edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, c) })
-	create := w.plan(s, Options{}).Operations[0]
+	create := w.plan(s, plan.Options{}).Operations[0]
 	if nics := create.Build.NICs; nics[0].IP != "10.0.0.3" || nics[1].IP != "10.1.0.3" || nics[1].IPv6 != "fd00::3" {
 		t.Errorf("the next instance gets %+v", nics)
 	}
@@ -128,7 +130,7 @@ func TestRewireHoldsBothAddresses(t *testing.T) {
 		t.Errorf("the record's answer to an address of the rewire: %+v", r)
 	}
 	w.run()
-	if ip := w.plan(s, Options{}).Operations[0].Build.NICs[0].IP; ip != "10.0.0.2" {
+	if ip := w.plan(s, plan.Options{}).Operations[0].Build.NICs[0].IP; ip != "10.0.0.2" {
 		t.Errorf("after the rewire the next instance gets %s", ip)
 	}
 }
@@ -175,18 +177,18 @@ func TestRewireSaysWhatTheGuestLoses(t *testing.T) {
 			if c.change != nil {
 				c.change(s)
 			}
-			p := w.approve(s, Options{})
+			p := w.approve(s, plan.Options{})
 			op := p.Operations[slices.IndexFunc(p.Operations, func(op state.Operation) bool {
 				return op.Action == state.Rewire && op.Instance == "instance.a"
 			})]
-			for _, p := range []*Plan{p, w.replan()} {
-				if slices.ContainsFunc(p.Changes, func(ch Change) bool {
+			for _, p := range []*plan.Plan{p, w.replan()} {
+				if slices.ContainsFunc(p.Changes, func(ch plan.Change) bool {
 					return ch.Address == "instance.a" && ch.Interrupts
 				}) != (c.interrupts || s.Instances[0].State == spec.Stopped) || (op.Block != "") != c.interrupts {
 					t.Errorf("block %q, changes %+v", op.Block, p.Changes)
 				}
 			}
-			said := fmt.Sprint(slices.DeleteFunc(p.Warnings, func(m Message) bool { return m.Address != "instance.a" }))
+			said := fmt.Sprint(slices.DeleteFunc(p.Warnings, func(m plan.Message) bool { return m.Address != "instance.a" }))
 			for _, word := range []string{"at once", "No filter", "SLAAC"} {
 				if !strings.Contains(said, c.says) || strings.Contains(said, word) != strings.Contains(c.says, word) {
 					t.Fatalf("warnings: %s", said)
@@ -259,7 +261,7 @@ func TestNetworksBetweenStacks(t *testing.T) {
 		"fixed_ip 10.1.0.1 is a router's":      shopWith(spec.NIC{Network: "network.dual", FixedIP: "10.1.0.1"}),
 		"extra_ips fd00::9 is a router's":      shopWith(spec.NIC{Network: "network.dual", ExtraIPs: []string{"FD00::9"}}),
 	} {
-		if p := w.plan(s, Options{}); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), want) {
+		if p := w.plan(s, plan.Options{}); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), want) {
 			t.Errorf("want %q, got %q and %+v", want, subjects(p), p.Errors)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -189,15 +190,15 @@ func TestRewritingsPlanNoChange(t *testing.T) {
 		}
 		w := newTestFleet(r, plain)
 		w.converge(plain)
-		p := w.plan(odd, Options{})
+		p := w.plan(odd, plan.Options{})
 		for _, ch := range p.Changes {
-			if ch.Action != ActMove && ch.Reason.Message != "renamed" {
+			if ch.Action != plan.ActMove && ch.Reason.Message != "renamed" {
 				r.Errorf("%s: %s %+v", ch.Address, ch.Action, ch.Attributes)
 			}
 		}
 		for _, op := range p.Operations {
 			// The only operation allowed is the one that writes a new address to the host.
-			if op.Action != state.Redefine || op.Reason.Code != ReasonMoved {
+			if op.Action != state.Redefine || op.Reason.Code != plan.ReasonMoved {
 				r.Errorf("%s of %s: %s", op.Action, op.Subject(), op.Reason.Message)
 			}
 		}

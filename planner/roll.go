@@ -1,6 +1,9 @@
 package planner
 
-import "github.com/novaplan/novaplan/cluster/state"
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
+)
 
 // RollStep is a request from the roll command to the controller.
 type RollStep string
@@ -23,7 +26,7 @@ type RollRequest struct {
 	Hosts   []string // for RollCheck: the names of those whose service has ended
 
 	// For RollBegin: the options and the digest of the plan that the user saw.
-	Options               Options
+	Options               plan.Options
 	Digest                string
 	NoReboot, NoRebalance bool // RollResume may set these too
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -49,14 +50,14 @@ func withNew(s *spec.Spec, gib ...int) *spec.Spec {
 	})
 }
 
-func messagesOf(p *Plan) (text string) {
+func messagesOf(p *plan.Plan) (text string) {
 	for _, m := range slices.Concat(p.Errors, p.Warnings) {
 		text += m.Summary + "\n" + strings.Join(m.Detail, "\n") + "\n"
 	}
 	return text
 }
 
-func wantMessage(t *testing.T, p *Plan, want string) {
+func wantMessage(t *testing.T, p *plan.Plan, want string) {
 	t.Helper()
 	if !strings.Contains(messagesOf(p), want) {
 		t.Errorf("the plan doesn't say %q:\n%s", want, messagesOf(p))
@@ -75,7 +76,7 @@ func TestInstancesArePlacedAsAWhole(t *testing.T) {
 	w.converge(drain(drain(s, "h1", spec.ModeDrain), "h2", spec.ModeDrain))
 
 	w, s = filledFleet(t, []int{2, 2}, []int{12}, []int{12})
-	if p := w.plan(withNew(drain(s, "h1", spec.ModeDrain), 16, 4), Options{}); p.Summary.Create != 1 {
+	if p := w.plan(withNew(drain(s, "h1", spec.ModeDrain), 16, 4), plan.Options{}); p.Summary.Create != 1 {
 		t.Errorf("the drain takes the room of a new instance: %+v", p.Unplaced)
 	}
 	w, s = filledFleet(t, []int{4}, []int{14, 2}, []int{12}, []int{14})
@@ -85,7 +86,7 @@ func TestInstancesArePlacedAsAWhole(t *testing.T) {
 	}))
 
 	w, s = filledFleet(t, []int{12}, []int{12})
-	if p := w.plan(withNew(s, 2, 2, 16, 4), Options{}); p.Summary.Create != 3 || len(p.Unplaced) != 1 {
+	if p := w.plan(withNew(s, 2, 2, 16, 4), plan.Options{}); p.Summary.Create != 3 || len(p.Unplaced) != 1 {
 		t.Errorf("one that fits nowhere spoils the rest: %+v", p.Unplaced)
 	}
 }
@@ -104,17 +105,17 @@ func TestPinsAndGroupsArePlacedAsAWhole(t *testing.T) {
 	newTestFleet(t, s).converge(s)
 
 	s.Hosts = s.Hosts[:2]
-	p := newTestFleet(t, s).plan(s, Options{})
+	p := newTestFleet(t, s).plan(s, plan.Options{})
 	wantMessage(t, p, "3 instances (")
 	wantMessage(t, p, "the rules in conflict: different_host\n")
 }
 
 func TestAnImpossibleDrainGivesFigures(t *testing.T) {
 	w, s := filledFleet(t, []int{4, 4, 4}, []int{12}, []int{12})
-	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), Options{}),
+	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{}),
 		"need 12 GiB of memory, and the hosts that accept them have 8 GiB free.")
 	w, s = filledFleet(t, []int{4, 4, 4}, []int{10}, []int{10})
-	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), Options{}), "12 GiB free, of which they can fill only 8 GiB")
+	wantMessage(t, w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{}), "12 GiB free, of which they can fill only 8 GiB")
 }
 
 // Fourteen guests that all avoid each other don't fit on thirteen hosts, but no bound shows that, and the hosts differ.
@@ -130,7 +131,7 @@ func TestASearchThatGivesUpDoesNotSayCannot(t *testing.T) {
 				s.Instances[i].DifferentHost = append(s.Instances[i].DifferentHost, other.Address)
 			}
 		}
-	}), Options{Unasked: true})
+	}), plan.Options{Unasked: true})
 	if wantMessage(t, p, "steps, but there may be one"); strings.Contains(messagesOf(p), "can't") {
 		t.Error(messagesOf(p))
 	}
@@ -139,27 +140,27 @@ func TestASearchThatGivesUpDoesNotSayCannot(t *testing.T) {
 func TestMakingRoom(t *testing.T) {
 	w, s := filledFleet(t, []int{8}, []int{8, 4}, []int{12})
 	drained := drain(s, "h1", spec.ModeDrain)
-	wantMessage(t, w.plan(drained, Options{}), "-make-room would help, with 1 live move")
+	wantMessage(t, w.plan(drained, plan.Options{}), "-make-room would help, with 1 live move")
 	for name, protect := range map[string]func(*spec.Instance){
 		"locked":  func(in *spec.Instance) { in.Locked = "yes" },
 		"pinned":  func(in *spec.Instance) { in.Host = "host.h2" },
 		"stopped": func(in *spec.Instance) { in.State = spec.Stopped },
 	} {
-		p := w.plan(edit(drained, func(s *spec.Spec) { protect(&s.Instances[2]) }), Options{MakeRoom: true})
+		p := w.plan(edit(drained, func(s *spec.Spec) { protect(&s.Instances[2]) }), plan.Options{MakeRoom: true})
 		if p.Summary.Live+p.Summary.Cold > 0 {
 			t.Errorf("a %s guest makes room: %+v", name, p.Operations)
 		}
 	}
-	p := w.approve(drained, Options{MakeRoom: true})
+	p := w.approve(drained, plan.Options{MakeRoom: true})
 	if wantSubjects(t, p, "migrate instance.h2-1", "migrate instance.h1-0"); !Judge(p, Policy{}).Auto ||
 		p.Operations[0].Reason.Message != "makes room on h2 for instance.h1-0" {
 		t.Errorf("%+v", p.Operations)
 	}
-	if p := w.approve(s, Options{}); len(p.Cancel) != 2 {
+	if p := w.approve(s, plan.Options{}); len(p.Cancel) != 2 {
 		t.Errorf("a drain that is called off withdraws %q", p.Cancel)
 	}
 	larger := withNew(s, 12)
-	wantMessage(t, w.plan(larger, Options{}), "-make-room would help")
+	wantMessage(t, w.plan(larger, plan.Options{}), "-make-room would help")
 	larger.Scheduler.MakeRoom = true
 	w.converge(larger)
 }
@@ -167,12 +168,12 @@ func TestMakingRoom(t *testing.T) {
 func TestATenantMovesOnlyItsOwnGuestsAside(t *testing.T) {
 	w, _ := filledFleet(t, []int{6}, []int{6})
 	shop := tenantSpec("shop", inst("db", "big"))
-	if p := w.plan(shop, Options{MakeRoom: true}); len(p.Operations) > 0 || len(p.Unplaced) != 1 {
+	if p := w.plan(shop, plan.Options{MakeRoom: true}); len(p.Operations) > 0 || len(p.Unplaced) != 1 {
 		t.Errorf("%+v", p.Operations)
 	}
 	w, s := filledFleet(t, nil, nil)
 	w.converge(tenantSpec("shop", many("web", "two", 2)...))
-	if p := w.plan(withNew(s, 16), Options{MakeRoom: true}); p.Summary.Live != 1 || p.Summary.Create != 1 ||
+	if p := w.plan(withNew(s, 16), plan.Options{MakeRoom: true}); p.Summary.Live != 1 || p.Summary.Create != 1 ||
 		strings.Contains(p.Operations[0].Reason.Message, "instance.new") {
 		t.Errorf("%+v", p.Operations)
 	}
@@ -206,10 +207,10 @@ func TestSearchedPlansAreSafe(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		s = withNew(drain(s, "h1", spec.ModeDrain), rapid.SliceOfN(rapid.IntRange(2, 8), 0, 2).Draw(r, "new")...)
-		o := Options{MakeRoom: true, AllowPartial: rapid.Bool().Draw(r, "partial")}
+		o := plan.Options{MakeRoom: true, AllowPartial: rapid.Bool().Draw(r, "partial")}
 		checkDeterminism(r, w, s, o)
 		p := w.approve(s, o)
-		if slices.ContainsFunc(p.Errors, func(m Message) bool { return m.Code == CodeNoOrder }) {
+		if slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Code == plan.CodeNoOrder }) {
 			r.Fatal(messagesOf(p))
 		}
 		if w.runAtRandom(r, forever); len(p.Unplaced) == 0 {
@@ -221,8 +222,8 @@ func TestSearchedPlansAreSafe(t *testing.T) {
 func TestADecisionOutlivesItsOperationAndItsFleet(t *testing.T) {
 	w, s := filledFleet(t, []int{4}, nil, []int{15})
 	s = withNew(s, 8)
-	plain := w.plan(s, Options{})
-	if p := w.approve(s, Options{Decisions: true}); p.Digest != plain.Digest {
+	plain := w.plan(s, plan.Options{})
+	if p := w.approve(s, plan.Options{Decisions: true}); p.Digest != plain.Digest {
 		t.Error("decisions change the digest")
 	}
 	w.run()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +29,7 @@ func secure(s *spec.Spec, rules ...string) *spec.Spec {
 	})
 }
 
-func shown(p *Plan) string {
+func shown(p *plan.Plan) string {
 	var all []string
 	for _, ch := range p.Changes {
 		for _, a := range ch.Attributes {
@@ -120,7 +121,7 @@ func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
 	w.converge(s)
-	p := w.approve(secure(s, "ingress tcp/80"), Options{})
+	p := w.approve(secure(s, "ingress tcp/80"), plan.Options{})
 	w.must(state.Command{Start: &state.Start{Operation: p.Operations[0].ID, Epoch: 1}})
 	if in, _ := w.st.Instances.Get("instance.a"); !in.Security.Unsure ||
 		!slices.Contains(in.Security.Rules, "ingress tcp/80") {
@@ -142,11 +143,11 @@ func TestSavedGuestsKeepTheirGuards(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.run()
-	if p := w.plan(guarded(s, spec.PortSecurityOff), Options{}); len(p.Operations) > 0 ||
-		!slices.Contains(codes(p.Errors), CodeTransition) {
+	if p := w.plan(guarded(s, spec.PortSecurityOff), plan.Options{}); len(p.Operations) > 0 ||
+		!slices.Contains(codes(p.Errors), plan.CodeTransition) {
 		t.Errorf("%+v", p)
 	}
-	if p := w.plan(secure(s), Options{}); len(p.Operations) != 1 {
+	if p := w.plan(secure(s), plan.Options{}); len(p.Operations) != 1 {
 		t.Errorf("other rules: %+v", p)
 	}
 }

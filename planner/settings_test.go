@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -49,7 +50,7 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 			w := newTestFleet(t, s)
 			w.converge(s)
 			changed := edit(s, func(s *spec.Spec) { c.change(&s.Instances[0]) })
-			p := w.approve(changed, Options{})
+			p := w.approve(changed, plan.Options{})
 			var shown []string
 			for _, ch := range p.Changes {
 				for _, a := range ch.Attributes {
@@ -59,11 +60,11 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 			if got := strings.Join(shown, ", "); got != c.want || len(p.Operations) > 0 || p.Summary.Interrupt > 0 {
 				t.Errorf("%q, want %q; %d operations", got, c.want, len(p.Operations))
 			}
-			if slices.Contains(codes(p.Warnings), CodeFirstBoot) != c.warns {
+			if slices.Contains(codes(p.Warnings), plan.CodeFirstBoot) != c.warns {
 				t.Errorf("warnings: %+v", p.Warnings)
 			}
 			w.checkConverged()
-			again := w.plan(changed, Options{})
+			again := w.plan(changed, plan.Options{})
 			if !again.Empty() || len(again.Warnings) > 0 {
 				t.Errorf("planned again: %+v %+v", again.Changes, again.Warnings)
 			}

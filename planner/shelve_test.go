@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,7 +40,7 @@ func TestShelvedAndBack(t *testing.T) {
 	if b, _ := w.st.Instances.Get("instance.b"); b.NICs[0].IP == was.NICs[0].IP {
 		t.Errorf("b has the address of what is shelved, %s", b.NICs[0].IP)
 	}
-	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Running }), Options{})
+	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Running }), plan.Options{})
 	if len(p.Errors) > 0 || len(p.Operations) != 1 || p.Operations[0].Kind != state.Unshelve {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
@@ -63,7 +64,7 @@ func TestShelvedMakesRoom(t *testing.T) {
 	p := w.plan(edit(full, func(s *spec.Spec) {
 		s.Instances[0].State = spec.Shelved
 		s.Instances = append(s.Instances, inst("b", "two"))
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Operations) != 2 || p.Operations[0].Action != state.Shelve ||
 		!slices.Contains(p.Operations[1].After, p.Operations[0].ID) {
 		t.Errorf("operations %+v, unplaced %+v, errors %+v", p.Operations, p.Unplaced, p.Errors)
@@ -74,41 +75,41 @@ func TestShelvedMakesRoom(t *testing.T) {
 func TestWhatShelvingRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*testFleet, *spec.Spec)
-		ask    *Ask
+		ask    *plan.Ask
 		code   string
 		says   string
 	}{
 		"its images are out of reach": {func(w *testFleet, s *spec.Spec) {
 			w.obs.Hosts[w.keepsImages()].Reachable = false
 			s.Instances[0].State = spec.Running
-		}, nil, CodeHostUnreachable, "its images are on"},
+		}, nil, plan.CodeHostUnreachable, "its images are on"},
 		"its block got another name": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].Address = "instance.other"
-		}, nil, CodeLikelyRename, "instance.a"},
+		}, nil, plan.CodeLikelyRename, "instance.a"},
 		"its host leaves": {func(w *testFleet, s *spec.Spec) {
 			from := w.keepsImages()
 			s.Hosts = slices.DeleteFunc(s.Hosts, func(h spec.Host) bool { return h.Address == from })
-		}, nil, CodeHoldsSnapshots, "still holds images of instance.a"},
+		}, nil, plan.CodeHoldsSnapshots, "still holds images of instance.a"},
 		"it is to be forgotten": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances, s.Removed = nil, []spec.Removed{{From: "instance.a"}}
-		}, nil, CodeTransition, "can't be forgotten"},
+		}, nil, plan.CodeTransition, "can't be forgotten"},
 		"it must not go": {func(w *testFleet, s *spec.Spec) {
 			protected := edit(s, func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true })
 			w.converge(protected)
 			s.Instances = nil
-		}, nil, CodePreventDestroy, "prevent_destroy"},
-		"reboot": {func(*testFleet, *spec.Spec) {}, &Ask{Action: AskReboot, Instance: "instance.a"}, CodeTransition,
+		}, nil, plan.CodePreventDestroy, "prevent_destroy"},
+		"reboot": {func(*testFleet, *spec.Spec) {}, &plan.Ask{Action: plan.AskReboot, Instance: "instance.a"}, plan.CodeTransition,
 			"it is shelved"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _ := shelved(t)
 			next := edit(s, func(s *spec.Spec) { c.change(w, s) })
-			o := Options{}
+			o := plan.Options{}
 			if c.ask != nil {
-				o.Asks = []Ask{*c.ask}
+				o.Asks = []plan.Ask{*c.ask}
 			}
 			p := w.plan(next, o)
-			said := slices.ContainsFunc(p.Errors, func(m Message) bool {
+			said := slices.ContainsFunc(p.Errors, func(m plan.Message) bool {
 				return m.Code == c.code && strings.Contains(m.Summary, c.says)
 			})
 			if !said || len(p.Operations) > 0 || len(p.Discard) > 0 {

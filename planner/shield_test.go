@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,24 +31,24 @@ func TestOnlyWhatIsChosenIsRebuiltOrResized(t *testing.T) {
 	drain := edit(s, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain })
 	for name, c := range map[string]struct {
 		next    *spec.Spec
-		options Options
+		options plan.Options
 		changes []spec.Address
 	}{
-		"one by name": {image, Options{Target: []spec.Address{"instance.a"}},
+		"one by name": {image, plan.Options{Target: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.a"}},
-		"one with its image": {image, Options{Target: []spec.Address{"instance.a", "image.i"}},
+		"one with its image": {image, plan.Options{Target: []spec.Address{"instance.a", "image.i"}},
 			[]spec.Address{"instance.a"}},
 		"one without its image": {image,
-			Options{Target: []spec.Address{"instance.a"}, Exclude: []spec.Address{"image.i"}}, nil},
-		"all but one": {image, Options{Exclude: []spec.Address{"instance.a"}},
+			plan.Options{Target: []spec.Address{"instance.a"}, Exclude: []spec.Address{"image.i"}}, nil},
+		"all but one": {image, plan.Options{Exclude: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.b", "instance.c"}},
-		"one by name, another size": {flavor, Options{Target: []spec.Address{"instance.a"}},
+		"one by name, another size": {flavor, plan.Options{Target: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.a"}},
-		"all but one, another size": {flavor, Options{Exclude: []spec.Address{"instance.a"}},
+		"all but one, another size": {flavor, plan.Options{Exclude: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.b", "instance.c"}},
-		"all but one, on another bridge": {bridge, Options{Exclude: []spec.Address{"instance.a"}},
+		"all but one, on another bridge": {bridge, plan.Options{Exclude: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.b", "instance.c"}},
-		"all but one, on a host to vacate": {drain, Options{Exclude: []spec.Address{"instance.a"}},
+		"all but one, on a host to vacate": {drain, plan.Options{Exclude: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.c"}},
 	} {
 		w := newTestFleet(t, s)

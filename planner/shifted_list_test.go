@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,7 +30,7 @@ func namedList(names ...string) *spec.Spec {
 }
 
 // paste adds the blocks that messages suggest to a spec, as a user would.
-func paste(s *spec.Spec, messages []Message) {
+func paste(s *spec.Spec, messages []plan.Message) {
 	var from, block string
 	for _, m := range messages {
 		for _, line := range m.Detail {
@@ -64,25 +65,25 @@ func (w *testFleet) identities() map[string]string {
 }
 
 // accept approves a spec, adding the suggested blocks if the plan is refused.
-func (w *testFleet) accept(t failer, s *spec.Spec) *Plan {
+func (w *testFleet) accept(t failer, s *spec.Spec) *plan.Plan {
 	t.Helper()
-	if p := w.plan(s, Options{}); p.Blocked() != nil && len(p.Operations) > 0 {
+	if p := w.plan(s, plan.Options{}); p.Blocked() != nil && len(p.Operations) > 0 {
 		t.Fatalf("something is done beside what is refused: %+v", p.Operations)
 	}
 	return w.agree(t, s)
 }
 
 // agree approves a spec with the blocks that the plan prints, if any.
-func (w *testFleet) agree(t failer, s *spec.Spec) *Plan {
+func (w *testFleet) agree(t failer, s *spec.Spec) *plan.Plan {
 	t.Helper()
-	if p := w.plan(s, Options{}); p.Blocked() != nil {
+	if p := w.plan(s, plan.Options{}); p.Blocked() != nil {
 		paste(s, p.Errors)
 	}
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	if m := p.Blocked(); m != nil {
 		t.Fatalf("with its own blocks: %s %q\n%+v %+v", m.Summary, m.Detail, s.Moved, s.Removed)
 	}
-	w.approve(s, Options{})
+	w.approve(s, plan.Options{})
 	w.run()
 	return p
 }
@@ -94,9 +95,9 @@ func TestElementLeavesTheMiddle(t *testing.T) {
 	was := w.identities()
 
 	s = namedList("alice", "carol", "dave")
-	p := w.plan(s, Options{})
+	p := w.plan(s, plan.Options{})
 	m := p.Blocked()
-	if m == nil || m.Code != CodeListShifted || len(p.Operations) > 0 {
+	if m == nil || m.Code != plan.CodeListShifted || len(p.Operations) > 0 {
 		t.Fatalf("%+v", p)
 	}
 	for _, want := range []string{
@@ -145,7 +146,7 @@ func (w *testFleet) checkIdentities(t failer, s *spec.Spec, was map[string]strin
 			t.Fatalf("%s is gone", name)
 		}
 	}
-	if p := w.plan(s, Options{}); !p.Empty() || len(p.Errors) > 0 {
+	if p := w.plan(s, plan.Options{}); !p.Empty() || len(p.Errors) > 0 {
 		t.Fatalf("something is left to do: %+v %+v", p.Changes, p.Errors)
 	}
 }
@@ -226,7 +227,7 @@ func TestWhichIsWhich(t *testing.T) {
 			w := newTestFleet(t, s)
 			w.converge(s)
 			next := fleetSpec(2, c.after...)
-			paste(next, w.plan(next, Options{}).Errors)
+			paste(next, w.plan(next, plan.Options{}).Errors)
 			var moved []string
 			for _, m := range next.Moved {
 				moved = append(moved,
@@ -246,7 +247,7 @@ func TestTargetInAnEditedList(t *testing.T) {
 	w.converge(s)
 	was := w.identities()
 	next := namedList("ann", "cid")
-	o := Options{Target: []spec.Address{"instance.vm[1]"}}
+	o := plan.Options{Target: []spec.Address{"instance.vm[1]"}}
 	p := w.plan(next, o)
 	if p.Blocked() == nil || len(p.Operations) > 0 {
 		t.Fatalf("not refused: %+v", p.Changes)

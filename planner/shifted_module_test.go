@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -172,7 +173,7 @@ func TestLeftoverMoveConfirmsNoGuess(t *testing.T) {
 	s = fleet("cid", "eve")
 	s.Moved = append(first.Moved, spec.Moved{From: layout(1, "").vm, To: layout(0, "").vm})
 	s.Removed = []spec.Removed{{From: layout(0, "").vm, Destroy: true}}
-	if m := w.plan(s, Options{}).Blocked(); m == nil || m.Code != CodeLikelyRename {
+	if m := w.plan(s, plan.Options{}).Blocked(); m == nil || m.Code != plan.CodeLikelyRename {
 		t.Errorf("dan becomes eve: %+v", m)
 	}
 }
@@ -180,10 +181,10 @@ func TestLeftoverMoveConfirmsNoGuess(t *testing.T) {
 // checkInstanceBlocksFallShort checks that a refused spec stays so if only the printed blocks for instances are added.
 func (w *testFleet) checkInstanceBlocksFallShort(t failer, s *spec.Spec) {
 	half := *s
-	paste(&half, w.plan(s, Options{}).Errors)
+	paste(&half, w.plan(s, plan.Options{}).Errors)
 	half.Moved = slices.DeleteFunc(half.Moved, func(m spec.Moved) bool { return m.From.Kind() != "instance" })
 	half.Removed = slices.DeleteFunc(half.Removed, func(r spec.Removed) bool { return r.From.Kind() != "instance" })
-	if len(half.Moved) > 0 && w.plan(&half, Options{}).Blocked() == nil {
+	if len(half.Moved) > 0 && w.plan(&half, plan.Options{}).Blocked() == nil {
 		t.Fatalf("instances move without their volumes: %+v %+v", half.Moved, half.Removed)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +29,7 @@ func TestShortenedListWithAGap(t *testing.T) {
 			w := newTestFleet(t, before)
 			w.converge(fleetSpec(2, before.Instances[1:]...))
 			w.st.Desired = state.NewDesired(before)
-			p := w.plan(list(after), Options{})
+			p := w.plan(list(after), plan.Options{})
 			if (p.Blocked() != nil) != refused {
 				t.Errorf("refused: %v, want %v\n%+v\n%+v", !refused, refused, p.Errors, p.Changes)
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,7 +26,7 @@ func TestSnapshotComesFirst(t *testing.T) {
 		copied := inst("b", "small")
 		copied.Image = "snapshot.last"
 		s.Instances = []spec.Instance{copied}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Errors) > 0 || len(p.Operations) != 3 || p.Operations[0].Action != state.TakeSnapshot {
 		t.Fatalf("operations %+v, errors %+v", p.Operations, p.Errors)
 	}
@@ -43,26 +44,26 @@ func TestSnapshotIsKept(t *testing.T) {
 	with := edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.x", Name: "x", Instance: "instance.gone"}}
 	})
-	if p := w.plan(with, Options{}); !slices.Equal(codes(p.Errors), []string{CodeNoInstance}) {
+	if p := w.plan(with, plan.Options{}); !slices.Equal(codes(p.Errors), []string{plan.CodeNoInstance}) {
 		t.Errorf("of an instance that there isn't: %+v", p.Errors)
 	}
 	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
-	if p := w.plan(s, Options{}); !p.Empty() {
+	if p := w.plan(s, plan.Options{}); !p.Empty() {
 		t.Errorf("one that a command asked for is given up: %+v", p.Changes)
 	}
-	if p := w.plan(with, Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
+	if p := w.plan(with, plan.Options{}); !effectsOf(p).Empty() || len(p.Errors) > 0 {
 		t.Errorf("one that is there is made again: %+v %+v", p.Changes, p.Errors)
 	}
 	p := w.plan(edit(with, func(s *spec.Spec) {
 		small := inst("b", "small")
 		small.Image = "snapshot.x"
 		s.Instances = append(s.Instances, small)
-	}), Options{})
-	if !slices.Equal(codes(p.Errors), []string{CodeFlavorTooSmall}) {
+	}), plan.Options{})
+	if !slices.Equal(codes(p.Errors), []string{plan.CodeFlavorTooSmall}) {
 		t.Errorf("a disk of 1 GiB takes an image of 3: %+v", p.Errors)
 	}
 	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x"})
-	if p := w.plan(s, Options{}); !slices.Equal(p.Discard, []spec.Address{"snapshot.x"}) || Judge(p, Policy{}).Auto {
+	if p := w.plan(s, plan.Options{}); !slices.Equal(p.Discard, []spec.Address{"snapshot.x"}) || Judge(p, Policy{}).Auto {
 		t.Errorf("without its block it stays, or goes unasked: %+v", p.Discard)
 	}
 }
@@ -77,7 +78,7 @@ func TestCopyMakesNoRoom(t *testing.T) {
 	with := edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.x", Name: "x", Instance: "instance.a"}}
 	})
-	copies := w.approve(with, Options{}).Operations[0].ID
+	copies := w.approve(with, plan.Options{}).Operations[0].ID
 	if r := w.start(copies); r != nil {
 		t.Fatal(r)
 	}
@@ -85,7 +86,7 @@ func TestCopyMakesNoRoom(t *testing.T) {
 		s.Instances[1].Host = "host.h2"
 		s.Instances = append(s.Instances, inst("comes", "two"))
 		s.Instances[2].Host = "host.h1"
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Operations) != 2 || !slices.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
 		t.Errorf("%+v", p.Operations)
 	}
@@ -99,21 +100,21 @@ func TestSnapshotOfOneInstance(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	for name, c := range map[string]struct {
-		asks []Ask
+		asks []plan.Ask
 		made int
 		says string
 	}{
-		"named": {[]Ask{{Instance: "instance.web", Name: "x"}}, 0, which},
-		"two named": {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "x"}}, 0,
+		"named": {[]plan.Ask{{Instance: "instance.web", Name: "x"}}, 0, which},
+		"two named": {[]plan.Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "x"}}, 0,
 			which},
-		"named apart": {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "y"}}, 2,
+		"named apart": {[]plan.Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "y"}}, 2,
 			""},
-		"without names": {[]Ask{{Instance: "instance.web"}}, 2, ""},
+		"without names": {[]plan.Ask{{Instance: "instance.web"}}, 2, ""},
 	} {
 		for i := range c.asks {
-			c.asks[i].Action = AskSnapshot
+			c.asks[i].Action = plan.AskSnapshot
 		}
-		p := Compute(w.st, w.obs, testTime, Options{Asks: c.asks})
+		p := Compute(w.st, w.obs, testTime, plan.Options{Asks: c.asks})
 		if len(p.Operations) != c.made || len(p.Errors) > 1 || (len(p.Errors) == 1) != (c.says != "") ||
 			c.says != "" && !strings.Contains(p.Errors[0].Detail[0], c.says) {
 			t.Errorf("%s: %d operations, errors %+v", name, len(p.Operations), p.Errors)
@@ -121,7 +122,7 @@ func TestSnapshotOfOneInstance(t *testing.T) {
 	}
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.gold", Name: "gold", Instance: "instance.web"}}
-	}), Options{})
+	}), plan.Options{})
 	if len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Detail[0], which) {
 		t.Errorf("of a block: %+v", p.Errors)
 	}
@@ -134,8 +135,8 @@ func TestDestroyLeavesSnapshots(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.converge(s)
 	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
-	p := w.plan(s, Options{Destroy: true})
-	if len(p.Errors) > 0 || !slices.Equal(codes(p.Warnings), []string{CodeHoldsSnapshots}) ||
+	p := w.plan(s, plan.Options{Destroy: true})
+	if len(p.Errors) > 0 || !slices.Equal(codes(p.Warnings), []string{plan.CodeHoldsSnapshots}) ||
 		!strings.Contains(p.Warnings[0].Summary, "h1 stays claimed: it has snapshot.x") || p.Summary.Terminate != 1 {
 		t.Errorf("errors %+v, warnings %+v, %d terminated", p.Errors, p.Warnings, p.Summary.Terminate)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -12,7 +13,7 @@ func TestPlanWarnsOfASlightedSoftGroup(t *testing.T) {
 	for name, tc := range map[string]struct {
 		hosts  [][]int
 		policy spec.Policy
-		leave  Options // the members are on the first host; otherwise they are new
+		leave  plan.Options // the members are on the first host; otherwise they are new
 		warns  bool
 	}{
 		"create":   {hosts: [][]int{{12}, nil}, policy: spec.SoftAntiAffinity, warns: true},
@@ -20,9 +21,9 @@ func TestPlanWarnsOfASlightedSoftGroup(t *testing.T) {
 		"apart":    {hosts: [][]int{nil, nil}, policy: spec.SoftAntiAffinity},
 		"affinity": {hosts: [][]int{nil, nil}, policy: spec.SoftAffinity, warns: true},
 		"drain": {hosts: [][]int{{2, 2}, {12}, nil}, policy: spec.SoftAntiAffinity, warns: true,
-			leave: Options{Drain: []spec.Address{"host.h1"}}},
+			leave: plan.Options{Drain: []spec.Address{"host.h1"}}},
 		"evacuation": {hosts: [][]int{{2, 2}, {12}, nil}, policy: spec.SoftAntiAffinity, warns: true,
-			leave: Options{Lose: []spec.Address{"host.h1"}}},
+			leave: plan.Options{Lose: []spec.Address{"host.h1"}}},
 	} {
 		w, s := filledFleet(t, tc.hosts...)
 		first := 0
@@ -37,7 +38,7 @@ func TestPlanWarnsOfASlightedSoftGroup(t *testing.T) {
 					"ram": 10, "soft_affinity": multiplier, "soft_anti_affinity": multiplier,
 				}
 			}), tc.leave)
-			warns := slices.ContainsFunc(p.Warnings, func(m Message) bool { return m.Code == CodeSoftGroup })
+			warns := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeSoftGroup })
 			if warns != (tc.warns && multiplier == 1) || len(p.Unplaced) > 0 {
 				t.Errorf("%s at %g: %s", name, multiplier, messagesOf(p))
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -59,7 +60,7 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 		s.Scheduler.Ratios.Disk = tc.ratio
 		w := newTestFleet(t, s)
 		w.fill(tc.pool)
-		p := w.approve(s, Options{})
+		p := w.approve(s, plan.Options{})
 		says := ""
 		if len(p.Unplaced) > 0 {
 			says = p.Unplaced[0].Placement.Nearest.Message
@@ -92,7 +93,7 @@ func TestTrashKeepsItsSpace(t *testing.T) {
 				s.Instances[1+i].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // not a rename
 			}
 		})
-		if p := w.plan(next, Options{}); p.Summary.Terminate != 3 || p.Summary.Create != tc.creates {
+		if p := w.plan(next, plan.Options{}); p.Summary.Terminate != 3 || p.Summary.Create != tc.creates {
 			t.Errorf("%d MiB written: %+v, want %d created; %+v", tc.written, p.Summary, tc.creates, p.Errors)
 		}
 	}
@@ -117,7 +118,7 @@ func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 			o.Written = w.obs.Written
 			w.recordHost(a)
 		}
-		p := w.plan(next, Options{})
+		p := w.plan(next, plan.Options{})
 		if p.Summary.Terminate != 1 || p.Summary.Create != 1 {
 			t.Fatalf("%+v %+v", p.Summary, p.Errors)
 		}
@@ -138,7 +139,7 @@ func TestNoCoresLeft(t *testing.T) {
 	for reserved, want := range map[int]int{7: 1, 8: 0, 9: 0} {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Hosts[0].ReservedCPUs = reserved
-		if p := newTestFleet(t, s).plan(s, Options{}); p.Summary.Create != want ||
+		if p := newTestFleet(t, s).plan(s, plan.Options{}); p.Summary.Create != want ||
 			want == 0 && !strings.Contains(p.Unplaced[0].Reason.Message, "1 unreachable or out of service") {
 			t.Errorf("%d of 8 cores are reserved: %+v %+v", reserved, p.Summary, p.Unplaced)
 		}
@@ -146,7 +147,7 @@ func TestNoCoresLeft(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
 	w.obs.Hosts["host.h1"].Inventory.VCPUs = 0
-	if p := w.plan(s, Options{}); p.Summary.Create != 1 {
+	if p := w.plan(s, plan.Options{}); p.Summary.Create != 1 {
 		t.Errorf("a host that reports no cores: %+v", p.Unplaced)
 	}
 }
@@ -178,7 +179,7 @@ func TestSourceKeepsItsSpace(t *testing.T) {
 			b.Pool, b.Host = "pool.p", "host.h1"
 			s.Instances[0].Host = "host.h2"
 			s.Instances = append(s.Instances, b)
-		}), Options{})
+		}), plan.Options{})
 		if p.Summary.Create != tc.creates {
 			t.Errorf("%d MiB written: %+v, want %d created", tc.written, p.Summary, tc.creates)
 		}
@@ -196,7 +197,7 @@ func TestKeptCopiesKeepTheirSpace(t *testing.T) {
 		b := inst("b", "small")
 		b.Pool, b.Host, b.NICs[0].Name = "pool.p", "host.h1", "other" // not a rename
 		s.Instances = []spec.Instance{b}
-	}), Options{})
+	}), plan.Options{})
 	if p.Summary.Terminate != 1 || p.Summary.Create != 0 {
 		t.Errorf("%+v %+v", p.Summary, p.Errors)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -31,10 +32,10 @@ func TestTeamsDoNotDisturbEachOther(t *testing.T) {
 		w.converge(base)
 		for round := range rapid.IntRange(1, 6).Draw(r, "rounds") {
 			var edited []*spec.Spec
-			var seen []*Plan
+			var seen []*plan.Plan
 			for _, team := range teams {
 				edited = append(edited, editTeam(r, team, round))
-				seen = append(seen, w.plan(edited[len(edited)-1], Options{}))
+				seen = append(seen, w.plan(edited[len(edited)-1], plan.Options{}))
 			}
 			for _, i := range rapid.Permutation([]int{0, 1, 2}).Draw(r, "order") {
 				if seen[i].Blocked() == nil {
@@ -46,7 +47,7 @@ func TestTeamsDoNotDisturbEachOther(t *testing.T) {
 			w.checkTeams(r)
 		}
 		for _, team := range teams {
-			if p := w.plan(team, Options{}); !p.Empty() {
+			if p := w.plan(team, plan.Options{}); !p.Empty() {
 				r.Fatalf("second plan of %s: %+v", team.Stack, p.Changes)
 			}
 		}
@@ -76,9 +77,9 @@ func editTeam(r *rapid.T, team *spec.Spec, round int) *spec.Spec {
 }
 
 // approveTeam approves a spec whose plan was seen before other teams approved theirs.
-func (w *testFleet) approveTeam(r *rapid.T, s *spec.Spec, seen *Plan) {
+func (w *testFleet) approveTeam(r *rapid.T, s *spec.Spec, seen *plan.Plan) {
 	before := w.st
-	p := w.approve(s, Options{})
+	p := w.approve(s, plan.Options{})
 	if p.Base != seen.Base || p.Digest != seen.Digest {
 		r.Fatalf("the plan of %s is stale: %q, and now %q", s.Stack, subjects(seen), subjects(p))
 	}

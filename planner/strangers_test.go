@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -41,7 +42,7 @@ func TestLikelyRoutersAreLeftOutOfASmallSubnet(t *testing.T) {
 	s := onBridge(spec.Network{CIDR: "10.0.0.0/29"})
 	s.Instances = many("web", "small", 5)
 	w := newTestFleet(t, s)
-	if text := messageText(w.plan(s, Options{}).Errors, CodeNoAddress); !strings.Contains(text, "where routers") {
+	if text := messageText(w.plan(s, plan.Options{}).Errors, plan.CodeNoAddress); !strings.Contains(text, "where routers") {
 		t.Errorf("the fifth guest: %q", text)
 	}
 	s.Networks[0].Gateway = "10.0.0.6"
@@ -66,7 +67,7 @@ func TestGuestKeepsTheFirstAddress(t *testing.T) {
 func TestMonitorKeepsItsAddress(t *testing.T) {
 	s := fleetSpec(1)
 	s.Pools[0].Ceph = &spec.Ceph{Monitors: []string{"10.0.0.2", "10.0.0.3:6789", "ceph.example.org"}}
-	rules := NewAddressRules(state.State{}, s, &Observed{})
+	rules := NewAddressRules(state.State{}, s, &observed.Fleet{})
 	for ip, spare := range map[string]bool{"10.0.0.2": false, "10.0.0.3": false, "10.0.0.4": true} {
 		if rules.IsSpare(AddressUse{Holder: "instance.a", Network: &s.Networks[0], IP: ip}) != spare {
 			t.Errorf("%s: want %v", ip, spare)
@@ -86,7 +87,7 @@ func TestCIDROverAdoptedGuestsIsWarnedOf(t *testing.T) {
 		s := onBridge(spec.Network{CIDR: "10.0.0.0/24", Gateway: "10.0.0.1"})
 		s.Instances = append(s.Instances, inst("b", "two"), inst("c", "three"))
 		mend(s)
-		p := w.plan(s, Options{})
+		p := w.plan(s, plan.Options{})
 		said := fmt.Sprint(p.Warnings)
 		if n := strings.Count(said, "doesn't know the addresses of instance.a"); (n == 1) != (name == "") || n > 1 ||
 			strings.Contains(said, "rebuild") {
@@ -100,20 +101,20 @@ func TestForeignDomainsKeepTheirAddresses(t *testing.T) {
 	w := newTestFleet(t, s)
 	for i, bridge := range []string{"br0", "br1"} {
 		mac := fmt.Sprint("52:54:00:00:00:0", i)
-		w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains, Domain{
-			UUID: bridge, Name: "on-" + bridge, Power: PowerRunning, MACs: []string{mac},
+		w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains, observed.Domain{
+			UUID: bridge, Name: "on-" + bridge, Power: observed.PowerRunning, MACs: []string{mac},
 			Plugs: []observed.Plug{{Kind: "bridge", Source: bridge}},
 		})
 	}
 	w.obs.Sightings = map[spec.Address][]observed.Sighting{"host.h1": {
 		{UUID: "br0", MAC: "52:54:00:00:00:00", IP: "10.0.0.2"}, {UUID: "br1", MAC: "52:54:00:00:00:01", IP: "10.0.0.3"},
 	}}
-	text := messageText(w.plan(s, Options{}).Warnings, CodeAddressTaken)
+	text := messageText(w.plan(s, plan.Options{}).Warnings, plan.CodeAddressTaken)
 	if !strings.Contains(text, "gets 10.0.0.3, but novaplan doesn't know the addresses of domain on-br0 on h1.") {
 		t.Error(text)
 	}
 	s.Instances[0].NICs[0].FixedIP = "10.0.0.2"
-	text = messageText(w.converge(s).Warnings, CodeAddressTaken)
+	text = messageText(w.converge(s).Warnings, plan.CodeAddressTaken)
 	if !strings.Contains(text, "on-br0 on h1 is seen to use") {
 		t.Error(text)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -113,17 +114,17 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 	onlyB := func(s *spec.Spec) { s.Instances[1].Flavor = "flavor.two" }
 	for name, c := range map[string]struct {
 		base, proposed *spec.Spec
-		o              Options
+		o              plan.Options
 		rules          int // expected number of rules on a
 	}{
-		"a new group comes along":    {plain, guarded, Options{Target: []spec.Address{"instance.a"}}, 1},
-		"not excluded":               {plain, guarded, Options{Exclude: []spec.Address{"instance.b"}}, 1},
-		"excluded with who needs it": {plain, guarded, Options{Exclude: []spec.Address{"security_group.web"}}, 0},
-		"another instance": {guarded, edit(guarded, onlyB), Options{Target: []spec.Address{"instance.b"}},
+		"a new group comes along":    {plain, guarded, plan.Options{Target: []spec.Address{"instance.a"}}, 1},
+		"not excluded":               {plain, guarded, plan.Options{Exclude: []spec.Address{"instance.b"}}, 1},
+		"excluded with who needs it": {plain, guarded, plan.Options{Exclude: []spec.Address{"security_group.web"}}, 0},
+		"another instance": {guarded, edit(guarded, onlyB), plan.Options{Target: []spec.Address{"instance.b"}},
 			1},
-		"removed, but not from a": {guarded, edit(plain, onlyB), Options{Exclude: []spec.Address{"instance.a"}},
+		"removed, but not from a": {guarded, edit(plain, onlyB), plan.Options{Exclude: []spec.Address{"instance.a"}},
 			1},
-		"removed without who it is with": {guarded, plain, Options{Target: []spec.Address{"security_group.web"}}, 1},
+		"removed without who it is with": {guarded, plain, plan.Options{Target: []spec.Address{"security_group.web"}}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, c.base)
@@ -177,13 +178,13 @@ func TestTargetWithRenames(t *testing.T) {
 			"instance.web", "instance.api", "instance.web[0]", "instance.api[1]", "instance.other", "instance.other[0]",
 			"network.lan", "network.home",
 		} {
-			for _, o := range []Options{{Target: []spec.Address{a}}, {Exclude: []spec.Address{a}}} {
+			for _, o := range []plan.Options{{Target: []spec.Address{a}}, {Exclude: []spec.Address{a}}} {
 				w := newTestFleet(t, was)
 				w.converge(was)
 				p := w.plan(next, o)
 				created := 0
 				for _, ch := range p.Changes {
-					if ch.Action == ActCreate && ch.Address != "instance.other[1]" {
+					if ch.Action == plan.ActCreate && ch.Address != "instance.other[1]" {
 						created++
 					}
 				}

@@ -4,10 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func changedAddresses(p *Plan) (all []spec.Address) {
+func changedAddresses(p *plan.Plan) (all []spec.Address) {
 	for _, ch := range p.Changes {
 		all = append(all, ch.Address)
 	}
@@ -16,13 +18,13 @@ func changedAddresses(p *Plan) (all []spec.Address) {
 }
 
 func TestSelectionLimitsRepairs(t *testing.T) {
-	for name, spoil := range map[string]func(*testFleet, *Domain){
-		"stopped":   func(_ *testFleet, d *Domain) { d.Power = PowerOff },
-		"crashed":   func(_ *testFleet, d *Domain) { d.Power = PowerCrashed },
-		"saved":     func(_ *testFleet, d *Domain) { d.Power = PowerSaved },
-		"paused":    func(_ *testFleet, d *Domain) { d.Power = PowerPaused },
-		"redefined": func(_ *testFleet, d *Domain) { d.VCPUs += 3 },
-		"missing":   func(_ *testFleet, d *Domain) { d.UUID, d.Name, d.Cluster = "another", "another", "" },
+	for name, spoil := range map[string]func(*testFleet, *observed.Domain){
+		"stopped":   func(_ *testFleet, d *observed.Domain) { d.Power = observed.PowerOff },
+		"crashed":   func(_ *testFleet, d *observed.Domain) { d.Power = observed.PowerCrashed },
+		"saved":     func(_ *testFleet, d *observed.Domain) { d.Power = observed.PowerSaved },
+		"paused":    func(_ *testFleet, d *observed.Domain) { d.Power = observed.PowerPaused },
+		"redefined": func(_ *testFleet, d *observed.Domain) { d.VCPUs += 3 },
+		"missing":   func(_ *testFleet, d *observed.Domain) { d.UUID, d.Name, d.Cluster = "another", "another", "" },
 	} {
 		s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
 		w := newTestFleet(t, s)
@@ -30,17 +32,17 @@ func TestSelectionLimitsRepairs(t *testing.T) {
 		b, _ := w.st.Instances.Get("instance.b")
 		spoil(w, w.domain(b))
 		for _, c := range []struct {
-			options  Options
+			options  plan.Options
 			repaired bool
 		}{
-			{Options{}, true},
-			{Options{Target: []spec.Address{"instance.b"}}, true},
-			{Options{Exclude: []spec.Address{"instance.a"}}, true},
-			{Options{Target: []spec.Address{"instance.a"}}, false},
-			{Options{Target: []spec.Address{"host.h1", "flavor.small"}}, false},
-			{Options{Exclude: []spec.Address{"instance.b"}}, false},
-			{Options{Target: []spec.Address{"instance.a"}, Destroy: true}, false},
-			{Options{Exclude: []spec.Address{"instance.b"}, Destroy: true}, false},
+			{plan.Options{}, true},
+			{plan.Options{Target: []spec.Address{"instance.b"}}, true},
+			{plan.Options{Exclude: []spec.Address{"instance.a"}}, true},
+			{plan.Options{Target: []spec.Address{"instance.a"}}, false},
+			{plan.Options{Target: []spec.Address{"host.h1", "flavor.small"}}, false},
+			{plan.Options{Exclude: []spec.Address{"instance.b"}}, false},
+			{plan.Options{Target: []spec.Address{"instance.a"}, Destroy: true}, false},
+			{plan.Options{Exclude: []spec.Address{"instance.b"}, Destroy: true}, false},
 		} {
 			if got := changedAddresses(w.plan(s, c.options)); slices.Contains(got, "instance.b") != c.repaired {
 				t.Errorf("%s, with %+v: the plan changes %v", name, c.options, got)
@@ -63,15 +65,15 @@ func TestTargetLeavesUnrelatedWork(t *testing.T) {
 		last := &s.Images[len(s.Images)-1]
 		last.Address, last.Name, last.Precache = "image.spare", "spare", &spec.Precache{}
 	})
-	w.approve(next, Options{Hold: []spec.Address{"instance.b", "instance.c"}, Leave: []string{ReasonPrecache}})
+	w.approve(next, plan.Options{Hold: []spec.Address{"instance.b", "instance.c"}, Leave: []string{plan.ReasonPrecache}})
 	w.obs.Hosts["host.h3"].Claimed, w.obs.Hosts["host.h3"].Inventory.Owner = false, ""
-	if got := changedAddresses(w.plan(next, Options{})); len(got) < 4 {
+	if got := changedAddresses(w.plan(next, plan.Options{})); len(got) < 4 {
 		t.Fatalf("the whole plan changes only %v", got)
 	}
-	if got := changedAddresses(w.plan(next, Options{Target: []spec.Address{"instance.a"}})); len(got) > 0 {
+	if got := changedAddresses(w.plan(next, plan.Options{Target: []spec.Address{"instance.a"}})); len(got) > 0 {
 		t.Errorf("with a target that lacks nothing, the plan changes %v", got)
 	}
-	got := changedAddresses(w.plan(next, Options{Target: []spec.Address{"host.h2"}}))
+	got := changedAddresses(w.plan(next, plan.Options{Target: []spec.Address{"host.h2"}}))
 	if !slices.Contains(got, "instance.b") || slices.Contains(got, "instance.c") {
 		t.Errorf("with the draining host as its target, the plan changes %v", got)
 	}

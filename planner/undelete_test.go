@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,7 +28,7 @@ func TestUndelete(t *testing.T) {
 				w.converge(edit(s, func(s *spec.Spec) { s.Instances = []spec.Instance{other} }))
 				s = edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, other) })
 			}
-			o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.a"}}}
+			o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.a"}}}
 			p := w.approve(s, o)
 			if len(p.Errors) > 0 || len(p.Operations) != 1 || p.Operations[0].Kind != state.Undelete {
 				t.Fatalf("%+v %+v", p.Operations, p.Errors)
@@ -53,9 +54,9 @@ func TestWhatCanNotBeUndeleted(t *testing.T) {
 		later        time.Duration
 		code, says   string
 	}{
-		"it is there":                 {there: true, block: true, code: CodeNotInTrash, says: "it is there"},
-		"it has no block":             {code: CodeNotInSpec, says: `instance "a" {`},
-		"its disks are being deleted": {block: true, later: 25 * time.Hour, code: CodeNotInTrash, says: "no disks"},
+		"it is there":                 {there: true, block: true, code: plan.CodeNotInTrash, says: "it is there"},
+		"it has no block":             {code: plan.CodeNotInSpec, says: `instance "a" {`},
+		"its disks are being deleted": {block: true, later: 25 * time.Hour, code: plan.CodeNotInTrash, says: "no disks"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, was, _ := singleInstance(t)
@@ -69,7 +70,7 @@ func TestWhatCanNotBeUndeleted(t *testing.T) {
 			if !c.block {
 				s = without
 			}
-			o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.a"}}}
+			o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.a"}}}
 			p := Compute(Propose(w.st, s, o), w.obs, testTime.Add(c.later), o)
 			if len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != c.code ||
 				!strings.Contains(p.Errors[0].Summary+strings.Join(p.Errors[0].Detail, "\n"), c.says) {
@@ -100,7 +101,7 @@ func terminated(t *testing.T, n int) (*testFleet, *spec.Spec) {
 // Undeleting a block restores those of its instances that are in the trash.
 func TestUndeleteBlock(t *testing.T) {
 	w, s := terminated(t, 3)
-	o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.web[1]"}}}
+	o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.web[1]"}}}
 	w.approve(edit(s, func(s *spec.Spec) { s.Instances = s.Instances[1:2] }), o)
 	w.run()
 	o.Asks[0].Instance = "instance.web"
@@ -117,16 +118,16 @@ func TestUndeleteBlock(t *testing.T) {
 // After a failed undelete, the controller tries that again, and creates no empty replacement.
 func TestUndeleteThatFailed(t *testing.T) {
 	w, s := terminated(t, 1)
-	if p := w.plan(s, Options{Unasked: true}); !Judge(p, Policy{Auto: AutoSafe}).Auto {
+	if p := w.plan(s, plan.Options{Unasked: true}); !Judge(p, Policy{Auto: AutoSafe}).Auto {
 		t.Errorf("somebody is asked about new instances: %+v", p.Changes)
 	}
-	p := w.approve(s, Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.web"}}})
+	p := w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.web"}}})
 	id := p.Operations[0].ID
 	if r := w.start(id); r != nil {
 		t.Fatal(r)
 	}
 	w.must(state.Command{Finish: &state.Finish{Operation: id, Epoch: 1, Error: "a disk is missing"}})
-	next := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
+	next := Compute(w.st, w.obs, w.now(), plan.Options{Unasked: true})
 	if len(next.Operations) != 1 || next.Operations[0].Kind != state.Undelete {
 		t.Errorf("%+v is done unasked", next.Operations)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,7 +20,7 @@ func TestUndeleteVolume(t *testing.T) {
 	gone := edit(with, func(s *spec.Spec) { s.Volumes = nil })
 	undelete := func() *state.Volume {
 		t.Helper()
-		o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.data"}}}
+		o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "volume.data"}}}
 		if p := w.approve(with, o); len(p.Errors) > 0 || len(p.Operations) != 1 ||
 			p.Operations[0].Kind != state.Undelete {
 			t.Fatalf("%+v %+v", p.Operations, p.Errors)
@@ -37,7 +38,7 @@ func TestUndeleteVolume(t *testing.T) {
 	}
 
 	w.converge(gone)
-	w.approve(with, Options{Fresh: []spec.Address{FreshAll}})
+	w.approve(with, plan.Options{Fresh: []spec.Address{plan.FreshAll}})
 	w.run()
 	second, _ := w.st.Volumes.Get("volume.data")
 	w.converge(gone)
@@ -63,17 +64,17 @@ func TestDeletedVolumeWithASuccessor(t *testing.T) {
 	w.converge(none)
 
 	smaller := edit(none, func(s *spec.Spec) { s.Volumes = []spec.Volume{data}; s.Volumes[0].Size = 512 })
-	if p := w.plan(smaller, Options{Unasked: true}); Judge(p, Policy{Auto: AutoSafe}).Auto || len(p.Operations) != 1 {
+	if p := w.plan(smaller, plan.Options{Unasked: true}); Judge(p, Policy{Auto: AutoSafe}).Auto || len(p.Operations) != 1 {
 		t.Errorf("nobody is asked about %+v", p.Operations)
 	}
-	create := w.approve(with, Options{Fresh: []spec.Address{"volume.data"}}).Operations[0].ID
+	create := w.approve(with, plan.Options{Fresh: []spec.Address{"volume.data"}}).Operations[0].ID
 	w.start(create)
 	w.must(state.Command{Finish: &state.Finish{Operation: create, Epoch: 1, Error: "no space left"}})
-	if p := w.plan(with, Options{Unasked: true}); !Judge(p, Policy{Auto: AutoSafe}).Auto || len(p.Operations) != 1 {
+	if p := w.plan(with, plan.Options{Unasked: true}); !Judge(p, Policy{Auto: AutoSafe}).Auto || len(p.Operations) != 1 {
 		t.Errorf("after a creation that somebody agreed to and that failed: %+v, %+v", p.Operations, Judge(p, Policy{}))
 	}
 	w.converge(with)
-	o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.data"}}}
+	o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "volume.data"}}}
 	if p := w.plan(with, o); len(p.Errors) != 1 || len(p.Errors[0].Detail) != 2 {
 		t.Errorf("undeleted beside its successor: %+v", p.Errors)
 	}
@@ -108,7 +109,7 @@ func TestUndeleteVolumeInAFullPool(t *testing.T) {
 		o.Inventory.Pools[0].OtherMiB = 6000
 		w.recordHost(a)
 	}
-	p := w.approve(with, Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.data"}}})
+	p := w.approve(with, plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "volume.data"}}})
 	if len(p.Errors) > 0 || len(p.Operations) != 1 {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
@@ -134,7 +135,7 @@ func TestUndeleteAllOrNothing(t *testing.T) {
 	built.Disks = append(built.Disks, state.Disk{Role: "root", Path: "/p/root.qcow2"})
 	w.st.Instances = w.st.Instances.With("instance.a", &built)
 	w.converge(edit(with, func(s *spec.Spec) { s.Instances, s.Volumes = nil, nil }))
-	o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.a"}}}
+	o := plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.a"}}}
 	if p := w.plan(with, o); p.Blocked() != nil || len(p.Operations) != 2 {
 		t.Errorf("%+v, %v", p.Operations, p.Blocked())
 	}

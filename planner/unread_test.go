@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func countCodes(messages []Message) map[string]int {
+func countCodes(messages []plan.Message) map[string]int {
 	n := map[string]int{}
 	for _, m := range messages {
 		n[m.Code]++
@@ -23,18 +25,18 @@ func TestNothingNewWhileAHostIsUnread(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 2)...)
 	for _, tc := range []struct {
 		name           string
-		seen           *HostObservation
+		seen           *observed.Host
 		creates, error int
 	}{
-		{"silent", &HostObservation{Error: "no answer"}, 0, 3},
+		{"silent", &observed.Host{Error: "no answer"}, 0, 3},
 		{"not looked at", nil, 0, 3},
-		{"it answers, and has a guest of the cluster before", &HostObservation{Reachable: true, Claimed: true,
-			Domains: []Domain{{UUID: "u", Cluster: "other", Address: "instance.db"}}}, 0, 2},
-		{"it answers, and has a guest that the record doesn't know", &HostObservation{Reachable: true, Claimed: true,
-			Domains: []Domain{{UUID: "u", Cluster: testCluster, Address: "instance.db"}}}, 0, 2},
-		{"it answers and is empty", &HostObservation{Reachable: true, Claimed: true}, 3, 0},
-		{"it answers, and has somebody's domain", &HostObservation{Reachable: true, Claimed: true,
-			Domains: []Domain{{UUID: "u", Name: "own"}}}, 3, 0},
+		{"it answers, and has a guest of the cluster before", &observed.Host{Reachable: true, Claimed: true,
+			Domains: []observed.Domain{{UUID: "u", Cluster: "other", Address: "instance.db"}}}, 0, 2},
+		{"it answers, and has a guest that the record doesn't know", &observed.Host{Reachable: true, Claimed: true,
+			Domains: []observed.Domain{{UUID: "u", Cluster: testCluster, Address: "instance.db"}}}, 0, 2},
+		{"it answers and is empty", &observed.Host{Reachable: true, Claimed: true}, 3, 0},
+		{"it answers, and has somebody's domain", &observed.Host{Reachable: true, Claimed: true,
+			Domains: []observed.Domain{{UUID: "u", Name: "own"}}}, 3, 0},
 	} {
 		w := newTestFleet(t, s)
 		w.converge(s)
@@ -49,11 +51,11 @@ func TestNothingNewWhileAHostIsUnread(t *testing.T) {
 		p := w.plan(edit(s, func(s *spec.Spec) {
 			s.Instances = append(s.Instances[1:], inst("db", "small"), inst("late", "small"), inst("later", "small"))
 			s.Instances[2].Locked = "no rename"
-		}), Options{})
-		if p.Summary.Create != tc.creates || countCodes(p.Errors)[CodeUnread] != tc.error || p.Summary.Terminate != 1 {
+		}), plan.Options{})
+		if p.Summary.Create != tc.creates || countCodes(p.Errors)[plan.CodeUnread] != tc.error || p.Summary.Terminate != 1 {
 			t.Errorf("%s: %+v\n%+v", tc.name, p.Summary, p.Errors)
 		}
-		if want := min(1, tc.error); countCodes(p.Warnings)[CodeHostUnread] != want {
+		if want := min(1, tc.error); countCodes(p.Warnings)[plan.CodeHostUnread] != want {
 			t.Errorf("%s: warnings %+v, want %d about the host", tc.name, p.Warnings, want)
 		}
 	}
@@ -74,8 +76,8 @@ func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 		w.converge(fleetSpec(2))
 		w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h2"}}})
 		w.obs.Hosts["host.h2"].Reachable = false
-		if p := w.plan(s, Options{}); p.Summary.Create != tc.creates ||
-			countCodes(p.Errors)[CodeUnread] != 1-tc.creates {
+		if p := w.plan(s, plan.Options{}); p.Summary.Create != tc.creates ||
+			countCodes(p.Errors)[plan.CodeUnread] != 1-tc.creates {
 			t.Errorf("fixed_ip %q: %+v, %+v", tc.ip, p.Summary, p.Errors)
 		}
 	}
@@ -97,7 +99,7 @@ func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 	})
 	w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{other}}})
 	w.obs.Hosts[other].Reachable = false
-	if p := w.plan(s, Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[CodeMissing] != 1 {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[plan.CodeMissing] != 1 {
 		t.Errorf("%+v, warnings %+v", p.Operations, p.Warnings)
 	}
 }
@@ -131,7 +133,7 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 		before func(*testFleet, *spec.Spec)
 	}{
 		{"in flight", func(w *testFleet, s *spec.Spec) {
-			w.approve(s, Options{})
+			w.approve(s, plan.Options{})
 			w.beginCreates()
 		}},
 		{"ended and made again", func(w *testFleet, s *spec.Spec) {
@@ -150,7 +152,7 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 				h.Domains = nil
 			}
 			w.obs.Hosts["host.h1"].Reachable = false
-			if p := w.plan(s, Options{}); p.Summary.Create > 0 || len(p.Operations) > 0 {
+			if p := w.plan(s, plan.Options{}); p.Summary.Create > 0 || len(p.Operations) > 0 {
 				t.Errorf("%+v: %+v", p.Summary, p.Operations)
 			}
 		})
@@ -162,16 +164,16 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 func TestGuestOfAnAbandonedCreateIsOurs(t *testing.T) {
 	s := fleetSpec(1, inst("web", "small"))
 	w := newTestFleet(t, s)
-	w.approve(s, Options{})
+	w.approve(s, plan.Options{})
 	w.beginCreates()
 	in, _ := w.st.Instances.Get("instance.web")
 	w.outdate()
-	w.define(in, PowerOff)
-	p := w.plan(s, Options{})
-	if w.st.EndedLives()[in.UUID] || countCodes(p.Warnings)[CodeStaleCopy] > 0 || len(p.Operations) > 0 {
+	w.define(in, observed.PowerOff)
+	p := w.plan(s, plan.Options{})
+	if w.st.EndedLives()[in.UUID] || countCodes(p.Warnings)[plan.CodeStaleCopy] > 0 || len(p.Operations) > 0 {
 		t.Errorf("it counts as over: %+v, %+v", p.Warnings, p.Operations)
 	}
-	if countCodes(p.Warnings)[CodeFrozen] != 1 {
+	if countCodes(p.Warnings)[plan.CodeFrozen] != 1 {
 		t.Errorf("nobody is told: %+v", p.Warnings)
 	}
 }
@@ -189,7 +191,7 @@ func TestMissingIsNotRestoredBesideAnOutdatedHost(t *testing.T) {
 	for a, h := range w.obs.Hosts {
 		h.Reachable = a == in.Host
 	}
-	if p := w.plan(s, Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[CodeMissing] != 1 {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[plan.CodeMissing] != 1 {
 		t.Errorf("%+v, warnings %+v", p.Operations, p.Warnings)
 	}
 }
@@ -204,12 +206,12 @@ func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 	now := fleetSpec(3, inst("web", "small"), inst("db", "small"))
 	create := func(want int) {
 		t.Helper()
-		if p := w.plan(now, Options{}); p.Summary.Create != want {
+		if p := w.plan(now, plan.Options{}); p.Summary.Create != want {
 			t.Errorf("%d created, want %d: %+v", p.Summary.Create, want, p.Errors)
 		}
 	}
 	create(0) // the host hasn't been observed
-	w.obs.Hosts["host.h3"] = &HostObservation{Error: "no answer"}
+	w.obs.Hosts["host.h3"] = &observed.Host{Error: "no answer"}
 	create(0)
 	w.must(state.Command{Survey: &state.Survey{Gone: []spec.Address{"host.h3"}, By: "ops"}})
 	create(1)
@@ -233,12 +235,12 @@ func TestHostThatAnsweredOnce(t *testing.T) {
 		w.must(state.Command{Survey: &state.Survey{Read: []spec.Address{"host.h1", "host.h2"}}})
 		inv := w.obs.Hosts["host.h1"].Inventory
 		inv.UUID = "h3"
-		w.obs.Hosts["host.h3"] = &HostObservation{Reachable: true, Claimed: true, Inventory: inv,
-			Domains: []Domain{{UUID: "u", Power: PowerRunning, Cluster: testCluster, Address: "instance.db"}}}
+		w.obs.Hosts["host.h3"] = &observed.Host{Reachable: true, Claimed: true, Inventory: inv,
+			Domains: []observed.Domain{{UUID: "u", Power: observed.PowerRunning, Cluster: testCluster, Address: "instance.db"}}}
 		look(w)
-		w.obs.Hosts["host.h3"] = &HostObservation{Error: "no answer"}
-		if p := w.plan(fleetSpec(3, web, db), Options{}); p.Summary.Create > 0 ||
-			countCodes(p.Errors)[CodeUnread] != 1 {
+		w.obs.Hosts["host.h3"] = &observed.Host{Error: "no answer"}
+		if p := w.plan(fleetSpec(3, web, db), plan.Options{}); p.Summary.Create > 0 ||
+			countCodes(p.Errors)[plan.CodeUnread] != 1 {
 			t.Errorf("%s: %+v: %+v", name, p.Summary, p.Errors)
 		}
 	}
@@ -252,17 +254,17 @@ func TestMissingIsNotRestoredBesideItsSuccessor(t *testing.T) {
 	in, _ := w.st.Instances.Get("instance.web")
 	w.outdate()
 	w.drop(in.Host, in.UUID)
-	for _, power := range []Power{PowerRunning, PowerOff} {
+	for _, power := range []observed.Power{observed.PowerRunning, observed.PowerOff} {
 		next := *in
 		next.UUID, next.Incarnation = state.InstanceUUID(testCluster, in.Address, in.Incarnation+1), in.Incarnation+1
 		next.Domain = "np-next-web" // avoids a clash with the old domain's name
 		w.define(&next, power)
-		if p := w.plan(s, Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[CodeMissing] != 1 {
+		if p := w.plan(s, plan.Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[plan.CodeMissing] != 1 {
 			t.Errorf("%s: %+v, warnings %+v", power, p.Operations, p.Warnings)
 		}
 		w.drop(in.Host, next.UUID)
 	}
-	if p := w.plan(s, Options{}); len(p.Operations) != 1 {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) != 1 {
 		t.Errorf("without it: %+v", p.Operations)
 	}
 }
@@ -278,7 +280,7 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 	for sign, show := range map[string]func(*testFleet){
 		"none": func(*testFleet) {},
 		"none, as the guest ahead is busy": func(w *testFleet) {
-			w.approve(s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.db"}}})
+			w.approve(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.db"}}})
 			w.start(w.pending()[0])
 			db, _ := w.st.Instances.Get("instance.db")
 			w.domain(db).Generation++
@@ -310,9 +312,9 @@ func TestOutdatedRecordLeavesVolumesAlone(t *testing.T) {
 			w := newTestFleet(t, s)
 			w.converge(s)
 			show(w)
-			p := w.plan(edit(s, change), Options{})
+			p := w.plan(edit(s, change), plan.Options{})
 			isPlanned := slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.Volume != nil })
-			isRefused := countCodes(p.Errors)[CodeUnread] > 0
+			isRefused := countCodes(p.Errors)[plan.CodeUnread] > 0
 			if isPlanned != strings.HasPrefix(sign, "none") || isRefused == isPlanned {
 				t.Errorf("%s, with %q: %+v\n%+v", name, sign, p.Changes, p.Errors)
 			}
@@ -329,7 +331,7 @@ func TestOutdatedRecordStartsNoMissingGuest(t *testing.T) {
 	db, _ := w.st.Instances.Get("instance.db")
 	w.drop(web.Host, web.UUID)
 	w.domain(db).Generation++
-	if p := w.plan(s, Options{}); len(p.Operations) > 0 || countCodes(p.Errors)[CodeUnread] != 1 {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) > 0 || countCodes(p.Errors)[plan.CodeUnread] != 1 {
 		t.Errorf("%+v\n%+v", p.Changes, p.Errors)
 	}
 }

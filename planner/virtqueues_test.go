@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +29,7 @@ func TestLargeQueuesKeepARunningGuestFromQEMU11(t *testing.T) {
 			}
 			w := newTestFleet(t, s)
 			w.converge(s)
-			p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
+			p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
 			if (len(p.Unplaced) > 0) != c.refused ||
 				c.refused && !strings.Contains(p.Unplaced[0].Placement.Nearest.Message, "virtio queues") {
 				t.Errorf("unplaced: %+v", p.Unplaced)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,19 +30,19 @@ func TestVolumesBeyondTheSlots(t *testing.T) {
 	in, _ := w.st.Instances.Get("instance.a")
 	w.domain(in).MostVolumes = new(2)
 
-	p := w.plan(with(spec.Running, 0, 1, 3), Options{})
+	p := w.plan(with(spec.Running, 0, 1, 3), plan.Options{})
 	if len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "can't get volume.v1: it has room for 2 volumes") {
 		t.Errorf("the errors are %+v", p.Errors)
 	}
 	for _, s := range []*spec.Spec{with(spec.Running, 0, 1), with(spec.Stopped, 0, 1, 2, 3)} {
-		if p := w.plan(s, Options{}); len(p.Errors) > 0 {
+		if p := w.plan(s, plan.Options{}); len(p.Errors) > 0 {
 			t.Errorf("%v: %+v", s.Instances[0].Attach, p.Errors)
 		}
 	}
 	in.Found = &state.Found{} // A reboot gives an adopted guest no slots.
 	adopted := with(spec.Running, 0, 1, 3)
 	adopted.Instances[0].Adopt = &spec.Adopt{UUID: in.UUID}
-	text := fmt.Sprint(w.plan(adopted, Options{}).Errors)
+	text := fmt.Sprint(w.plan(adopted, plan.Options{}).Errors)
 	if !strings.Contains(text, `state = "stopped"`) || strings.Contains(text, "reboot") {
 		t.Errorf("an adopted guest: %s", text)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,7 +21,7 @@ func withImport(s *spec.Spec, digest string) *spec.Spec {
 }
 
 // failFirst approves a plan, and lets its first operation fail.
-func (w *testFleet) failFirst(s *spec.Spec, o Options) {
+func (w *testFleet) failFirst(s *spec.Spec, o plan.Options) {
 	id := w.approve(s, o).Operations[0].ID
 	w.start(id)
 	w.must(state.Command{Finish: &state.Finish{Operation: id, Epoch: 1, Error: "it has failed"}})
@@ -36,11 +37,11 @@ func TestFailedUndeleteHidesNoRefill(t *testing.T) {
 	for id := range w.st.Operations.All() {
 		w.st.Operations = w.st.Operations.Without(id)
 	}
-	w.failFirst(with, Options{})
+	w.failFirst(with, plan.Options{})
 	for id := range w.st.Trash.All() {
 		w.st.Trash = w.st.Trash.Without(id)
 	}
-	p := w.plan(with, Options{Unasked: true})
+	p := w.plan(with, plan.Options{Unasked: true})
 	if !strings.Contains(fmt.Sprint(p.Warnings), "is filled again") || Judge(p, Policy{Auto: AutoAll}).Auto {
 		t.Errorf("%+v\n%+v", p.Changes, p.Warnings)
 	}
@@ -49,10 +50,10 @@ func TestFailedUndeleteHidesNoRefill(t *testing.T) {
 func TestSourceRemovedAfterAFailedImport(t *testing.T) {
 	with := withImport(fleetSpec(2), "")
 	w := newTestFleet(t, with)
-	w.failFirst(with, Options{})
+	w.failFirst(with, plan.Options{})
 	without := withImport(fleetSpec(2), "")
 	without.Volumes[0].SetFile(spec.Image{})
-	if p := w.plan(without, Options{}); !strings.Contains(fmt.Sprint(p.Warnings), "is created empty") {
+	if p := w.plan(without, plan.Options{}); !strings.Contains(fmt.Sprint(p.Warnings), "is created empty") {
 		t.Errorf("%+v\n%+v", p.Changes, p.Warnings)
 	}
 }
@@ -85,8 +86,8 @@ func TestCloneWaitsForItsHeldSnapshot(t *testing.T) {
 		s.Volumes = append(s.Volumes,
 			spec.Volume{Address: "volume.copy", Name: "copy", Size: 1024, Pool: "pool.p", SourceVolume: "volume.data"})
 	})
-	snapshot := w.plan(s, Options{}).Operations[0].Snapshot.Address
-	if p := w.plan(s, Options{Hold: []spec.Address{snapshot}}); len(p.Operations) > 0 {
+	snapshot := w.plan(s, plan.Options{}).Operations[0].Snapshot.Address
+	if p := w.plan(s, plan.Options{Hold: []spec.Address{snapshot}}); len(p.Operations) > 0 {
 		t.Errorf("%+v", p.Changes)
 	}
 }

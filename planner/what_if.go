@@ -7,12 +7,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // assume returns the record and the observation as they would be if the hosts of o.Drain were draining, and those of
 // o.Lose were dead and fenced.
-func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, []Message) {
+func assume(st state.State, obs *observed.Fleet, o plan.Options) (state.State, *observed.Fleet, []plan.Message) {
 	if !o.IsWhatIf() || st.Desired == nil || obs == nil {
 		return st, obs, nil
 	}
@@ -27,7 +29,7 @@ func assume(st state.State, obs *Observed, o Options) (state.State, *Observed, [
 	for _, i := range lost {
 		s.Hosts[i].Mode, s.Hosts[i].ModeAt = spec.ModeFenced, spec.Source{}
 		if seen.Hosts != nil {
-			seen.Hosts[s.Hosts[i].Address] = &HostObservation{}
+			seen.Hosts[s.Hosts[i].Address] = &observed.Host{}
 		}
 	}
 	return withSpec(st, &s, st.Roll), &seen, append(mistakes, more...)

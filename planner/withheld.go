@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/specdiff"
 )
@@ -16,7 +17,7 @@ import (
 //
 // It returns nil if the whole plan must wait: it exceeds the cap, the policy approves nothing automatically, or an
 // error blocks it.
-func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address {
+func Withheld(p *plan.Plan, policy Policy, base, proposed *spec.Spec) []spec.Address {
 	if policy.Auto == AutoNone || base == nil || proposed == nil {
 		return nil
 	}
@@ -46,13 +47,13 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 }
 
 // needsApproval reports whether AutoSafe requires manual approval of a change; see describeUnsafe.
-func needsApproval(ch *Change) bool {
-	return harmOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach || len(ch.Weakens) > 0 ||
-		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue || isRefill(*ch)
+func needsApproval(ch *plan.Change) bool {
+	return harmOf(ch) != "" || ch.Action == plan.ActDeleteVolume || ch.Action == plan.ActDetach || len(ch.Weakens) > 0 ||
+		ch.Reason.Code == plan.ReasonSuccessor && ch.Action != plan.ActContinue || isRefill(*ch)
 }
 
 // isRefill reports whether a change fills a volume from its source in place of an earlier one.
-func isRefill(ch Change) bool { return ch.Action == ActCreateVolume && ch.Anew }
+func isRefill(ch plan.Change) bool { return ch.Action == plan.ActCreateVolume && ch.Anew }
 
 // ties is an undirected graph of the blocks that must be approved together. Instance blocks are tied through what they
 // share: a group, volume, IP address or name, or an edited flavor or image. Nodes that are not block addresses begin
@@ -109,7 +110,7 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 }
 
 // addHandovers ties the instances that pass an address on. No spec names one that was assigned automatically.
-func (t ties) addHandovers(p *Plan) {
+func (t ties) addHandovers(p *plan.Plan) {
 	rewired := map[string]spec.Address{} // by operation
 	for i := range p.Operations {
 		op := &p.Operations[i]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,34 +24,34 @@ func TestWithheld(t *testing.T) {
 	group := func(in *spec.Instance) { in.Group = "server_group.g" }
 	ip := func(in *spec.Instance) { in.NICs = []spec.NIC{{Network: "network.lan", FixedIP: "10.0.0.5"}} }
 	volume := func(in *spec.Instance) { in.Attach = []spec.Attach{{Volume: "volume.data"}} }
-	terminate := Change{Address: "instance.old", Action: ActTerminate}
-	create := Change{Address: "instance.new", Action: ActCreate}
+	terminate := plan.Change{Address: "instance.old", Action: plan.ActTerminate}
+	create := plan.Change{Address: "instance.new", Action: plan.ActCreate}
 	for name, c := range map[string]struct {
 		base, proposed []spec.Instance
 		flavor         int // vcpus, 1 before
-		changes        []Change
+		changes        []plan.Change
 		policy         Policy
 		want           []spec.Address
 	}{
 		"alone": {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)},
-			changes: []Change{terminate, create}, want: []spec.Address{"instance.old"}},
-		"nothing needs a word": {proposed: []spec.Instance{vm("new", nil)}, changes: []Change{create}},
+			changes: []plan.Change{terminate, create}, want: []spec.Address{"instance.old"}},
+		"nothing needs a word": {proposed: []spec.Instance{vm("new", nil)}, changes: []plan.Change{create}},
 		"a group": {base: []spec.Instance{vm("old", group)}, proposed: []spec.Instance{vm("new", group)},
-			changes: []Change{terminate, create},
+			changes: []plan.Change{terminate, create},
 			want:    []spec.Address{"instance.new", "instance.old", "server_group.g"}},
 		"an address": {base: []spec.Instance{vm("old", ip)}, proposed: []spec.Instance{vm("new", ip)},
-			changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
+			changes: []plan.Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
 		"a volume": {base: []spec.Instance{vm("old", volume)},
-			proposed: []spec.Instance{vm("new", volume)}, changes: []Change{terminate, create},
+			proposed: []spec.Instance{vm("new", volume)}, changes: []plan.Change{terminate, create},
 			want: []spec.Address{"instance.new", "instance.old", "volume.data"}},
 		"a name": {base: []spec.Instance{vm("old", nil)},
 			proposed: []spec.Instance{vm("new", func(in *spec.Instance) { in.Name = "old" })},
-			changes:  []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
+			changes:  []plan.Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
 		"a flavor that changes": {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)},
-			flavor: 2, changes: []Change{terminate, create},
+			flavor: 2, changes: []plan.Change{terminate, create},
 			want: []spec.Address{"flavor.small", "instance.new", "instance.old"}},
-		"above the cap":          {changes: []Change{terminate, {Address: "instance.two", Action: ActTerminate}}},
-		"nothing goes by itself": {changes: []Change{terminate}, policy: Policy{Auto: AutoNone}},
+		"above the cap":          {changes: []plan.Change{terminate, {Address: "instance.two", Action: plan.ActTerminate}}},
+		"nothing goes by itself": {changes: []plan.Change{terminate}, policy: Policy{Auto: AutoNone}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := &spec.Spec{
@@ -62,7 +63,7 @@ func TestWithheld(t *testing.T) {
 					{Address: "flavor.small", VCPUs: max(c.flavor, 1), Source: spec.Source{Line: 9}},
 				},
 			}
-			if got := Withheld(&Plan{Changes: c.changes, Summary: Summary{Existing: 10}}, c.policy, base,
+			if got := Withheld(&plan.Plan{Changes: c.changes, Summary: plan.Summary{Existing: 10}}, c.policy, base,
 				proposed); !slices.Equal(got, c.want) {
 				t.Errorf("%v, want %v", got, c.want)
 			}
@@ -79,7 +80,7 @@ func BenchmarkWithheld(b *testing.B) {
 			Group: "server_group.g",
 		})
 	}
-	p := &Plan{Changes: []Change{{Address: "instance.web[7]", Action: ActTerminate}}}
+	p := &plan.Plan{Changes: []plan.Change{{Address: "instance.web[7]", Action: plan.ActTerminate}}}
 	p.Summary.Existing = len(s.Instances)
 	for b.Loop() {
 		if len(Withheld(p, Policy{}, s, s)) == 0 {

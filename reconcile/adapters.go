@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/connections"
@@ -41,7 +42,7 @@ func (a hostsAdapter) OpenClaimed(ctx context.Context, st state.State, host spec
 	return a.c.fleet.OpenClaimed(ctx, st, host)
 }
 
-func (a hostsAdapter) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+func (a hostsAdapter) Observe(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
 	return a.c.Observe(ctx, desired)
 }
 
@@ -60,7 +61,7 @@ func (a observerAdapter) ObserveBriefly(ctx context.Context, hosts []spec.Addres
 	return a.c.observeBriefly(ctx, hosts)
 }
 
-func (a observerAdapter) Last() *planner.Observed {
+func (a observerAdapter) Last() *observed.Fleet {
 	return a.c.LastObservation()
 }
 
@@ -77,7 +78,7 @@ func (a actionsAdapter) Approve(
 	return a.c.approveLocked(ctx, approval, a.c.rec.State(), recompute)
 }
 
-func (a actionsAdapter) RecordInventory(ctx context.Context, seen *planner.Observed) error {
+func (a actionsAdapter) RecordInventory(ctx context.Context, seen *observed.Fleet) error {
 	return a.c.recordInventory(ctx, seen, a.c.rec.State())
 }
 
@@ -101,7 +102,7 @@ func (a actionsAdapter) Housekeeping(ctx context.Context, mayBegin func() bool) 
 	return a.c.runChores(ctx, mayBegin)
 }
 
-func (a actionsAdapter) Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
+func (a actionsAdapter) Sweep(ctx context.Context, seen *observed.Fleet, hosts []spec.Address) error {
 	return a.c.Tasks().Do(ctx, sweepTask, func(ctx context.Context) error {
 		if err := a.c.checkLeader(); err != nil {
 			return err

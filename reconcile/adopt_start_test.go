@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -37,7 +38,7 @@ func (l *lab) renameDevice(def hypervisor.Definition, device string) {
 }
 
 // checkLeftOut fails unless the plan for the lab's spec has no operation, and an error with a text.
-func (l *lab) checkLeftOut(opts planner.Options, text string) {
+func (l *lab) checkLeftOut(opts plan.Options, text string) {
 	l.t.Helper()
 	p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), opts)
 	l.must(err)
@@ -53,9 +54,9 @@ func (l *lab) checkPowerOf(def hypervisor.Definition, want hypervisor.Power) {
 	}
 }
 
-func askOfOld(action planner.AskAction) planner.Options {
-	return planner.Options{Asks: []planner.Ask{
-		{Action: action, Instance: "instance.old1", Record: action == planner.AskStop},
+func askOfOld(action plan.AskAction) plan.Options {
+	return plan.Options{Asks: []plan.Ask{
+		{Action: action, Instance: "instance.old1", Record: action == plan.AskStop},
 	}}
 }
 
@@ -67,21 +68,21 @@ func TestGuestOnAKernelNameIsStoppedOnlyWithConsent(t *testing.T) {
 		}
 		l.apply()
 		const consent = `ignore_obstacles = ["vdb"]`
-		l.checkLeftOut(askOfOld(planner.AskStop), consent)
-		roll, _, err := l.c.Plan(t.Context(), nil, planner.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
+		l.checkLeftOut(askOfOld(plan.AskStop), consent)
+		roll, _, err := l.c.Plan(t.Context(), nil, plan.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
 		if err != nil || !strings.Contains(fmt.Sprint(roll.Errors), consent) {
 			t.Errorf("a roll has the errors %v (%v)", roll.Errors, err)
 		}
 		for _, power := range []spec.Power{spec.Suspended, spec.Stopped} {
 			l.spec.Instances[0].State = power
-			l.checkLeftOut(planner.Options{}, consent)
+			l.checkLeftOut(plan.Options{}, consent)
 		}
 		l.spec.Instances[0].IgnoreObstacles = []string{"vdb"}
 		l.apply()
 		l.checkPowerOf(def, hypervisor.PowerOff)
 
 		l.spec.Instances[0].State = spec.Running // The consent doesn't extend to a start.
-		l.checkLeftOut(planner.Options{}, "virsh edit "+def.UUID)
+		l.checkLeftOut(plan.Options{}, "virsh edit "+def.UUID)
 		l.renameDevice(def, "/dev/lun")
 		l.apply()
 		l.checkPowerOf(def, hypervisor.PowerRunning)
@@ -93,7 +94,7 @@ func TestGuestOnAKernelNameRebootsButIsNotRepaired(t *testing.T) {
 		def := l.wantAdoptedOn("/dev/sdb")
 		l.spec.Instances[0].OnPoweroff = spec.OffRestart
 		l.apply()
-		l.asks = askOfOld(planner.AskReboot).Asks
+		l.asks = askOfOld(plan.AskReboot).Asks
 		l.apply()
 		if d := l.domainOf(def); d.Power != hypervisor.PowerRunning || d.Starts != 2 {
 			t.Fatalf("it is %s after %d starts\n%s", d.Power, d.Starts, l.dump())
@@ -143,7 +144,7 @@ func TestGuestOfAnEarlierLevelIsJudgedAfterTheUpgrade(t *testing.T) {
 		}
 		_, err := l.rec.Propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}})
 		l.must(err)
-		l.checkLeftOut(planner.Options{}, "/dev/sdb")
+		l.checkLeftOut(plan.Options{}, "/dev/sdb")
 	})
 }
 
@@ -201,7 +202,7 @@ func TestProjectsGuestIsNotAdvisedToEditABlock(t *testing.T) {
 			t.Errorf("the transfer warns of %v", p.Warnings)
 		}
 		l.apply()
-		roll, _, err := l.c.Plan(t.Context(), nil, planner.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
+		roll, _, err := l.c.Plan(t.Context(), nil, plan.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
 		l.must(err)
 		if said := fmt.Sprint(roll.Errors); !strings.Contains(said, "virsh edit") || strings.Contains(said, "ignore_") {
 			t.Errorf("a roll has the errors %s", said)

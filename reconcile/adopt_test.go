@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -115,7 +115,7 @@ func TestAdoptionChangesOnlyTheStamp(t *testing.T) {
 		before := l.domainOf(def)
 		p := l.plan()
 		if len(p.Errors) > 0 || p.Summary.Interrupt > 0 || p.Summary.Create > 0 ||
-			!slices.ContainsFunc(p.Changes, func(c planner.Change) bool { return c.Action == planner.ActAdopt }) {
+			!slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Action == plan.ActAdopt }) {
 			t.Fatalf("the plan: %+v", p)
 		}
 		l.apply()
@@ -280,7 +280,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		l.apply()
 		wanted := l.copySpec()
 		p, _, err := l.c.Plan(t.Context(), &wanted,
-			planner.Options{Asks: []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.old1"}}})
+			plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.old1"}}})
 		if err != nil || !strings.Contains(fmt.Sprint(p.Errors), `adopt { uuid = "`+def.UUID+`" }`) {
 			t.Fatalf("without its block: %+v (%v)", p, err)
 		}
@@ -288,7 +288,7 @@ func TestTerminatedAdoptedGuest(t *testing.T) {
 		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), "novaplan undelete") {
 			t.Fatalf("with its block back: %+v", p)
 		}
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.old1"})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.old1"})(l)
 		l.apply()
 		l.checkConverged()
 		if d := l.domainOf(def); d.Power != hypervisor.PowerRunning || len(d.Disks) != 3 || len(d.MACs) != 2 {
@@ -395,9 +395,9 @@ func TestUndeleteWarnsAboutAClone(t *testing.T) {
 		l.spec.Instances = blocks
 		warning := func() string {
 			p, _, err := l.c.Plan(t.Context(), new(l.copySpec()),
-				planner.Options{Asks: []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.old1"}}})
+				plan.Options{Asks: []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.old1"}}})
 			l.must(err)
-			return messageOf(p.Warnings, planner.CodeClone)
+			return messageOf(p.Warnings, plan.CodeClone)
 		}
 		if got := warning(); got != "" {
 			t.Errorf("without a clone: %s", got)
@@ -494,7 +494,7 @@ func TestStampThatIsLostDuringAMigrationComesBack(t *testing.T) {
 				def.Disks = def.Disks[:1]
 				l.wantAdopted(def)
 				l.apply()
-				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true}}
+				l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true}}
 				l.interruptBefore(step)
 				for _, d := range l.world.Truth().Domains {
 					if d.Host == "kvm1" || step != "moved" {
@@ -518,7 +518,7 @@ func TestSourceThatIsDefinedAnewAfterTheMoveIsLeftAlone(t *testing.T) {
 		def.Disks = def.Disks[:1]
 		l.wantAdopted(def)
 		l.apply()
-		l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true}}
+		l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true}}
 		l.interruptBefore("start")
 		l.must(l.world.OpenDirect("kvm1").DefineDomain(t.Context(), def))
 		l.workByHand("kvm1", def.UUID, 7)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -154,17 +154,17 @@ func TestResizedByHandSurvivesRecovery(t *testing.T) {
 			l.checkSees("after "+when, want)
 			l.checkRealSizes(when, 20000, 2000)
 		}
-		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "pre", AllDisks: true})
+		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "pre", AllDisks: true})
 		l.writeAll(2)
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "pre"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "pre"})
 		check("the snapshot's restore")
 		l.do(backUp)
 		l.writeAll(3)
 		l.do(restoreLatest)
 		check("the restore")
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 		check("the live migration")
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 		check("the cold migration")
 		l.evacuateFirst()
 		time.Sleep(10 * time.Minute)
@@ -187,7 +187,7 @@ func TestResizedByHandSurvivesShelving(t *testing.T) {
 }
 
 func TestDeletedImageIsPutBack(t *testing.T) {
-	reboot := planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}
+	reboot := plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}
 	withGuest(t, func(l *lab) {
 		want := l.writeAll(1)
 		for _, pattern := range []string{"np-image-*.qcow2", "np-image-*", "np-image-*.qcow2"} {
@@ -210,7 +210,7 @@ func TestDeletedImageIsPutBack(t *testing.T) {
 		l.apply()
 		l.deleteByHand("np-image-*.qcow2")
 		l.spec.Instances = instances
-		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})
 		l.apply()
 		l.checkSees("after the undelete", want)
 		l.checkConverged()
@@ -257,7 +257,7 @@ func TestUndoStartsNoGuestOnAnImageThatIsHalfBack(t *testing.T) {
 	withGuest(t, func(l *lab) {
 		want := l.writeAll(1)
 		base := l.images()[0]
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})(l)
 		l.interruptBefore("define")
 		op := l.rec.State().Running()[0]
 		l.deleteByHand("np-image-*.qcow2")
@@ -312,7 +312,7 @@ func TestDeletedImageComesFromAnotherHostOrKeepsItsGuestRunning(t *testing.T) {
 		l.checkClean()
 
 		l.deleteByHand("np-image-*.qcow2")
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: l.only().Address})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: l.only().Address})
 		if why := l.lastOperation(state.PutBack).Error; l.runningTotal() != 2 || !strings.Contains(why, "blockpull") {
 			t.Errorf("%d guests run, and it says %q", l.runningTotal(), why)
 		}
@@ -327,9 +327,9 @@ func TestDeletedDiskKeepsItsGuestRunning(t *testing.T) {
 	withGuest(t, func(l *lab) {
 		l.deleteByHand("*-root-*")
 		l.checkWarns("must not be stopped", "blockcopy")
-		asks := []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm"}}
-		p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), planner.Options{Asks: asks})
-		if l.must(err); p.Blocked() == nil || p.Blocked().Code != planner.CodeFileGone {
+		asks := []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm"}}
+		p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), plan.Options{Asks: asks})
+		if l.must(err); p.Blocked() == nil || p.Blocked().Code != plan.CodeFileGone {
 			t.Errorf("the reboot is planned with %+v", p.Errors)
 		}
 	}, "local", "shared")
@@ -378,7 +378,7 @@ func TestDeletedImageIsNotReplacedByAFailedUpload(t *testing.T) {
 		heal()
 		l.spec.Instances = l.spec.Instances[:1]
 		l.checkFindings(drift.Image)
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})
 		l.checkSees("after the reboot", want)
 	}, "shared")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -318,7 +318,7 @@ func (l *clientLab) checkAsTold(kept map[string]bool) {
 	if len(all) != len(kept) {
 		l.t.Errorf("%d servers, want %d", len(all), len(kept))
 	}
-	p, _, err := l.c.Plan(l.t.Context(), nil, planner.Options{Tenant: "shop"})
+	p, _, err := l.c.Plan(l.t.Context(), nil, plan.Options{Tenant: "shop"})
 	drift := []state.Action{state.Stop, state.Suspend, state.Pause, state.Resume, state.Redefine} // from late calls
 	if l.must(err); slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
 		return !slices.Contains(drift, op.Action)

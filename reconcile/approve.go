@@ -9,6 +9,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
@@ -43,11 +45,11 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	}
 	if a.Options.IsWhatIf() {
 		return planner.Approved{}, blockedError{
-			planner.Message{Summary: "it only assumes that hosts are lost or draining"},
+			plan.Message{Summary: "it only assumes that hosts are lost or draining"},
 		}
 	}
 	if a.Options.RecordsStops() && (a.Spec != nil || a.Options.Destroy) { // The plan wouldn't show what else changes.
-		return planner.Approved{}, blockedError{planner.Message{Summary: "a recorded stop is for the applied spec"}}
+		return planner.Approved{}, blockedError{plan.Message{Summary: "a recorded stop is for the applied spec"}}
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
@@ -70,7 +72,7 @@ func (c *Controller) replanAndApprove(ctx context.Context, a planner.Approval) (
 		a.Options.Loads = *last
 	}
 	a.Options.Decisions = true
-	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
+	return c.approveLocked(ctx, a, before, func() (*plan.Plan, *observed.Fleet, state.State, error) {
 		return c.recomputePlan(ctx, a)
 	})
 }
@@ -79,7 +81,7 @@ func (c *Controller) replanAndApprove(ctx context.Context, a planner.Approval) (
 // because a move of any guest changes the weights of hosts.
 func (c *Controller) recomputePlan(
 	ctx context.Context, a planner.Approval,
-) (*planner.Plan, *planner.Observed, state.State, error) {
+) (*plan.Plan, *observed.Fleet, state.State, error) {
 	afresh := a.Options
 	afresh.Destinations = nil
 	plan, seen, proposed, err := c.computePlan(ctx, forFollowUp, a.Spec, afresh)
@@ -91,38 +93,38 @@ func (c *Controller) recomputePlan(
 
 // approveLocked commits the plan that compute returns, if it matches the approval. The caller holds c.approving.
 func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, before state.State,
-	compute func() (*planner.Plan, *planner.Observed, state.State, error)) (planner.Approved, error) {
-	plan, seen, proposed, err := compute()
+	compute func() (*plan.Plan, *observed.Fleet, state.State, error)) (planner.Approved, error) {
+	p, seen, proposed, err := compute()
 	if err != nil {
 		return planner.Approved{}, err
 	}
-	stale := planner.Approved{Plan: plan, Stale: true, Revision: plan.Base}
-	if !a.Covers(proposed, plan) {
+	stale := planner.Approved{Plan: p, Stale: true, Revision: p.Base}
+	if !a.Covers(proposed, p) {
 		return stale, nil
 	}
-	if blocker := plan.Blocked(); blocker != nil {
+	if blocker := p.Blocked(); blocker != nil {
 		return planner.Approved{}, blockedError{*blocker}
 	}
-	if err := checkHold(before, a, plan); err != nil {
+	if err := checkHold(before, a, p); err != nil {
 		return planner.Approved{}, err
 	}
 	if proposed.Desired == nil { // The record was rebuilt from its hosts.
-		return planner.Approved{}, blockedError{planner.Message{Summary: "nothing was applied yet"}}
+		return planner.Approved{}, blockedError{plan.Message{Summary: "nothing was applied yet"}}
 	}
-	if level := state.LevelOf(proposed.Part(a.Tenant()), plan.Operations); level > before.Level {
+	if level := state.LevelOf(proposed.Part(a.Tenant()), p.Operations); level > before.Level {
 		return planner.Approved{}, levelError{before.Level, level}
 	}
 	if err := c.recordInventory(ctx, seen, proposed); err != nil {
 		return planner.Approved{}, err
 	}
-	c.sweeper.Destinations(ctx, before, plan, seen)
-	command, err := c.prepareApproval(ctx, a, plan, proposed)
+	c.sweeper.Destinations(ctx, before, p, seen)
+	command, err := c.prepareApproval(ctx, a, p, proposed)
 	if err != nil {
 		return planner.Approved{}, err
 	}
 	if command != nil {
 		if c.opts.TracePlan != nil {
-			c.opts.TracePlan(a.Request, plan, seen)
+			c.opts.TracePlan(a.Request, p, seen)
 		}
 		err = commit.One(ctx, c.rec, state.Command{Approve: command})
 	}
@@ -134,21 +136,21 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if err != nil {
 		return planner.Approved{}, fmt.Errorf("approve: %w", err)
 	}
-	if err := c.freezeInstances(ctx, before, plan.Freeze); err != nil {
+	if err := c.freezeInstances(ctx, before, p.Freeze); err != nil {
 		return planner.Approved{}, err
 	}
 	c.loop.wake()
-	c.log.Info("approved", "request", a.Request, "operations", len(plan.Operations), "by", a.By)
-	c.logDecisions(ctx, a.Request, plan)
+	c.log.Info("approved", "request", a.Request, "operations", len(p.Operations), "by", a.By)
+	c.logDecisions(ctx, a.Request, p)
 	return planner.Approved{
-		Plan: plan, Revision: c.rec.State().Head(a.Tenant()), Operations: c.operationsToFollow(plan),
+		Plan: p, Revision: c.rec.State().Head(a.Tenant()), Operations: c.operationsToFollow(p),
 	}, nil
 }
 
 // prepareApproval builds the Approve command and stores the chunks that it refers to. It returns nil if there is
 // nothing to commit.
 func (c *Controller) prepareApproval(
-	ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State,
+	ctx context.Context, a planner.Approval, plan *plan.Plan, proposed state.State,
 ) (*state.Approve, error) {
 	if err := commit.All(ctx, c.rec, c.rec.State().ChunkSweep()); err != nil {
 		return nil, fmt.Errorf("approve: %w", err)
@@ -233,7 +235,7 @@ func (c *Controller) storeChunks(ctx context.Context, chunks []state.Chunk) erro
 // recordInventory commits the changed inventories of the observed hosts, which operations need in order to start, and
 // then marks the hosts as read. It skips a host to which the approval gives a new address, because an entry under that
 // address would block the rename.
-func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed, proposed state.State) error {
+func (c *Controller) recordInventory(ctx context.Context, seen *observed.Fleet, proposed state.State) error {
 	st := c.rec.State()
 	seen = withoutOutdatedHosts(seen, st)
 	var commands []state.Command
@@ -277,7 +279,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 }
 
 // refreshCommands returns the commands that record what has changed about adopted guests.
-func refreshCommands(st state.State, seen *planner.Observed) (commands []state.Command) {
+func refreshCommands(st state.State, seen *observed.Fleet) (commands []state.Command) {
 	for _, refresh := range planner.Refreshes(st, seen) {
 		commands = append(commands, state.Command{Refresh: &refresh})
 	}
@@ -285,7 +287,7 @@ func refreshCommands(st state.State, seen *planner.Observed) (commands []state.C
 }
 
 // markHostsRead clears the Unread flag of the hosts that the observation has read, including newly recorded ones.
-func (c *Controller) markHostsRead(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
+func (c *Controller) markHostsRead(ctx context.Context, seen *observed.Fleet, hosts []spec.Address) error {
 	st := c.rec.State()
 	read := slices.DeleteFunc(hosts, func(a spec.Address) bool {
 		recorded, known := st.Hosts.Get(string(a))
@@ -326,18 +328,18 @@ func isUntouched(before, now state.State, address spec.Address) bool {
 
 // operationsToFollow lists the operations that the caller should wait for: the plan's, and the open ones that it
 // shows. While the drift controller runs, it omits backups and precaching, which take long.
-func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
+func (c *Controller) operationsToFollow(p *plan.Plan) []string {
 	var ids []string
 	_, driftRunning := c.DriftStatus()
-	for i := range plan.Operations {
-		if !driftRunning || !plan.Operations[i].Background() {
-			ids = append(ids, plan.Operations[i].ID)
+	for i := range p.Operations {
+		if !driftRunning || !p.Operations[i].Background() {
+			ids = append(ids, p.Operations[i].ID)
 		}
 	}
 	st := c.rec.State()
 	var open []string
-	for i := range plan.Changes {
-		if ch := &plan.Changes[i]; ch.Action == planner.ActContinue {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; ch.Action == plan.ActContinue {
 			if op, ok := st.Operations.Get(ch.Operations[0]); ok && !op.Phase.Final() &&
 				!(driftRunning && op.Background()) {
 				open = append(open, op.ID)
@@ -351,10 +353,10 @@ func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 // withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
 // pools of the applied spec, and the record would lose them just when they are needed. Timestamps can't detect this:
 // an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
-func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
+func withoutOutdatedHosts(seen *observed.Fleet, st state.State) *observed.Fleet {
 	since := *seen
 	since.Hosts = maps.Clone(seen.Hosts)
 	head := st.Head("") // Only the host stack has pools.
-	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool { return h.Revision < head })
+	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *observed.Host) bool { return h.Revision < head })
 	return &since
 }

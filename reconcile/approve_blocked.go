@@ -1,9 +1,9 @@
 package reconcile
 
-import "github.com/novaplan/novaplan/planner"
+import "github.com/novaplan/novaplan/planner/plan"
 
 // blockedError is ErrBlocked with its reason.
-type blockedError struct{ why planner.Message }
+type blockedError struct{ why plan.Message }
 
 // Error gives the summary of the reason.
 func (e blockedError) Error() string { return ErrBlocked.Error() + ": " + e.why.Summary }
@@ -12,4 +12,4 @@ func (e blockedError) Error() string { return ErrBlocked.Error() + ": " + e.why.
 func (blockedError) Unwrap() error { return ErrBlocked }
 
 // Blocker lets callers recognise the error without importing this package.
-func (e blockedError) Blocker() planner.Message { return e.why }
+func (e blockedError) Blocker() plan.Message { return e.why }

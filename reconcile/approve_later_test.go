@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,7 +20,7 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.startController()
 		defer l.kill()
-		submit := func(instances int) (string, *planner.Plan) {
+		submit := func(instances int) (string, *plan.Plan) {
 			l.wantInstances(instances)
 			plan, wanted := l.plan(), l.copySpec()
 			id, err := l.c.Submit(t.Context(), planner.Submitted{

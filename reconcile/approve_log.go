@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // logDecisions logs how the hosts of an approved plan were chosen, and why none was for its unplaced instances.
-func (c *Controller) logDecisions(ctx context.Context, request string, plan *planner.Plan) {
+func (c *Controller) logDecisions(ctx context.Context, request string, plan *plan.Plan) {
 	if !c.log.Enabled(ctx, slog.LevelDebug) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
@@ -38,7 +39,7 @@ func restsOnCommit(st state.State, a planner.Approval) bool {
 }
 
 // isPartial reports whether an approval takes only some blocks from its files.
-func isPartial(o planner.Options) bool {
+func isPartial(o plan.Options) bool {
 	return len(o.Target)+len(o.Exclude)+len(o.Asks) > 0 || o.Destroy || o.RestoreAll != nil
 }
 

@@ -49,7 +49,7 @@ func findRehashed(open func(spec.Secret) (string, error), base, next *spec.Spec)
 	return pairs[:min(len(pairs), state.MaxRehashed)]
 }
 
-// rehashedForPlan returns planner.Options.Rehashed. Only a spec in which new user data rebuilds a guest needs it.
+// rehashedForPlan returns plan.Options.Rehashed. Only a spec in which new user data rebuilds a guest needs it.
 func (c *Controller) rehashedForPlan(next *spec.Spec) [][2]state.Fingerprint {
 	if next == nil || !slices.ContainsFunc(next.Instances, func(in spec.Instance) bool { return in.UserDataRebuildOnChange }) {
 		return nil

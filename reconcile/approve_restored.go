@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
@@ -18,13 +19,13 @@ func endsHold(st state.State, a planner.Approval) bool {
 
 // checkHold refuses the controller's own work on a held stack. Each loop leaves such work out, and this catches what
 // one of them misses.
-func checkHold(st state.State, a planner.Approval, plan *planner.Plan) error {
+func checkHold(st state.State, a planner.Approval, p *plan.Plan) error {
 	if st.Restoration == nil || a.By != commit.ByController || a.Spec != nil {
 		return nil
 	}
-	for i := range plan.Operations {
-		if op := &plan.Operations[i]; st.IsHeld(op.Owner()) && !planner.OutlastsHold(st, op) {
-			return blockedError{planner.Message{
+	for i := range p.Operations {
+		if op := &p.Operations[i]; st.IsHeld(op.Owner()) && !planner.OutlastsHold(st, op) {
+			return blockedError{plan.Message{
 				Summary: fmt.Sprintf("the stack of %s is held since the record was restored", op.Subject()),
 			}}
 		}

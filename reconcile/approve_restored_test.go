@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -79,7 +80,7 @@ func TestRestoredStackIsRepairedOnlyAfterItsWholeSpec(t *testing.T) {
 		l.takeOverInForce()
 		l.expectHold("after the takeover", true, 4)
 
-		wanted, part := l.copySpec(), planner.Options{Target: []spec.Address{l.spec.Instances[0].Address}}
+		wanted, part := l.copySpec(), plan.Options{Target: []spec.Address{l.spec.Instances[0].Address}}
 		plan, _, err := l.c.Plan(t.Context(), &wanted, part)
 		if err == nil {
 			_, err = l.c.Approve(t.Context(), planner.Approval{

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -13,15 +13,15 @@ import (
 // TestPoolsOfAnOlderSpecAreNotRecorded: a brief observation reuses the previous one's pools, however recent it is
 // itself.
 func TestPoolsOfAnOlderSpecAreNotRecorded(t *testing.T) {
-	at := func(revision uint64, when int64, pools ...state.PoolInventory) *planner.Observed {
-		h := &planner.HostObservation{
+	at := func(revision uint64, when int64, pools ...state.PoolInventory) *observed.Fleet {
+		h := &observed.Host{
 			Reachable: true, LastSeen: time.Unix(when, 0), Revision: revision, Inventory: state.Inventory{Pools: pools},
 		}
-		return &planner.Observed{At: h.LastSeen, Hosts: map[spec.Address]*planner.HostObservation{"host.a": h}}
+		return &observed.Fleet{At: h.LastSeen, Hosts: map[spec.Address]*observed.Host{"host.a": h}}
 	}
 	st := state.State{Revision: 1}
-	silent := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.a": {}}}
-	for name, before := range map[string]*planner.Observed{"never looked at": nil, "silent": silent} {
+	silent := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": {}}}
+	for name, before := range map[string]*observed.Fleet{"never looked at": nil, "silent": silent} {
 		seen := observe.Merge(before, observe.Partial{Observed: at(1, 200), Brief: true})
 		if since := withoutOutdatedHosts(seen, st); len(since.Hosts) > 0 {
 			t.Errorf("a host that was %s would lose its pools by a brief look: %+v", name, since.Hosts["host.a"])

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -16,7 +16,7 @@ import (
 
 // undelete adds an undelete of address to the next approval.
 func undelete(address spec.Address) func(*lab) {
-	return ask(planner.Ask{Action: planner.AskUndelete, Instance: address})
+	return ask(plan.Ask{Action: plan.AskUndelete, Instance: address})
 }
 
 // exists reports whether some host has a file.
@@ -90,7 +90,7 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 			old := l.rec.State()
 			l.volumes(1024, 0, 0)
 			l.spec.Instances[0].Attach = nil
-			ask(planner.Ask{Action: planner.AskUndelete, Instance: "volume.data[1]"})(l)
+			ask(plan.Ask{Action: plan.AskUndelete, Instance: "volume.data[1]"})(l)
 			l.spec.Volumes = l.spec.Volumes[1:]
 			l.apply()
 			l.passDays(1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -63,7 +64,7 @@ func TestAutostartOutlivesAMove(t *testing.T) {
 		l.rebootHost("kvm2")
 		l.apply()
 		l.checkPower("after a reboot and an apply", on, off)
-		if p := l.plan(); !strings.Contains(messageOf(p.Warnings, planner.CodeStaysOff), "instance.old2 should run") {
+		if p := l.plan(); !strings.Contains(messageOf(p.Warnings, plan.CodeStaysOff), "instance.old2 should run") {
 			t.Errorf("the warnings: %+v", p.Warnings)
 		}
 
@@ -114,7 +115,7 @@ func TestMoveStartsNoGuestThatWasOff(t *testing.T) {
 		l.apply()
 		l.apply()
 		l.checkPower("after the drain", hypervisor.PowerOff)
-		l.do(planner.Ask{Action: planner.AskStart, Instance: "instance.old1"})
+		l.do(plan.Ask{Action: plan.AskStart, Instance: "instance.old1"})
 		l.checkPower("after a start", hypervisor.PowerRunning)
 		l.rebootHost("kvm2")
 		l.apply()

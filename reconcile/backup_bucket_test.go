@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,7 +23,7 @@ func duringStream(t *testing.T, asked bool, test func(l *lab, stream string)) {
 		defer l.startDriftController(driftcontrol.Options{})()
 		l.must(l.world.Do("delay * StreamDisks 5h"))
 		if asked {
-			l.asks = []planner.Ask{backUp}
+			l.asks = []plan.Ask{backUp}
 			l.approve()
 		}
 		time.Sleep(12 * time.Minute)

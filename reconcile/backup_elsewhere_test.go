@@ -10,21 +10,21 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	backUp        = planner.Ask{Action: planner.AskBackup, Instance: "instance.vm"}
-	restoreLatest = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm"}
+	backUp        = plan.Ask{Action: plan.AskBackup, Instance: "instance.vm"}
+	restoreLatest = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm"}
 )
 
-func (l *lab) do(a planner.Ask) {
+func (l *lab) do(a plan.Ask) {
 	l.t.Helper()
 	time.Sleep(time.Second)
-	l.asks = []planner.Ask{a}
+	l.asks = []plan.Ask{a}
 	l.apply()
 }
 
@@ -49,10 +49,10 @@ func backedUpTwice(l *lab) {
 func tendBackups(l *lab) {
 	in, _ := l.vm(0)
 	all := l.rec.State().BackupsOf(in.UUID)
-	l.asks = []planner.Ask{
-		{Action: planner.AskDiscardBackup, Instance: all[0].Address()},
-		{Action: planner.AskVerifyBackup, Instance: all[1].Address()},
-		{Action: planner.AskScanBackups, Instance: planner.ScannedFolder, Name: "daily"},
+	l.asks = []plan.Ask{
+		{Action: plan.AskDiscardBackup, Instance: all[0].Address()},
+		{Action: plan.AskVerifyBackup, Instance: all[1].Address()},
+		{Action: plan.AskScanBackups, Instance: plan.ScannedFolder, Name: "daily"},
 	}
 }
 
@@ -129,7 +129,7 @@ func TestBackupIsFullWhenInDoubt(t *testing.T) {
 	}{
 		"a rebuild without lists": {func(l *lab) {
 			l.loseSums()
-			l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+			l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
 		}, "FF Fi"},
 		"a restore without lists": {func(l *lab) { l.loseSums(); l.do(restoreLatest) }, "FF"},
 		"a resize":                {func(l *lab) { l.volumes(2048, 0); l.apply() }, "FF iF"},
@@ -192,8 +192,8 @@ func TestAdoptedGuestIsCopiedAndRestored(t *testing.T) {
 		if adoptedAndBackedUp(l); l.kindsOfBackups() != "FF ii" {
 			t.Errorf("the backups of a qcow2 disk, a raw one and a CD-ROM are %q", l.kindsOfBackups())
 		}
-		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"})
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Disk: "data1"})
+		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Disk: "data1"})
 		was, now := stranger(1).Disks, l.domainOf(stranger(1)).Disks
 		if now[0] != was[0].Path || !strings.HasPrefix(now[1], "/data/np-") || now[2] != was[2].Path {
 			t.Errorf("its disks are %q", now)

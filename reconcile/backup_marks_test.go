@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // backUpBecause makes a backup, and checks the reason of each disk. "" stands for an incremental copy. No
@@ -45,7 +45,7 @@ func TestFullCopiesOfRawDisksHaveTheirReason(t *testing.T) {
 		l.must(h.DestroyDomain(t.Context(), l.only().UUID))
 		l.must(h.StartDomain(t.Context(), l.only().UUID))
 		l.backUpBecause(state.FullForgotten, state.FullForgotten)
-		l.settle("a migration", askVM(planner.AskMigrate))
+		l.settle("a migration", askVM(plan.AskMigrate))
 		saved = slices.Clone(l.data)
 		l.backUpBecause(state.FullMoved, state.FullMoved)
 		l.data = saved

@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -71,7 +71,7 @@ func withCopies(t *testing.T, test func(*lab)) {
 
 func (l *lab) verifyNewest() string {
 	in, _ := l.vm(0)
-	l.do(planner.Ask{Action: planner.AskVerifyBackup, Instance: l.rec.State().BackupsOf(in.UUID)[0].Address()})
+	l.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: l.rec.State().BackupsOf(in.UUID)[0].Address()})
 	return l.lastOperation(state.TendBackups).Error
 }
 
@@ -117,7 +117,7 @@ func TestDamagedCopyIsFoundAndMadeAgain(t *testing.T) {
 func TestCopyReplacesLostOriginal(t *testing.T) {
 	withCopies(t, func(l *lab) {
 		l.must(os.RemoveAll(filepath.Join(l.opts.Backups.Root, "daily")))
-		l.do(planner.Ask{Action: planner.AskScanBackups, Instance: "bucket.far"})
+		l.do(plan.Ask{Action: plan.AskScanBackups, Instance: "bucket.far"})
 		if l.do(restoreLatest); l.lastOperation(state.Rebuild).Phase != state.Done {
 			l.t.Fatal(l.dump())
 		}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // BackupProblems returns why backups of the applied spec would fail. It looks at the folders, and relies on the last
 // observation for the hosts, which it updates with the folders.
 func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem {
-	st, seen := c.rec.State(), planner.Observed{}
+	st, seen := c.rec.State(), observed.Fleet{}
 	if st.Desired == nil {
 		return nil
 	}

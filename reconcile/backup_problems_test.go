@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,10 +31,10 @@ func TestFailingBackupsAreForeseen(t *testing.T) {
 			says := func(text string) bool { return want == "" || strings.Contains(text, want) }
 			checks, err := l.c.Doctor(l.t.Context(), nil)
 			l.must(err)
-			plan, problems := l.plan(), l.c.BackupProblems(l.t.Context())
+			p, problems := l.plan(), l.c.BackupProblems(l.t.Context())
 			for where, found := range map[string]bool{
-				"plan": slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool {
-					return m.Code == planner.CodeBackupFails && says(m.Summary)
+				"plan": slices.ContainsFunc(p.Warnings, func(m plan.Message) bool {
+					return m.Code == plan.CodeBackupFails && says(m.Summary)
 				}),
 				"doctor": slices.ContainsFunc(checks, func(c planner.Check) bool {
 					return c.Name == "backup blocks" && says(c.Detail)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -35,7 +35,7 @@ func duringUpload(t *testing.T, test func(l *lab, upload string)) {
 		defer func() { l.kill() }()
 		offsite(spec.Backup{Pool: "pool.vms", CopyTo: "bucket.far"})(l)
 		slow.Store(true)
-		l.asks = []planner.Ask{backUp}
+		l.asks = []plan.Ask{backUp}
 		id := l.approve()[0]
 		time.Sleep(time.Minute)
 		l.world.ClearFaults("")
@@ -53,7 +53,7 @@ func duringUpload(t *testing.T, test func(l *lab, upload string)) {
 				newest = b
 			}
 		}
-		l.do(planner.Ask{Action: planner.AskVerifyBackup, Instance: newest.Address()})
+		l.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: newest.Address()})
 		if !newest.HasManagedCopy() || l.lastOperation(state.TendBackups).Phase != state.Done {
 			t.Errorf("the newest backup is %+v\n%s", newest, l.dump())
 		}
@@ -129,7 +129,7 @@ func TestHostDiesDuringUpload(t *testing.T) {
 
 func TestNextLeaderUploadsWithoutTheGuest(t *testing.T) {
 	duringUpload(t, func(l *lab, _ string) {
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 		before, _ := l.vm(0)
 		l.kill()
 		l.startController()
@@ -145,7 +145,7 @@ func TestBackupsDoNotPileUpBehindAnUpload(t *testing.T) {
 	duringUpload(t, func(l *lab, upload string) {
 		var ids []string
 		for range 3 {
-			l.asks = []planner.Ask{backUp}
+			l.asks = []plan.Ask{backUp}
 			ids = append(ids, l.approve()[0])
 			time.Sleep(time.Minute)
 		}
@@ -155,7 +155,7 @@ func TestBackupsDoNotPileUpBehindAnUpload(t *testing.T) {
 			l.t.Fatalf("%d backups\n%s", st.Backups.Len(), l.dump())
 		}
 		in, _ := l.vm(0)
-		l.asks = []planner.Ask{{Action: planner.AskDiscardBackup, Instance: st.BackupsOf(in.UUID)[4].Address()}}
+		l.asks = []plan.Ask{{Action: plan.AskDiscardBackup, Instance: st.BackupsOf(in.UUID)[4].Address()}}
 		id := l.approve()[0]
 		time.Sleep(time.Minute)
 		discard, _ := l.rec.State().Operations.Get(id)
@@ -187,7 +187,7 @@ func TestUploadLeavesNeighboursAlone(t *testing.T) {
 		}
 		l.spec.Instances[1].Backup = nil
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskDiscardBackup, Instance: made[0].Address()})
+		l.do(plan.Ask{Action: plan.AskDiscardBackup, Instance: made[0].Address()})
 		l.wantKept(made[0], false)
 		l.wantUploading(upload)
 	})
@@ -196,7 +196,7 @@ func TestUploadLeavesNeighboursAlone(t *testing.T) {
 func TestScheduledBackupGivesWay(t *testing.T) {
 	for name, work := range map[string]func(*lab){
 		"a crash":  (*lab).wantRestart,
-		"a reboot": func(l *lab) { l.do(askVM(planner.AskReboot)) },
+		"a reboot": func(l *lab) { l.do(askVM(plan.AskReboot)) },
 		"a drain":  func(l *lab) { l.setMode(1, spec.ModeDrain); l.apply() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -233,7 +233,7 @@ func TestInterruptionWhileStoring(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withRules(t, spec.Backup{Keep: 1, Pool: "pool.vms"}, func(l *lab) {
 				l.must(l.world.Do("delay * UploadVolume 1h")) // of the manifest
-				l.asks = []planner.Ask{backUp}
+				l.asks = []plan.Ask{backUp}
 				id := l.approve()[0]
 				time.Sleep(30 * time.Second)
 				l.world.ClearFaults("")
@@ -265,7 +265,7 @@ func TestBitmapsDoNotPileUp(t *testing.T) {
 		l.backUpNow()
 		parent := l.backUpNow()
 		for range 3 {
-			l.asks = []planner.Ask{backUp}
+			l.asks = []plan.Ask{backUp}
 			l.must(l.world.Do("fail * UploadVolume err=nospace")) // of the manifest
 			l.apply()
 			l.world.ClearFaults("")

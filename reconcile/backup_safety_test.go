@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -126,7 +126,7 @@ func TestBackupsInPoolsCountOnlyIfSeen(t *testing.T) {
 		l.wantKept(good, true)
 	})
 	withRules(t, rules, func(l *lab) {
-		move := planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}
+		move := plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}
 		good := l.backUpNow()
 		l.do(move)
 		away := l.backUpNow()
@@ -165,13 +165,13 @@ func (l *lab) isAnyQuiesced() bool {
 
 // The next leader thaws a guest first, even if its storage hangs, and whether the copy goes on or is undone.
 func TestNextLeaderThaws(t *testing.T) {
-	for name, ask := range map[string]planner.Ask{
-		"backup": askVM(planner.AskBackup), "snapshot": askVM(planner.AskSnapshot), "all disks": takeAll,
+	for name, ask := range map[string]plan.Ask{
+		"backup": askVM(plan.AskBackup), "snapshot": askVM(plan.AskSnapshot), "all disks": takeAll,
 	} {
 		for _, then := range []string{"resumed", "revoked", "taken over"} {
 			t.Run(name+" "+then, func(t *testing.T) {
 				withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-					l.asks = []planner.Ask{ask}
+					l.asks = []plan.Ask{ask}
 					id := l.approve()[0]
 					time.Sleep(5 * time.Second)
 					if op, _ := l.rec.State().Operations.Get(id); then == "revoked" {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -27,7 +27,7 @@ func withNAS(t *testing.T, test func(*lab)) {
 func (l *lab) beginStoring() (id string) {
 	l.t.Helper()
 	l.must(l.world.Do("delay * CopyVolume 1h"))
-	l.asks = []planner.Ask{backUp}
+	l.asks = []plan.Ask{backUp}
 	id = l.approve()[0]
 	time.Sleep(30 * time.Second)
 	l.world.ClearFaults("")
@@ -114,7 +114,7 @@ func TestCancelDuringTheReleaseEndsOnlyTheBackup(t *testing.T) {
 		l.backUpNow()
 		l.backUpNow()
 		l.must(l.world.Do("delay * DropMarks 50s"))
-		l.asks = []planner.Ask{backUp}
+		l.asks = []plan.Ask{backUp}
 		l.approve()
 		time.Sleep(30 * time.Second)
 		l.world.ClearFaults("")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -45,11 +45,11 @@ func TestSubfolderComesAndGoesWithItsBackups(t *testing.T) {
 		if len(last) != 1 || !strings.HasSuffix(last[0].Store.Dir, "-"+l.only().UUID[:8]) {
 			l.t.Fatalf("the backups are %+v", last)
 		}
-		l.do(planner.Ask{Action: planner.AskScanBackups, Instance: "pool.vms", Host: l.only().Host})
+		l.do(plan.Ask{Action: plan.AskScanBackups, Instance: "pool.vms", Host: l.only().Host})
 		if now, _ := l.rec.State().Backups.Get(last[0].ID); now.Damage != "" || now.Store != last[0].Store {
 			l.t.Errorf("a scan makes it %+v", now)
 		}
-		l.do(planner.Ask{Action: planner.AskDiscardBackup, Instance: last[0].Address()})
+		l.do(plan.Ask{Action: plan.AskDiscardBackup, Instance: last[0].Address()})
 		l.wantAtTop(0, 0)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 )
 
@@ -40,7 +40,7 @@ func (l *poolLab) backUpAs(want string) (*state.Backup, func()) {
 	}
 	return b, func() {
 		l.data = saved
-		l.settle("a restore", planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Name: b.ID})
+		l.settle("a restore", plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Name: b.ID})
 	}
 }
 
@@ -62,7 +62,7 @@ func TestDrainsAndCrashesStoreNoDiskAgain(t *testing.T) {
 			defer l.kill()
 			l.backUpAs("FF")
 			l.backUpAs("ii")
-			l.settle("a migration", askVM(planner.AskMigrate))
+			l.settle("a migration", askVM(plan.AskMigrate))
 			_, restoreMoved := l.backUpAs("cc")
 			l.backUpAs("ii")
 			if kind == "rbd" { // A simulated qcow2 file keeps its bitmap.
@@ -70,7 +70,7 @@ func TestDrainsAndCrashesStoreNoDiskAgain(t *testing.T) {
 				l.must(h.DestroyDomain(t.Context(), l.only().UUID))
 				l.must(h.StartDomain(t.Context(), l.only().UUID))
 			} else {
-				l.settle("another migration", askVM(planner.AskMigrate))
+				l.settle("another migration", askVM(plan.AskMigrate))
 			}
 			l.backUpAs("cc")
 			_, restoreLast := l.backUpAs("ii")
@@ -95,7 +95,7 @@ func TestDamagedListCostsAFullCopyOfItsDisk(t *testing.T) {
 		other, err := os.ReadFile(file(first))
 		l.must(err)
 		l.must(os.WriteFile(file(second), other, 0o600))
-		l.settle("a migration", askVM(planner.AskMigrate))
+		l.settle("a migration", askVM(plan.AskMigrate))
 		b, restore := l.backUpAs("Fc")
 		if b.Disks[0].WhyFull != state.FullMoved {
 			t.Errorf("the reason is %q", b.Disks[0].WhyFull)

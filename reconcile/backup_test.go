@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -120,7 +120,7 @@ func TestApplyMakesBackups(t *testing.T) {
 		for n := 1; n <= 2; n++ {
 			time.Sleep(26 * time.Hour)
 			p := l.plan()
-			if len(p.Changes) != 1 || p.Changes[0].Action != planner.ActBackup || p.Changes[0].Interrupts {
+			if len(p.Changes) != 1 || p.Changes[0].Action != plan.ActBackup || p.Changes[0].Interrupts {
 				t.Fatalf("changes %+v", p.Changes)
 			}
 			l.setMode(1, spec.ModeDrain) // its guest moves first
@@ -164,7 +164,7 @@ func TestApplyDuringBackups(t *testing.T) {
 		}
 		_, host := l.vm(0)
 		l.setMode(host, spec.ModeDrain)
-		if p := l.plan(); len(p.Warnings) != 1 || p.Warnings[0].Code != planner.CodeBackingUp {
+		if p := l.plan(); len(p.Warnings) != 1 || p.Warnings[0].Code != plan.CodeBackingUp {
 			t.Errorf("warnings %+v", p.Warnings)
 		}
 		l.apply()

@@ -5,16 +5,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	backUpData        = planner.Ask{Action: planner.AskBackup, Instance: "volume.data[0]"}
-	restoreDataBackup = planner.Ask{Action: planner.AskRestore, Instance: "volume.data[0]"}
-	revertData        = planner.Ask{Action: planner.AskRevert, Instance: "volume.data[0]"}
+	backUpData        = plan.Ask{Action: plan.AskBackup, Instance: "volume.data[0]"}
+	restoreDataBackup = plan.Ask{Action: plan.AskRestore, Instance: "volume.data[0]"}
+	revertData        = plan.Ask{Action: plan.AskRevert, Instance: "volume.data[0]"}
 )
 
 // withVolumeBackups gives a guest a volume with a backup block and its first write.
@@ -47,7 +47,7 @@ func TestVolumeIsBackedUpWithAndWithoutAGuest(t *testing.T) {
 				t.Errorf("in a %s pool, the second backup has %+v", kind, b.Disks)
 			}
 			for _, step := range []struct {
-				ask  planner.Ask
+				ask  plan.Ask
 				want sim.Data
 			}{{older, first}, {revertData, l.data[1]}, {revertData, first}, {restoreDataBackup, l.data[1]}} {
 				l.do(step.ask)

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -197,7 +197,7 @@ func (y *year) checkKeptBackups() {
 			y.t.Errorf("%s was never read again", oldest.ID)
 		}
 		for _, b := range []*state.Backup{oldest, all[0]} {
-			y.do(planner.Ask{Action: planner.AskRestore, Instance: in.Address, Name: b.ID})
+			y.do(plan.Ask{Action: plan.AskRestore, Instance: in.Address, Name: b.ID})
 			data, err := y.world.ReadDisk(y.hostName(in.Host), in.UUID, 0)
 			if y.must(err); data != y.content[b.ID] {
 				y.t.Errorf("%s comes back as %v, and had %v: %s", b.ID, data, y.content[b.ID],

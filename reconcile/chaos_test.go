@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -127,12 +128,12 @@ func (l *lab) tryToApply(d time.Duration) {
 	defer cancel()
 	for range 10 {
 		wanted := l.copySpec()
-		plan, _, err := l.c.Plan(ctx, &wanted, planner.Options{AllowPartial: true})
+		p, _, err := l.c.Plan(ctx, &wanted, plan.Options{AllowPartial: true})
 		if err != nil {
 			return
 		}
 		approved, err := l.c.Approve(ctx, planner.Approval{
-			Spec: &wanted, Options: planner.Options{AllowPartial: true}, Base: plan.Base, Digest: plan.Digest,
+			Spec: &wanted, Options: plan.Options{AllowPartial: true}, Base: p.Base, Digest: p.Digest,
 			Request: fmt.Sprintf("chaos-%d", l.rec.State().Index),
 		})
 		if err != nil {

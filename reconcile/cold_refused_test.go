@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
@@ -25,7 +25,7 @@ func (l *lab) movesTo2() {
 		}
 	}
 	l.startController()
-	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
+	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
 	l.apply()
 }
 
@@ -42,7 +42,7 @@ func TestGuestThatCannotStartThereStays(t *testing.T) {
 			written, err := l.world.WriteDisk("kvm1", before.UUID, 0, 7)
 			l.must(err)
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
-			l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: before.Address, Cold: true}}
+			l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: before.Address, Cold: true}}
 			l.apply()
 			l.checkInvariants()
 			l.checkPlanEmpty()
@@ -63,8 +63,8 @@ func TestDestinationRefusesToStart(t *testing.T) {
 		for name, next := range map[string]func(*lab){
 			"it starts there later": func(l *lab) { l.world.ClearFaults("*") },
 			"it goes back": func(l *lab) {
-				l.asks = []planner.Ask{
-					{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm1", Cold: true},
+				l.asks = []plan.Ask{
+					{Action: plan.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm1", Cold: true},
 				}
 				l.apply()
 			},
@@ -105,7 +105,7 @@ func TestKillWhileDestinationRefuses(t *testing.T) {
 	for name, shared := range map[string]bool{"shared": true, "local": false} {
 		s := scenario{name, shared, func(l *lab) { l.wantInstances(1); l.applyOnFirst() }, func(l *lab) {
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
-			l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm2", Cold: true}}
+			l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Host: "host.kvm2", Cold: true}}
 		}, 1}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

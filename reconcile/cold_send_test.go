@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -40,7 +40,7 @@ func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
 						}
 					}
 				}()
-				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})
+				l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true})
 				l.checkGuestSees("instance.old1", written)
 				synctest.Wait()
 				relayed := l.world.TriggeredFaults()[sim.Delay] > 0

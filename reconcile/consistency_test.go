@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -98,7 +99,7 @@ func TestHostsAreGivenBack(t *testing.T) {
 // destroy terminates everything and waits for the operations.
 func (l *lab) destroy() {
 	l.t.Helper()
-	all := planner.Options{Destroy: true}
+	all := plan.Options{Destroy: true}
 	plan, _, err := l.c.Plan(l.t.Context(), nil, all)
 	if err != nil {
 		l.t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/firmware"
@@ -65,8 +66,8 @@ type Controller struct {
 	// it holds approving, so a worker that holds frozen must not wait for approving. Both sides only try frozen, because
 	// either may hold it for as long as a host hangs. Every observation takes mu, under the other two or alone, so its
 	// holder takes no other lock and calls neither a host nor the record.
-	mu     sync.Mutex        // guards seen and halted
-	seen   *planner.Observed // the last observation
+	mu     sync.Mutex      // guards seen and halted
+	seen   *observed.Fleet // the last observation
 	halted bool
 
 	aborts       aborts

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -29,7 +29,7 @@ func TestHostDiesWhileCopying(t *testing.T) {
 		{"resize without copies", state.Resize, "define", (*lab).grow},
 		{"shelve", state.Shelve, "verify", func(l *lab) { l.setPower(spec.Shelved) }},
 		{"snapshot", state.TakeSnapshot,
-			"verify", ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})},
+			"verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

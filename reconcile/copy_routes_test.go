@@ -15,7 +15,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -193,7 +193,7 @@ func tellRouteStory(t *testing.T, story string) string {
 // applyRecorded applies the spec, and describes the calls, the operations and the warnings.
 func (l *routeLab) applyRecorded() (lines []string) {
 	wanted, before := l.copySpec(), l.rec.State().Operations
-	plan, _, err := l.c.Plan(l.t.Context(), &wanted, planner.Options{Asks: l.asks})
+	plan, _, err := l.c.Plan(l.t.Context(), &wanted, plan.Options{Asks: l.asks})
 	l.must(err)
 	if len(plan.Errors) > 0 {
 		l.t.Errorf("the plan is refused: %v", plan.Errors)
@@ -293,12 +293,12 @@ var routeSteps = map[string]func(*routeLab){
 	"unshelve on kvm3":       func(l *routeLab) { l.vmSpec().State, l.vmSpec().Host = spec.Running, "host.kvm3" },
 	"unshelve in other pool": func(l *routeLab) { l.vmSpec().State, l.vmSpec().Pool = spec.Running, "pool.other" },
 
-	"rebuild":          func(l *routeLab) { l.askToReplace(askVM(planner.AskRebuild), make([]sim.Data, 1)) },
+	"rebuild":          func(l *routeLab) { l.askToReplace(askVM(plan.AskRebuild), make([]sim.Data, 1)) },
 	"revert":           func(l *routeLab) { l.askToReplace(revertLatest, l.earlier) },
 	"restore backup":   func(l *routeLab) { l.askToReplace(restoreLatest, l.earlier) },
 	"restore snapshot": func(l *routeLab) { l.askToReplace(restoreGold, l.earlier) },
-	"snapshot":         func(l *routeLab) { l.asks, l.earlier = []planner.Ask{takeGold}, l.data },
-	"back up":          func(l *routeLab) { l.asks, l.earlier = []planner.Ask{backUp}, l.data },
+	"snapshot":         func(l *routeLab) { l.asks, l.earlier = []plan.Ask{takeGold}, l.data },
+	"back up":          func(l *routeLab) { l.asks, l.earlier = []plan.Ask{backUp}, l.data },
 
 	"snapshot volume":              (*routeLab).snapshotVolume,
 	"volume from snapshot":         (*routeLab).copySnapshot,
@@ -373,7 +373,7 @@ func (l *routeLab) adoptWithISO() {
 
 func (l *routeLab) migrateCold() {
 	l.vmSpec().Host = ""
-	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}}
+	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}}
 }
 
 func (l *routeLab) detach() {
@@ -386,15 +386,15 @@ func (l *routeLab) attachToSecond(volume spec.Address) {
 }
 
 // askToReplace asks for an operation after which the guest must see that data.
-func (l *routeLab) askToReplace(ask planner.Ask, data []sim.Data) {
-	l.asks, l.data, l.earlier = []planner.Ask{ask}, data, l.data
+func (l *routeLab) askToReplace(ask plan.Ask, data []sim.Data) {
+	l.asks, l.data, l.earlier = []plan.Ask{ask}, data, l.data
 }
 
 func (l *routeLab) snapshotVolume() {
 	v, _ := l.rec.State().Volumes.Get("volume.data[0]")
 	data, err := l.world.ReadFile("kvm1", v.Path)
 	l.must(err)
-	l.asks, l.earlier = []planner.Ask{takeData}, []sim.Data{data}
+	l.asks, l.earlier = []plan.Ask{takeData}, []sim.Data{data}
 }
 
 func (l *routeLab) copySnapshot() {

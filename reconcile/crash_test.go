@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -47,14 +47,14 @@ var scenarios = []scenario{
 	}, 2},
 	{"suspend", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Suspended) }, 0},
 	{"reboot", true, func(l *lab) { l.wantInstances(2) },
-		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
 		2},
 	{"hard reboot", true, func(l *lab) { l.wantInstances(2) },
-		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true}), 2},
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Hard: true}), 2},
 	{"cold on request", false, func(l *lab) { l.wantInstances(2) },
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"cold with its source kept", false, func(l *lab) { l.wantInstances(2); l.requireResizeConfirmation() },
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"confirm a migration", false, migrated, ask(confirmAll), 1},
 	{"revert a migration", false, func(l *lab) { l.uefi(); withBackups(l); l.migrateRevertibly() }, ask(revertAll), 1},
 	{"revert a migration in a shared pool", true, migrated, ask(revertAll), 1},
@@ -63,9 +63,9 @@ var scenarios = []scenario{
 		l.setMode(1, spec.ModeDrain)
 	}, 3},
 	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.wantInstances(2); l.requireResizeConfirmation() },
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"cold with a TPM", true, func(l *lab) { l.tpm(); l.wantInstances(1) },
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 1},
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 1},
 	{"terminate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(2) }, func(l *lab) {
 		l.wantInstances(0)
 	}, 0},
@@ -87,8 +87,8 @@ var scenarios = []scenario{
 	}, 2},
 	{"resize with a way back", false, func(l *lab) { l.wantInstances(2) }, (*lab).growRevertibly, 2},
 	{"resize what is off with a way back", true, stoppedGuests, (*lab).growRevertibly, 0},
-	{"confirm", true, unconfirmed, ask(planner.Ask{Action: planner.AskConfirm, Instance: "instance.vm"}), 2},
-	{"revert", false, unconfirmed, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 2},
+	{"confirm", true, unconfirmed, ask(plan.Ask{Action: plan.AskConfirm, Instance: "instance.vm"}), 2},
+	{"revert", false, unconfirmed, ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}), 2},
 	{"terminate what is unconfirmed", true, unconfirmed, func(l *lab) { l.wantInstances(0) }, 0},
 	{"evacuate what is unconfirmed", true, unconfirmed, func(l *lab) { l.killHost(1) }, 2},
 	{"rebuild elsewhere what is unconfirmed", false, unconfirmed, func(l *lab) { l.expendable(); l.killHost(1) }, 2},
@@ -99,12 +99,12 @@ var scenarios = []scenario{
 	{"undelete", true, func(l *lab) { l.wantInstances(2); l.apply(); l.wantInstances(0) },
 		func(l *lab) {
 			l.wantInstances(2)
-			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm"}}
+			l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm"}}
 		}, 2},
 	{"snapshot", true, func(l *lab) { l.wantInstances(2) },
-		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 2},
+		ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm"}), 2},
 	{"snapshot of what is off", false, stoppedGuests,
-		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 0},
+		ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm"}), 0},
 	{"back up", false, withBackups, ask(backUp), 1},
 	{"back up what has changed, and prune", true, backedUpTwice, ask(backUp), 1},
 	{"back up into a bucket", false, inBucket, ask(backUp), 1},
@@ -120,17 +120,17 @@ var scenarios = []scenario{
 	{"rebuild", false, func(l *lab) { l.wantInstances(2) }, (*lab).newImage, 2},
 	{"rebuild what has a check", false, withChecks, (*lab).newImage, 2},
 	{"cold with a check", false, withChecks,
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}),
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"rebuild what is off", true, stoppedGuests, ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"}),
 		0},
-	{"take a rebuild back", false, rebuiltGuests, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}),
+	{"take a rebuild back", false, rebuiltGuests, ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}),
 		2},
 	{"take a rebuild back of what is off", true, func(l *lab) {
 		stoppedGuests(l)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
 	},
-		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 0},
+		ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}), 0},
 	{"rescue", false, func(l *lab) { l.wantInstances(2) }, (*lab).rescue, 2},
 	{"rescue what is off, with a volume", true, func(l *lab) {
 		stoppedGuests(l)
@@ -141,7 +141,7 @@ var scenarios = []scenario{
 	{"undelete what was rescued", true, func(l *lab) { rescued(l); l.apply(); l.wantInstances(0) },
 		func(l *lab) {
 			l.wantInstances(2)
-			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm"}}
+			l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm"}}
 		}, 2},
 	{"restore what is rescued", true, rescued, (*lab).loseDomains, 2},
 	{"evacuate what is rescued", true, rescued, func(l *lab) { l.killHost(1) }, 2},
@@ -163,7 +163,7 @@ var scenarios = []scenario{
 	{"undelete volumes", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1); l.apply(); l.volumes(0) },
 		func(l *lab) {
 			l.volumes(1024, 0, 1)
-			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "volume.data"}}
+			l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "volume.data"}}
 		}, 2},
 	{"evacuate with a volume", true, func(l *lab) { l.wantInstances(4); l.volumes(1024, 0, 1, 2, 3) }, func(l *lab) {
 		l.killHost(1)
@@ -171,7 +171,7 @@ var scenarios = []scenario{
 	{"rebuild with a volume", false, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, (*lab).newImage, 2},
 	{"resize with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, (*lab).grow, 2},
 	{"cold with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) },
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"live with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {
 		l.setMode(1, spec.ModeDrain)
 	}, 2},
@@ -210,7 +210,7 @@ var scenarios = []scenario{
 }
 
 // ask adds a to the next approval.
-func ask(a planner.Ask) func(*lab) { return func(l *lab) { l.asks = []planner.Ask{a} } }
+func ask(a plan.Ask) func(*lab) { return func(l *lab) { l.asks = []plan.Ask{a} } }
 
 // grow gives all instances a larger flavor with an additional disk.
 func (l *lab) grow() {

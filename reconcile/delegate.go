@@ -8,6 +8,8 @@ import (
 	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/apistack"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/doctor"
@@ -39,7 +41,7 @@ func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.
 
 // observeAnew is Observe for a user who may have just mended a host. A server keeps dialling a host that refuses it,
 // and a call gets the error of a dial that began earlier, so such a host is asked once more, and waited for.
-func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*planner.Observed, error) {
+func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*observed.Fleet, error) {
 	seen, err := c.Observe(ctx, s)
 	if err != nil || !c.watchesHosts.Load() {
 		return seen, err
@@ -138,7 +140,7 @@ func (c *Controller) RunOwnedStacks(ctx context.Context) error {
 
 // carry implements apistack.Env.Carry. Nobody reviews the plan, so it is computed only once.
 func (c *Controller) carry(
-	ctx context.Context, opts planner.Options, edit func(apistack.Planned),
+	ctx context.Context, opts plan.Options, edit func(apistack.Planned),
 ) (p apistack.Planned, err error) {
 	c.approving.Lock()
 	defer c.approving.Unlock()
@@ -150,7 +152,7 @@ func (c *Controller) carry(
 	}
 	edit(p)
 	a := planner.Approval{Options: opts, Base: p.Plan.Base, Digest: p.Plan.Digest, By: commit.ByController}
-	approved, err := c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
+	approved, err := c.approveLocked(ctx, a, before, func() (*plan.Plan, *observed.Fleet, state.State, error) {
 		return p.Plan, p.Observed, p.State, nil
 	})
 	p.Approved = err == nil && !approved.Stale

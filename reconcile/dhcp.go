@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/dhcp"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
@@ -16,7 +17,7 @@ import (
 // RunReservations keeps the DHCP entries of libvirt networks in step with the record, until ctx ends. Operations add
 // their guests' entries themselves, so it is left with removals and with edits of the spec.
 func (c *Controller) RunReservations(ctx context.Context) error {
-	isStale := func(address spec.Address, want []hypervisor.Reservation, _ *planner.HostObservation) bool {
+	isStale := func(address spec.Address, want []hypervisor.Reservation, _ *observed.Host) bool {
 		return !c.env.DHCP.IsCurrent(address, want)
 	}
 	dhcp.Follow(ctx, c.rec, func() error { return c.excuseSilence(c.syncReservations(ctx, isStale)) },
@@ -26,15 +27,15 @@ func (c *Controller) RunReservations(ctx context.Context) error {
 
 // checkReservations reads and mends the DHCP entries of every host that has or needs any.
 func (c *Controller) checkReservations(ctx context.Context) error {
-	return c.syncReservations(ctx, func(a spec.Address, want []hypervisor.Reservation, o *planner.HostObservation) bool {
+	return c.syncReservations(ctx, func(a spec.Address, want []hypervisor.Reservation, o *observed.Host) bool {
 		return len(want) > 0 || !c.env.DHCP.IsCurrent(a, nil) ||
-			slices.ContainsFunc(o.Links, func(l planner.Link) bool { return l.HasReservations })
+			slices.ContainsFunc(o.Links, func(l observed.Link) bool { return l.HasReservations })
 	})
 }
 
 // syncReservations gives the hosts that answer and are due their reservations.
 func (c *Controller) syncReservations(
-	ctx context.Context, isDue func(spec.Address, []hypervisor.Reservation, *planner.HostObservation) bool,
+	ctx context.Context, isDue func(spec.Address, []hypervisor.Reservation, *observed.Host) bool,
 ) error {
 	st, seen := c.rec.State(), c.LastObservation()
 	if seen == nil || st.IsHeld("") {

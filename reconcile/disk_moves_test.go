@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -306,7 +306,7 @@ func TestHostDiesWhileDisksMove(t *testing.T) {
 // TestRebuildWithDisksInAnotherPool: a move between pools that its host didn't survive leaves such disks.
 func TestRebuildWithDisksInAnotherPool(t *testing.T) {
 	for action, change := range map[string]func(*lab){
-		"in place":  func(l *lab) { l.asks = []planner.Ask{{Action: planner.AskRebuild, Instance: l.only().Address}} },
+		"in place":  func(l *lab) { l.asks = []plan.Ask{{Action: plan.AskRebuild, Instance: l.only().Address}} },
 		"elsewhere": func(l *lab) { l.world.SetCondition("kvm1", sim.Down); l.setMode(1, spec.ModeFenced) },
 	} {
 		t.Run(action, func(t *testing.T) {

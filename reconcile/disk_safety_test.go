@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -27,7 +27,7 @@ func (l *lab) trashedFiles() (files []string) {
 	return files
 }
 
-func (l *lab) checkRefused(p *planner.Plan, want string) {
+func (l *lab) checkRefused(p *plan.Plan, want string) {
 	l.t.Helper()
 	if len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, want) {
 		l.t.Errorf("the plan's errors are %+v, want %q", p.Errors, want)
@@ -155,7 +155,7 @@ func TestRestoreSparesAProtectedVolume(t *testing.T) {
 		l.apply()
 		l.do(backUp)
 		wanted := l.copySpec()
-		p, _, err := l.c.Plan(t.Context(), &wanted, planner.Options{Asks: []planner.Ask{restoreLatest}})
+		p, _, err := l.c.Plan(t.Context(), &wanted, plan.Options{Asks: []plan.Ask{restoreLatest}})
 		l.must(err)
 		l.checkRefused(p, "has prevent_destroy")
 	})
@@ -172,7 +172,7 @@ func TestBackupFolderIsNotMounted(t *testing.T) {
 			t.Fatalf("the backup ends with %q", got)
 		}
 		in, _ := l.vm(0)
-		l.do(planner.Ask{Action: planner.AskVerifyBackup, Instance: l.rec.State().BackupsOf(in.UUID)[0].Address()})
+		l.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: l.rec.State().BackupsOf(in.UUID)[0].Address()})
 		if l.do(backUp); l.kindsOfBackups() != "FF FF" {
 			t.Errorf("the backups are %q, want the unseen one and a new one\n%s", l.kindsOfBackups(), l.dump())
 		}
@@ -203,7 +203,7 @@ func TestUndoStartsNoGuestOnAFormerDisk(t *testing.T) {
 		l.apply()
 		in, host := l.vm(0)
 		old := l.definitionOf(in.UUID)
-		l.do(planner.Ask{Action: planner.AskRebuild, Instance: in.Address})
+		l.do(plan.Ask{Action: plan.AskRebuild, Instance: in.Address})
 		want := l.workByHand(l.hostName(in.Host), in.UUID, 7)
 		l.setPower(spec.Shelved)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume"})

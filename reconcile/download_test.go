@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -34,8 +34,8 @@ func TestCopyOfADownloadLastsAsLongAsItIsRead(t *testing.T) {
 				l.must(l.c.ReadDisk(t.Context(), disk.Readout{
 					Of: in.Address, Disk: "root", Progress: func(_, _ int64) {},
 					Take: func(_ context.Context, name string) error {
-						l.do(planner.Ask{
-							Action: planner.AskSnapshot, Instance: in.Address, Name: name, Disk: "root", Download: true,
+						l.do(plan.Ask{
+							Action: plan.AskSnapshot, Instance: in.Address, Name: name, Disk: "root", Download: true,
 						})
 						return nil
 					},

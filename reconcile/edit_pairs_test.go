@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -124,7 +124,7 @@ func checkEdits(t *testing.T, names ...string) {
 	})
 }
 
-func checkLinesInOrder(t *testing.T, plan *planner.Plan) {
+func checkLinesInOrder(t *testing.T, plan *plan.Plan) {
 	lineOf := map[string]int{}
 	for n, change := range plan.Changes {
 		for _, id := range change.Operations {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -128,7 +128,7 @@ func TestTheWordIsWrong(t *testing.T) {
 		}
 		l.world.SetCondition("kvm1", sim.Up)
 		p := l.plan()
-		if len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != planner.CodeFencedRuns {
+		if len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeFencedRuns {
 			t.Errorf("when it answers: %+v %+v", p.Operations, p.Errors)
 		}
 		l.setMode(1, spec.ModeActive)
@@ -185,7 +185,7 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 		l.wantInstances(2)
 		l.apply()
 		l.world.SetIgnoresShutdown("kvm1", "", true)
-		l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
+		l.asks = []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm[0]"}}
 		ids := l.approve()
 		time.Sleep(10 * time.Second)
 		l.killHost(1)
@@ -304,12 +304,12 @@ func TestDestinationDies(t *testing.T) {
 		"live":     {true, []string{"look", "migrate", "moved"}, func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 		"cold": {true, []string{"shutdown", "define", "moved", "start"},
 			func(l *lab) {
-				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
+				l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 			}},
 		"live, local": {false, []string{"prepare", "migrate"}, func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 		"cold, local": {false, []string{"copy", "define"},
 			func(l *lab) {
-				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
+				l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 			}},
 		"rebuild": {false, []string{"disks", "define", "start"}, func(l *lab) { l.expendable(); l.killHost(1) }},
 	} {
@@ -377,7 +377,7 @@ func TestTheWordIsHeardSoon(t *testing.T) {
 				l.wantInstances(1)
 				l.applyOnFirst()
 				l.world.SetIgnoresShutdown("kvm1", "", true)
-				l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
+				l.asks = []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm[0]"}}
 				l.approve()
 				time.Sleep(10 * time.Second)
 				l.world.SetCondition("kvm1", sim.Down)

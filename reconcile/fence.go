@@ -14,6 +14,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -56,44 +58,44 @@ func (c *Controller) checkFencer() error {
 }
 
 // Evacuate plans and approves an evacuation. The plan's errors and warnings say which guests stay behind.
-func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by string) (*planner.Plan, error) {
+func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by string) (*plan.Plan, error) {
 	if err := c.checkLeader(); err != nil {
 		return nil, err
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
-	opts := planner.Options{Evacuate: &e, AllowPartial: true, Decisions: true}
-	plan, seen, st, err := c.computePlan(ctx, forFollowUp, nil, opts)
+	opts := plan.Options{Evacuate: &e, AllowPartial: true, Decisions: true}
+	p, seen, st, err := c.computePlan(ctx, forFollowUp, nil, opts)
 	if err != nil {
 		return nil, err
 	}
 	if by == commit.ByController {
 		tries := triesSinceFencing(st)
-		for i := range plan.Operations {
-			if op := &plan.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) ||
+		for i := range p.Operations {
+			if op := &p.Operations[i]; op.Kind.FromDead() && tries.Of(op).Waits(time.Now()) ||
 				op.Instance != "" && st.IsHeld(op.Owner()) {
 				opts.Hold = append(opts.Hold, op.Instance)
 			}
 		}
 	}
 	if len(opts.Hold) > 0 {
-		plan = c.planAndRemember(ctx, st, seen, opts)
+		p = c.planAndRemember(ctx, st, seen, opts)
 	}
-	plan.Freeze = nil // That needs a second observation, which is the drift controller's.
-	if len(plan.Operations)+len(plan.Cancel) == 0 {
-		return plan, nil
+	p.Freeze = nil // That needs a second observation, which is the drift controller's.
+	if len(p.Operations)+len(p.Cancel) == 0 {
+		return p, nil
 	}
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: by, Origin: "fencing",
+		Options: opts, Base: p.Base, Digest: p.Digest, By: by, Origin: "fencing",
 		Request: "evacuate-" + uuid.NewString(),
 	}
-	approved, err := c.approveLocked(ctx, a, st, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return plan, seen, st, nil
+	approved, err := c.approveLocked(ctx, a, st, func() (*plan.Plan, *observed.Fleet, state.State, error) {
+		return p, seen, st, nil
 	})
 	if err == nil && approved.Stale {
 		err = &state.Refusal{Code: state.Stale, Message: "the spec has changed meanwhile"}
 	}
-	return plan, err
+	return p, err
 }
 
 // triesSinceFencing counts only the evacuations of the present fencings. A drain that failed with the host, or was
@@ -114,9 +116,9 @@ type fleetAdapter struct{ hostsAdapter }
 
 // silence returns an observation in which a host doesn't answer.
 func (a fleetAdapter) silence(host spec.Address) observe.Partial {
-	return observe.Partial{Brief: true, Observed: &planner.Observed{
+	return observe.Partial{Brief: true, Observed: &observed.Fleet{
 		At: time.Now().UTC(),
-		Hosts: map[spec.Address]*planner.HostObservation{
+		Hosts: map[spec.Address]*observed.Host{
 			host: {Error: "no member hears it", LastSeen: a.c.hosts.LastSeen(host)},
 		},
 	}}
@@ -144,7 +146,7 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 	seen := observe.Merge(a.c.LastObservation(), a.silence(host))
 	seen.BackupFolders = a.c.checkBackupFolders(ctx, st, nil)
 	lost := []spec.Address{host}
-	plan := a.c.planAndRemember(ctx, st, seen, planner.Options{
+	plan := a.c.planAndRemember(ctx, st, seen, plan.Options{
 		Lose: lost, Evacuate: &planner.Evacuation{Of: lost}, AllowPartial: true,
 	})
 	if blocker := plan.Blocked(); blocker != nil {

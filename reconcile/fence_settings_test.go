@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,7 +29,7 @@ func TestWrongFenceSettingsBlockOnlyThePlanThatPutsThemToUse(t *testing.T) {
 		l.spec.Hosts[0].Fence = &spec.Fence{Agent: "fence_ipmilan"}
 		l.apply()
 		l.spec.Fencing.Enabled = true
-		if m := l.plan().Blocked(); m == nil || m.Code != planner.CodeFenceDevice {
+		if m := l.plan().Blocked(); m == nil || m.Code != plan.CodeFenceDevice {
 			t.Errorf("enabled: %v", m)
 		}
 		switches.refusal = hypervisor.ErrNoAgent

@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/fencing"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -21,7 +21,7 @@ type writersAdapter struct {
 	c *Controller
 }
 
-func (a writersAdapter) LastObservation() *planner.Observed { return a.c.LastObservation() }
+func (a writersAdapter) LastObservation() *observed.Fleet { return a.c.LastObservation() }
 
 // tendBlocklists lets in the hosts that have returned, and learns the addresses that operations haven't shown. A server
 // also renews the others.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -116,8 +116,8 @@ func TestFirmwareFailsOverAndTheNewerOneIsKept(t *testing.T) {
 		l.checkMark("at home", "first")
 		name := l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside)[0].Name
 		l.checkPlanSays("reboot -firmware " + name)
-		l.checkAskRefused(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: "x"}, "set aside")
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: name})
+		l.checkAskRefused(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: "x"}, "set aside")
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: name})
 		l.checkMark("on request", "newer")
 		if aside := l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside); len(aside) != 2 ||
 			aside[0].Newer || aside[1].Newer {
@@ -127,9 +127,9 @@ func TestFirmwareFailsOverAndTheNewerOneIsKept(t *testing.T) {
 }
 
 func TestFirmwareGoesWithRestoredDisks(t *testing.T) {
-	for name, asks := range map[string][2]planner.Ask{"backup": {backUp, restoreLatest}, "snapshot": {
-		{Action: planner.AskSnapshot, Instance: "instance.vm[0]", AllDisks: true, Name: "all"},
-		{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "all"},
+	for name, asks := range map[string][2]plan.Ask{"backup": {backUp, restoreLatest}, "snapshot": {
+		{Action: plan.AskSnapshot, Instance: "instance.vm[0]", AllDisks: true, Name: "all"},
+		{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "all"},
 	}} {
 		withWindows(t, func(t *testing.T, l *lab) {
 			l.keepBackups()
@@ -185,7 +185,7 @@ func TestFirmwareIsNotReplacedUnderAGuestThatWasStarted(t *testing.T) {
 		l.killHost(1)
 		l.apply()
 		name := l.rec.State().AllFirmware(uuid, state.FirmwareAside)[0].Name
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: name})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: name})
 		l.checkMark("on request", "first")
 	})
 }
@@ -209,7 +209,7 @@ func TestFirmwareReturnsOnAnotherHost(t *testing.T) {
 		l.apply()
 		l.must(l.c.Housekeeping(t.Context()))
 		l.wantInstances(1)
-		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})
 		l.checkMark("undeleted,", "deleted")
 		l.loseDomains()
 		l.apply()
@@ -342,7 +342,7 @@ func TestFirmwareOutlivesAStartWithABlankTPM(t *testing.T) {
 			if len(aside) != 1 {
 				t.Fatalf("%d copies are set aside\n%s", len(aside), l.dump())
 			}
-			l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: aside[0].Name})
+			l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: aside[0].Name})
 			l.checkMark("on request", "first")
 		})
 	}

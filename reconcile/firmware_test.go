@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -76,17 +76,17 @@ func firmwareStays(t *testing.T, shared bool) {
 	if len(before) != 1 {
 		t.Fatalf("it keeps %q: the test tests nothing", before)
 	}
-	cold := ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+	cold := ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 	for i, change := range []struct {
 		do    func(*lab)
 		moves bool
 	}{
 		{cold, true},
 		{cold, true},
-		{ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}), true},
+		{ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}), true},
 		{(*lab).newImage, false},
 		{(*lab).growRevertibly, false},
-		{ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), false},
+		{ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}), false},
 		{func(l *lab) { l.setPower(spec.Stopped) }, false},
 		{cold, true},
 		{func(l *lab) { l.setPower(spec.Running) }, false},
@@ -126,11 +126,11 @@ func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 		l.spec.Images = l.spec.Images[1:]
 		l.spec.Images[0].Properties = nil
 		l.apply()
-		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
 		l.apply()
 		l.setMode(1, spec.ModeDrain)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})(l)
 		l.setMode(1, spec.ModeActive)
 		l.apply()
 		if now := l.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) ||
@@ -154,10 +154,10 @@ func TestLateDeletionSparesTheVariablesOfAReturnedGuest(t *testing.T) {
 			l.apply()
 			before := l.firmware()
 			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: time.Hour, Times: 1})
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(l)
 			l.apply()
 			time.Sleep(time.Minute)
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
 			l.apply()
 			time.Sleep(time.Hour)
 			l.checkFirmwareKept(before)

@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -42,9 +43,9 @@ type lab struct {
 	// record, if not nil, stands between the controller and rec.
 	record reconcile.Record
 
-	asks []planner.Ask // included in the next approval
+	asks []plan.Ask // included in the next approval
 	// restoreAll is included in every approval.
-	restoreAll *planner.RestoreAll
+	restoreAll *plan.RestoreAll
 
 	faults []string // log of injected faults, with times
 	// lateCreates tolerates empty files that late calls create under names no longer in use.
@@ -156,10 +157,10 @@ func (l *lab) kill() {
 }
 
 // plan computes what would be done to reach the lab's spec.
-func (l *lab) plan() *planner.Plan {
+func (l *lab) plan() *plan.Plan {
 	l.t.Helper()
 	wanted := l.copySpec()
-	plan, _, err := l.c.Plan(l.t.Context(), &wanted, planner.Options{})
+	plan, _, err := l.c.Plan(l.t.Context(), &wanted, plan.Options{})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -183,7 +184,7 @@ func (l *lab) approve() []string {
 	l.t.Helper()
 	for range 20 {
 		wanted := l.copySpec()
-		opts := planner.Options{Asks: l.asks, RestoreAll: l.restoreAll}
+		opts := plan.Options{Asks: l.asks, RestoreAll: l.restoreAll}
 		plan, _, err := l.c.Plan(l.t.Context(), &wanted, opts)
 		if err != nil {
 			l.t.Fatal(err)

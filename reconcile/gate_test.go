@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -105,7 +105,7 @@ func TestTrashLeavesAnotherFileOfTheSameName(t *testing.T) {
 			hypervisor.VolumeSpec{Name: "old1.qcow2", Format: "qcow2", Bytes: 10 << 30})
 		l.must(err)
 		l.spec.Instances = blocks
-		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.old1"})
+		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.old1"})
 		l.checkFailedWith(state.Create, "was changed or replaced after it went to the trash")
 		l.spec.Instances = nil
 		l.apply()
@@ -159,7 +159,7 @@ func TestTrashInAFolderThatBecameShared(t *testing.T) {
 			def := strangerWithOneDisk()
 			l.wantAdopted(def)
 			l.apply()
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1"})
 			written := l.workByHand("kvm2", def.UUID, 7)
 			l.world.ShareFolder("/srv/vms")
 			if declared {
@@ -291,7 +291,7 @@ func TestLateDeletionOfAPurgeMissesTheReturnedGuest(t *testing.T) {
 		def := strangerWithOneDisk()
 		l.wantAdopted(def)
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1"})
 		l.world.Inject(sim.Fault{Kind: sim.Late, Host: "kvm1", Method: "DeleteVolume", After: 12 * time.Hour, Times: 1})
 		_, err := l.purge("default")
 		l.must(err)
@@ -299,7 +299,7 @@ func TestLateDeletionOfAPurgeMissesTheReturnedGuest(t *testing.T) {
 		l.startController()
 		_, err = l.purge("default")
 		l.must(err)
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1"})
 		written := l.workByHand("kvm1", def.UUID, 7)
 		time.Sleep(13 * time.Hour)
 		l.checkGuestSees("instance.old1", written)

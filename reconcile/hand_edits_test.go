@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -53,13 +54,13 @@ func (l *lab) checkEdits(when, sorts string) {
 
 func TestOperationsKeepEditsAsTheirPlansSay(t *testing.T) {
 	for name, c := range map[string]struct {
-		ask  planner.Ask
+		ask  plan.Ask
 		left string
 	}{
-		"reboot":  {planner.Ask{Action: planner.AskReboot, Hard: true}, "cache usb slots"},
-		"live":    {planner.Ask{Action: planner.AskMigrate}, "cache title usb slots"},
-		"cold":    {planner.Ask{Action: planner.AskMigrate, Cold: true}, "cache"},
-		"rebuild": {planner.Ask{Action: planner.AskRebuild}, "cache usb"},
+		"reboot":  {plan.Ask{Action: plan.AskReboot, Hard: true}, "cache usb slots"},
+		"live":    {plan.Ask{Action: plan.AskMigrate}, "cache title usb slots"},
+		"cold":    {plan.Ask{Action: plan.AskMigrate, Cold: true}, "cache"},
+		"rebuild": {plan.Ask{Action: plan.AskRebuild}, "cache usb"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withEditedGuest(t, "cache title usb slots", func(l *lab) {
@@ -139,7 +140,7 @@ func TestEditIsReportedOnceAlthoughItsGuestMoves(t *testing.T) {
 		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(5 * time.Minute)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: 3 * time.Minute})
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm[0]"})
 		time.Sleep(5 * time.Minute)
 		if _, host := l.vm(0); host != 2 || l.hasNote("no longer so") {
 			t.Errorf("it is on host %d, and the history has %q", host, l.notes())

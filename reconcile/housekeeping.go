@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -109,7 +110,7 @@ func (c *Controller) excuseSilence(err error) error {
 
 // effectsOfSilence returns the errors that the silent hosts explain. A host that is fenced, gone or being serviced may
 // be off for months, and is sent no changes, so it doesn't explain a change that got no answer.
-func effectsOfSilence(st state.State, seen *planner.Observed) (effects []error) {
+func effectsOfSilence(st state.State, seen *observed.Fleet) (effects []error) {
 	if seen == nil {
 		return nil
 	}

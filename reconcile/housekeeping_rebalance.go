@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -25,7 +26,7 @@ const loadWindow = 5 * time.Second
 
 // withLoads measures the guests if the options need that. The controller keeps the figures, so that an approval judges
 // the plan that the user saw.
-func (c *Controller) withLoads(ctx context.Context, opts planner.Options) (planner.Options, error) {
+func (c *Controller) withLoads(ctx context.Context, opts plan.Options) (plan.Options, error) {
 	if opts.Rebalance == nil || opts.Rebalance.By != spec.ByLoad || opts.Loads != nil {
 		return opts, nil
 	}
@@ -101,7 +102,7 @@ func (c *Controller) rebalanceUnasked(ctx context.Context) error {
 	if rule == nil {
 		return nil
 	}
-	opts := planner.Options{Rebalance: rule, Unasked: true}
+	opts := plan.Options{Rebalance: rule, Unasked: true}
 	plan, _, err := c.Plan(ctx, nil, opts)
 	if err != nil || len(plan.Operations) == 0 || len(plan.Errors) > 0 || plan.Summary.Unseen > 0 {
 		return err

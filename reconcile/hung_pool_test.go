@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -112,7 +112,7 @@ func TestGuestsNeedNoStorageDriver(t *testing.T) {
 		if l.runningTotal() != 2 {
 			t.Fatalf("the guests weren't restarted:\n%s", l.dump())
 		}
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: local.Address})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: local.Address})
 		l.setPower(spec.Stopped)
 		l.apply()
 		if l.runningTotal() != 0 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -24,10 +24,10 @@ func compatibleSpec(st state.State, s *spec.Spec) *spec.Spec {
 }
 
 // unknownImages returns the indexes of the images that a plan could not compare with those of existing instances.
-func unknownImages(desired *spec.Spec, plan *planner.Plan) (indexes []int) {
+func unknownImages(desired *spec.Spec, p *plan.Plan) (indexes []int) {
 	for i := range desired.Images {
-		if slices.ContainsFunc(plan.Errors, func(m planner.Message) bool {
-			return m.Code == planner.CodeImageUnknown && m.Address == desired.Images[i].Address
+		if slices.ContainsFunc(p.Errors, func(m plan.Message) bool {
+			return m.Code == plan.CodeImageUnknown && m.Address == desired.Images[i].Address
 		}) {
 			indexes = append(indexes, i)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,26 +34,26 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 	l.startController()
 	defer l.kill()
 	l.apply()
-	offered := func() *planner.Plan {
+	offered := func() *plan.Plan {
 		if out := l.offer(planner.Policy{Auto: planner.AutoNone}); out.Plan != nil {
 			return out.Plan
 		}
-		return &planner.Plan{}
+		return &plan.Plan{}
 	}
 	if offered(); asked > 0 {
 		t.Errorf("fetched %d times for what is known", asked)
 	}
 	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
 	// The last case is applied.
-	for _, c := range [][2]string{{"", planner.CodeImageUnknown}, {other, string(planner.ActRebuild)}, {same, ""}} {
+	for _, c := range [][2]string{{"", plan.CodeImageUnknown}, {other, string(plan.ActRebuild)}, {same, ""}} {
 		found, want := c[0], c[1]
 		digest = found
 		p, got := offered(), ""
 		for _, m := range p.Errors {
 			got += m.Code
 		}
-		if slices.ContainsFunc(p.Changes, func(ch planner.Change) bool { return ch.Action == planner.ActRebuild }) {
-			got += string(planner.ActRebuild)
+		if slices.ContainsFunc(p.Changes, func(ch plan.Change) bool { return ch.Action == plan.ActRebuild }) {
+			got += string(plan.ActRebuild)
 		}
 		if got != want {
 			t.Errorf("found %q: %q, want %q", found, got, want)
@@ -60,7 +61,7 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 	}
 	asked = 0
 	wanted := l.copySpec()
-	if _, _, err := l.c.Plan(t.Context(), &wanted, planner.Options{}); err != nil || asked > 0 {
+	if _, _, err := l.c.Plan(t.Context(), &wanted, plan.Options{}); err != nil || asked > 0 {
 		t.Error("somebody who only looks had an image fetched")
 	}
 }

@@ -5,18 +5,19 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // startSizeLookups starts looking up the sizes of the images that will be uploaded, and returns a function that waits
 // for the results. Images whose lookup fails are omitted.
 func (c *Controller) startSizeLookups(
-	ctx context.Context, desired *spec.Spec, opts planner.Options,
-) func() map[spec.Address]planner.ImageSeen {
+	ctx context.Context, desired *spec.Spec, opts plan.Options,
+) func() map[spec.Address]observed.Image {
 	var asking sync.WaitGroup
 	var mu sync.Mutex
-	seen := map[spec.Address]planner.ImageSeen{}
+	seen := map[spec.Address]observed.Image{}
 	if c.opts.Sizes != nil && !opts.Destroy {
 		for _, image := range imagesToUpload(c.rec.State(), c.wholeWith(desired)) {
 			if image.LacksVerification() { // The plan may refuse it, and then nothing should have asked for it.
@@ -30,11 +31,11 @@ func (c *Controller) startSizeLookups(
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				seen[image.Address] = planner.ImageSeen{Bytes: size}
+				seen[image.Address] = observed.Image{Bytes: size}
 			})
 		}
 	}
-	return func() map[spec.Address]planner.ImageSeen {
+	return func() map[spec.Address]observed.Image {
 		asking.Wait()
 		return seen
 	}

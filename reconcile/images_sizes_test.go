@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -40,10 +40,10 @@ func (a *sizeRecorder) take() []spec.Address {
 	return images
 }
 
-func uploads(p *planner.Plan) []string {
+func uploads(p *plan.Plan) []string {
 	var lines []string
 	for _, ch := range p.Changes {
-		if ch.Action == planner.ActUpload {
+		if ch.Action == plan.ActUpload {
 			lines = append(lines, string(ch.Address)+" "+ch.Details[0])
 		}
 	}

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // checkImageSources adds an error for each new URL of a tenant that the server doesn't fetch from, and a warning for
 // each that is in force.
-func (c *Controller) checkImageSources(st state.State, desired *spec.Spec, plan *planner.Plan) {
+func (c *Controller) checkImageSources(st state.State, desired *spec.Spec, p *plan.Plan) {
 	if c.opts.CheckSource == nil || desired.TenantName() == "" {
 		return
 	}
@@ -31,16 +31,16 @@ func (c *Controller) checkImageSources(st state.State, desired *spec.Spec, plan 
 		if err == nil {
 			continue
 		}
-		m := planner.Message{
-			Code: planner.CodeImageSource, Address: image.Address, Source: image.Source,
+		m := plan.Message{
+			Code: plan.CodeImageSource, Address: image.Address, Source: image.Source,
 			Blocks:  !inForce[image.Location],
 			Summary: fmt.Sprintf("%s can't be fetched: %v", image.Address, err),
 			Detail:  []string{"Put the image elsewhere, or ask an admin to allow this place."},
 		}
 		if m.Blocks {
-			plan.Errors = append(plan.Errors, m)
+			p.Errors = append(p.Errors, m)
 		} else {
-			plan.Warnings = append(plan.Warnings, m)
+			p.Warnings = append(p.Warnings, m)
 		}
 	}
 }

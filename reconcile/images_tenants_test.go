@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -101,7 +101,7 @@ func TestRefusedSourceIsAWarningWhereItIsInForce(t *testing.T) {
 			t.Errorf("in force: %v, %v", p.Errors, p.Warnings)
 		}
 		l.wantOwnImage("red", "new", 1)
-		if m := l.plan().Blocked(); m == nil || m.Code != planner.CodeImageSource {
+		if m := l.plan().Blocked(); m == nil || m.Code != plan.CodeImageSource {
 			t.Errorf("a new one: %v", m)
 		}
 	})
@@ -211,7 +211,7 @@ func TestShortNameStandsInForASnapshot(t *testing.T) {
 		// The releases that made short names took snapshots with the checksum of the whole file.
 		atLevel(scenario{setup: func(l *lab) { l.wantInstances(1) }}, state.LevelTeams).setup(l)
 		l.applyOnFirst()
-		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})
 		snapshot := l.lastOperation(state.TakeSnapshot).Snapshot.Address
 		build := func(n int) {
 			l.wantInstances(n)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -176,7 +176,7 @@ func TestUndoneUndeleteRenewsTheRetention(t *testing.T) {
 		l.wantInstances(0)
 		l.apply()
 		l.wantInstances(1)
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: in.Address})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: in.Address})(l)
 		l.interruptBefore("verify")
 		time.Sleep(72 * time.Hour)
 		written := l.workByHand("kvm1", in.UUID, 7)
@@ -238,7 +238,7 @@ func TestResumedColdMigrationKeepsTheNewestWrites(t *testing.T) {
 					}
 					l.applyOnFirst()
 					in, _ := l.rec.State().Instances.Get(string(address))
-					ask(planner.Ask{Action: planner.AskMigrate, Instance: address, Cold: true})(l)
+					ask(plan.Ask{Action: plan.AskMigrate, Instance: address, Cold: true})(l)
 					l.interruptBefore("firmware")
 					var written []sim.Data
 					for i, host := range c.on {
@@ -291,7 +291,7 @@ func TestLateDeletionMissesTheNextCopy(t *testing.T) {
 		l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "SendVolume", Times: 1})
 		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 30 * time.Minute, Times: 1})
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "SendVolume", After: 15 * time.Minute, Times: 1})
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true})(l)
 		l.approve()
 		time.Sleep(5 * time.Minute)
 		l.kill()
@@ -388,7 +388,7 @@ func TestMigrationProvesThatAPoolIsShared(t *testing.T) {
 					hypervisor.VolumeSpec{Name: d.Path[len("/srv/vms/"):], Format: d.Format, Bytes: d.Bytes})
 				l.must(err)
 			}
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: cold})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: cold})
 			l.checkGuestSees(in.Address, written)
 			l.checkFailedWith(state.Migrate, "is not the storage that kvm1 has there")
 		})
@@ -402,7 +402,7 @@ func TestDomainLostBeforeItsMigrationCopiedAnything(t *testing.T) {
 			l.applyOnFirst()
 			in, _ := l.vm(0)
 			written := l.workByHand("kvm1", in.UUID, 7)
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: cold})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: cold})(l)
 			l.interruptBefore("look")
 			l.loseDomains()
 			l.resumeWork()
@@ -418,7 +418,7 @@ func TestDomainLostDuringAColdCopy(t *testing.T) {
 		l.applyOnFirst()
 		in, _ := l.vm(0)
 		written := l.workByHand("kvm1", in.UUID, 7)
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 		l.interruptBefore("copy")
 		remove := l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "SendVolume"})
 		l.startController()

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -38,7 +38,7 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 		does("in a full pool", hypervisor.PowerPaused, hypervisor.PowerPaused, hypervisor.PowerPaused)
 		tries := 0
 		for _, op := range l.rec.State().Operations.All() {
-			if op.Reason.Code == planner.ReasonFoundIOError {
+			if op.Reason.Code == plan.ReasonFoundIOError {
 				tries++
 			}
 		}
@@ -57,7 +57,7 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		does("in one with room", hypervisor.PowerPaused, hypervisor.PowerRunning)
-		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != planner.CodeIOError {
+		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeIOError {
 			t.Errorf("the next plan: %+v %+v", p.Changes, p.Errors)
 		}
 	})

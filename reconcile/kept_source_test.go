@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	confirmAll = planner.Ask{Action: planner.AskConfirm, Instance: "instance.vm"}
-	revertAll  = planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}
+	confirmAll = plan.Ask{Action: plan.AskConfirm, Instance: "instance.vm"}
+	revertAll  = plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}
 )
 
 // migrateRevertibly takes the only guest from the first host to the second, where it waits to be confirmed.
@@ -23,7 +23,7 @@ func (l *lab) migrateRevertibly() {
 	l.requireResizeConfirmation()
 	l.applyOnFirst()
 	l.apply()
-	l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true, Host: "host.kvm2"})
+	l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true, Host: "host.kvm2"})
 }
 
 func migrated(l *lab) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -96,7 +96,7 @@ func TestKeyOfAnEarlierRootDiskIsRemoved(t *testing.T) {
 		l.do(backUp)
 		l.wantKey("", secondKey)
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
 		l.do(restoreLatest)
 		time.Sleep(time.Minute)
 		give("debian", firstKey)
@@ -185,7 +185,7 @@ func (l *lab) driveHas(text string) bool {
 	return bytes.Contains(drive, []byte(text))
 }
 
-var rebootVM = planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}
+var rebootVM = plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}
 
 func TestStartWritesAKeyOnlyWhileItIsOwed(t *testing.T) {
 	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
@@ -284,7 +284,7 @@ func TestKeyOfABackupIsRemovedAtANewSite(t *testing.T) {
 
 		withKey(l)
 		l.wantKey("debian", thirdKey)
-		l.restoreAll = &planner.RestoreAll{From: "daily"}
+		l.restoreAll = &plan.RestoreAll{From: "daily"}
 		l.approve()
 		time.Sleep(10 * time.Minute)
 		h := l.world.OpenDirect(l.only().Host.Label())

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -33,7 +33,7 @@ func TestVolumeThatIsAttachedLateIsKeptUntilItIsDetachedByHand(t *testing.T) {
 	changes := map[state.Action]func(*lab){
 		state.DeleteVolume:  func(l *lab) { l.volumes(3) },
 		state.MoveDisks:     func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" },
-		state.RestoreVolume: func(l *lab) { l.asks = []planner.Ask{restoreData} },
+		state.RestoreVolume: func(l *lab) { l.asks = []plan.Ask{restoreData} },
 	}
 	thens := map[state.Action]string{state.RestoreVolume: "repeat this restore"}
 	for action, change := range changes {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -45,7 +45,7 @@ func TestGuestThatRunsAtItsSourceAfterTheMoveKeepsItsWrites(t *testing.T) {
 						written <- l.workAndStop(in, 8)
 					}
 				}
-				ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+				ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 				if c.interrupted {
 					l.interruptBefore("start")
 					work()
@@ -78,7 +78,7 @@ func TestGuestThatRunsAtItsSourceAfterTheMoveKeepsItsWrites(t *testing.T) {
 func (l *lab) workAtSourceAfterMove() (in *state.Instance, source, dest sim.Data) {
 	in, dest = l.stoppedGuest()
 	arrive := l.delayDefinition()
-	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 	l.interruptBefore("start")
 	arrive()
 	source = l.workAndStop(in, 8)
@@ -132,7 +132,7 @@ func TestGuestThatHasRunAtItsSourceUnseenIsNotStartedOnItsCopy(t *testing.T) {
 		l.setPower(spec.Running)
 		l.apply()
 		arrive := l.delayDefinition()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 		l.interruptBefore("start")
 		arrive()
 		want := l.workAndStop(in, 8)
@@ -173,7 +173,7 @@ func TestGuestWithoutAStampAtItsSourceIsNotStartedTwice(t *testing.T) {
 			l.must(l.openHost(1).SetStamp(t.Context(), in.UUID, hypervisor.Stamp{}))
 			l.workByHand("kvm1", in.UUID, 8)
 		})
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})
 		if hosts := l.world.Truth().Runs[in.UUID]; len(hosts) != 1 {
 			t.Errorf("it runs on %v", hosts)
 		}
@@ -181,7 +181,7 @@ func TestGuestWithoutAStampAtItsSourceIsNotStartedTwice(t *testing.T) {
 }
 
 func TestGuestDoesNotStartOnAFormerSharedDiskAtItsDestination(t *testing.T) {
-	migrate := planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}
+	migrate := plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm[0]", Cold: true}
 	for name, comeBack := range map[string]func(*lab){
 		"cold":       ask(migrate),
 		"evacuation": func(l *lab) { l.world.SetCondition("kvm2", sim.Down); l.setMode(2, spec.ModeFenced) },
@@ -218,7 +218,7 @@ func TestUnusedDefinitionAtTheSourceDoesNotFreeze(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		in, want := l.stoppedGuest()
 		arrive := l.delayDefinition()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 		l.interruptBefore("start")
 		arrive()
 		l.resumeWork()
@@ -233,7 +233,7 @@ func TestGuestDoesNotStartOnTheDefinitionOfAnEarlierStay(t *testing.T) {
 		l.wantInstances(1)
 		l.applyOnFirst()
 		in, arrive := l.only(), l.delayDefinition()
-		migrate := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true}
+		migrate := plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true}
 		l.do(migrate)
 		want := l.workByHand("kvm2", in.UUID, 8)
 		l.kill()

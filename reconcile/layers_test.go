@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -62,7 +62,7 @@ func TestOverlayNamedLikeADiskStopsAnOperation(t *testing.T) {
 		l.switchRoot(in.UUID, top)
 		l.resumeWork()
 		l.checkFailedWith(state.Shelve, "has "+top+" in place of")
-		if p := l.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, planner.CodeOtherDisks), "blockcommit") {
+		if p := l.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, plan.CodeOtherDisks), "blockcommit") {
 			l.t.Errorf("%+v %+v", p.Changes, p.Errors)
 		}
 	})

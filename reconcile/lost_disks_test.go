@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -29,7 +30,7 @@ func TestALogicalVolumeThatReturnsIsNotZeroed(t *testing.T) {
 	inPoolLab(t, "lvm", nil, func(l *poolLab) {
 		d := l.loseDomainAndVolume()
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CreateVolume", After: time.Second})
-		ask(askVM(planner.AskRebuild))(l.lab)
+		ask(askVM(plan.AskRebuild))(l.lab)
 		id := l.approve()[0]
 		for range 1000 { // The volume returns as late as possible.
 			if op, _ := l.rec.State().Operations.Get(id); strings.Contains(fmt.Sprint(op.Steps), "blanking "+d.Path) {
@@ -58,7 +59,7 @@ func TestRebuildInAnEmptyVolumeGroup(t *testing.T) {
 		l.world.Reinstall("kvm1")
 		l.world.Wipe("kvm1")
 		l.data = make([]sim.Data, 2)
-		l.settle("the rebuild", askVM(planner.AskRebuild))
+		l.settle("the rebuild", askVM(plan.AskRebuild))
 		purge := planner.PurgeRequest{Confirmed: "default"}
 		for id := range l.rec.State().Trash.All() {
 			purge.Trash = append(purge.Trash, id)
@@ -84,7 +85,7 @@ func TestALostVolumeIsNotMadeEmptyForADetach(t *testing.T) {
 			l.t.Errorf("the plan says %s", said)
 		}
 		l.volumes(0)
-		p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), planner.Options{Unasked: true})
+		p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), plan.Options{Unasked: true})
 		if l.must(err); strings.Contains(fmt.Sprint(p.Changes), "EMPTY") {
 			l.t.Errorf("a server would do this unasked: %v", p.Changes)
 		}
@@ -109,16 +110,16 @@ func TestRecoveriesShareTheRoomOfTheirNewPool(t *testing.T) {
 		defer l.kill()
 		l.apply()
 		l.setPoolAway(true)
-		var asks []planner.Ask
+		var asks []plan.Ask
 		for i, in := range l.spec.Instances {
 			l.spec.Instances[i].Pool = "pool.other"
-			asks = append(asks, planner.Ask{Action: planner.AskRebuild, Instance: in.Address})
+			asks = append(asks, plan.Ask{Action: plan.AskRebuild, Instance: in.Address})
 		}
 		l.apply()
-		check := func(asks []planner.Ask, fits bool) {
+		check := func(asks []plan.Ask, fits bool) {
 			t.Helper()
-			p, _, err := l.c.Plan(t.Context(), new(l.copySpec()), planner.Options{Asks: asks})
-			if l.must(err); fits == slices.ContainsFunc(p.Errors, func(m planner.Message) bool {
+			p, _, err := l.c.Plan(t.Context(), new(l.copySpec()), plan.Options{Asks: asks})
+			if l.must(err); fits == slices.ContainsFunc(p.Errors, func(m plan.Message) bool {
 				return strings.Contains(m.Summary, "no room in /dev/local")
 			}) {
 				t.Errorf("%v: %v, %v", asks, p.Errors, p.Changes)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -30,15 +30,15 @@ func (l *poolLab) setPoolAway(away bool) {
 // A guest is restored or rebuilt into another pool. Its own comes back after days, and has lost nothing.
 func TestPoolIsLostAndFound(t *testing.T) {
 	for _, c := range []struct {
-		action   planner.AskAction
+		action   plan.AskAction
 		from, to string
 	}{
-		{planner.AskRestore, "rbd", "own"}, {planner.AskRestore, "rbd", "nfs"}, {planner.AskRestore, "nfs", "rbd"},
-		{planner.AskRestore, "nfs", "lvm"}, {planner.AskRestore, "san", "own"}, {planner.AskRebuild, "nfs", "own"},
+		{plan.AskRestore, "rbd", "own"}, {plan.AskRestore, "rbd", "nfs"}, {plan.AskRestore, "nfs", "rbd"},
+		{plan.AskRestore, "nfs", "lvm"}, {plan.AskRestore, "san", "own"}, {plan.AskRebuild, "nfs", "own"},
 	} {
 		onPools(t, func(l *poolLab) {
 			saved := make([]sim.Data, 2)
-			if c.action == planner.AskRestore {
+			if c.action == plan.AskRestore {
 				saved = l.data
 				l.keepBackups()
 				l.settle("a backup", backUp)
@@ -90,7 +90,7 @@ func TestPoolIsLostWithTheHost(t *testing.T) {
 
 // A restore or rebuild writes nothing into a pool that has left the spec, and empties no disk that is intact.
 func TestRecoveryAvoidsARemovedPool(t *testing.T) {
-	for _, action := range []planner.AskAction{planner.AskRestore, planner.AskRebuild} {
+	for _, action := range []plan.AskAction{plan.AskRestore, plan.AskRebuild} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newPoolLab(t, "", []string{"nfs", "own"})
 			l.startController()
@@ -99,12 +99,12 @@ func TestRecoveryAvoidsARemovedPool(t *testing.T) {
 			saved := l.data
 			l.keepBackups()
 			l.settle("a backup", backUp)
-			if action == planner.AskRebuild {
+			if action == plan.AskRebuild {
 				saved = []sim.Data{{}, l.data[1]}
 			}
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CreateVolume",
 				Err: &hypervisor.PoolError{Fault: hypervisor.PoolReadOnly, Err: hypervisor.ErrRefused}})
-			l.asks = []planner.Ask{askVM(action)}
+			l.asks = []plan.Ask{askVM(action)}
 			ids := l.approve()
 			l.crashesDuring(ids)
 			if op, _ := l.rec.State().Operations.Get(ids[0]); !strings.Contains(op.Error, "name another pool") {
@@ -113,7 +113,7 @@ func TestRecoveryAvoidsARemovedPool(t *testing.T) {
 			l.spec.Instances[0].Pool, l.spec.Volumes[0].Pool, l.spec.Pools = "pool.other", "pool.other", l.spec.Pools[1:]
 			l.crashesDuring(l.approve()) // The move fails too.
 			l.world.ClearFaults("")
-			l.asks = []planner.Ask{askVM(action)}
+			l.asks = []plan.Ask{askVM(action)}
 			l.crashesDuring(l.approve())
 			if got, pool := l.readAll(), l.only().Pool.Path; !slices.Equal(got, saved) || pool != l.spec.Pools[0].Path {
 				t.Errorf("after the %s it sees %v in %s, want %v:\n%s", action, got, pool, saved, l.dump())

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -52,7 +52,7 @@ func describeForeign(truth sim.Truth) (all string) {
 }
 
 // checkSafety fails the test for a guest that ran twice, a lost write or a foreign object that was touched.
-func (tr *trial) checkSafety(p *planner.Plan) {
+func (tr *trial) checkSafety(p *plan.Plan) {
 	tr.rememberKept()
 	truth := tr.world.Truth()
 	for _, v := range truth.Violations {
@@ -81,7 +81,7 @@ func (tr *trial) checkSafety(p *planner.Plan) {
 		if in == nil || in.Host.Short() != d.Host || !tr.isUp(d.Host) || tr.rec.State().Busy(in.Address) != nil {
 			continue
 		}
-		isRefused := slices.ContainsFunc(p.Errors, func(m planner.Message) bool { return m.Address == in.Address })
+		isRefused := slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Address == in.Address })
 		if d.Power != hypervisor.PowerOff || !isRefused { // Otherwise no apply starts it.
 			tr.checkGuest(in, d)
 		}
@@ -144,7 +144,7 @@ func (tr *trial) wasExchangeAbandoned(uuid string) bool {
 }
 
 // checkEnded applies the rule that one fault ends by itself or names its remedy.
-func (tr *trial) checkEnded(p *planner.Plan) {
+func (tr *trial) checkEnded(p *plan.Plan) {
 	st := tr.rec.State()
 	for op := range st.Open() {
 		if op.Phase != state.Pending && !tr.mayWait(op) {
@@ -157,9 +157,9 @@ func (tr *trial) checkEnded(p *planner.Plan) {
 		}
 	}
 	// An error may follow from the disturbed guest or a dead host, whose message then has the advice.
-	advises := func(m planner.Message) bool { return len(m.Detail) > 0 || strings.Contains(m.Summary, "; apply ") }
+	advises := func(m plan.Message) bool { return len(m.Detail) > 0 || strings.Contains(m.Summary, "; apply ") }
 	for _, e := range p.Errors {
-		helps := func(m planner.Message) bool {
+		helps := func(m plan.Message) bool {
 			isCause := m.Address != "" && (m.Address == tr.op.Instance || m.Address.Short() == tr.lost)
 			return advises(m) && (m.Address == e.Address || isCause)
 		}
@@ -191,7 +191,7 @@ func (tr *trial) mayWait(op *state.Operation) bool {
 }
 
 // checkConvergence requires that nothing is left to do, and nothing is left behind.
-func (tr *trial) checkConvergence(p *planner.Plan) {
+func (tr *trial) checkConvergence(p *plan.Plan) {
 	if !p.Empty() || len(p.Errors) > 0 || tr.rec.State().OpenOperations() > 0 {
 		tr.findings[unconverged] = fmt.Sprintf("%d changes, errors %v", len(p.Changes), p.Errors)
 		return

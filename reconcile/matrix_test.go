@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -222,14 +223,14 @@ func (tr *trial) awaitOpen() {
 
 // settle has a new leader resume the open operations, and applies until that changes nothing, three times at most. It
 // returns the last plan.
-func (tr *trial) settle() *planner.Plan {
+func (tr *trial) settle() *plan.Plan {
 	if tr.rec.State().OpenOperations() > 0 {
 		tr.kill()
 		tr.startController()
 		tr.awaitOpen()
 	}
 	for round := 0; ; round++ {
-		wanted, opts := tr.copySpec(), planner.Options{AllowPartial: true, RestoreAll: tr.restoreAll}
+		wanted, opts := tr.copySpec(), plan.Options{AllowPartial: true, RestoreAll: tr.restoreAll}
 		p, _, err := tr.c.Plan(tr.t.Context(), &wanted, opts)
 		tr.must(err)
 		hasNewMode := slices.ContainsFunc(wanted.Hosts, func(h spec.Host) bool {

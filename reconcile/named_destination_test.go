@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -15,7 +16,7 @@ func TestANamedDestinationIsBinding(t *testing.T) {
 	tier.Of(t, tier.CI)
 	migrate := func(cold bool) func(*lab, spec.Address) {
 		return func(l *lab, to spec.Address) {
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: l.only().Address, Host: to, Cold: cold})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: l.only().Address, Host: to, Cold: cold})
 		}
 	}
 	for name, move := range map[string]func(*lab, spec.Address){

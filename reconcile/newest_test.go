@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -44,7 +44,7 @@ func TestGuestOnItsCopySurvivesTheFencingOfItsSource(t *testing.T) {
 				l.wantInstances(1)
 				l.applyOnFirst()
 				in := l.only()
-				ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: cold})(l)
+				ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: cold})(l)
 				l.interruptBefore(state.StepMoved)
 				want := l.workByHand("kvm2", in.UUID, 8)
 				l.world.SetCondition("kvm1", sim.Down)
@@ -90,7 +90,7 @@ func TestLiveMigrationKeepsLaterWritesAtItsSource(t *testing.T) {
 		l.wantInstances(1)
 		l.applyOnFirst()
 		in, arrive := l.only(), l.delayDefinition()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address})(l)
 		l.interruptBefore("clean")
 		l.must(l.openHost(2).DestroyDomain(t.Context(), in.UUID))
 		arrive()
@@ -116,7 +116,7 @@ func TestGuestThatIsSuspendedAtItsSourceIsNotStartedOnItsSharedDisk(t *testing.T
 			l.workByHand("kvm1", in.UUID, 8)
 			l.must(l.openHost(1).SaveDomain(l.t.Context(), in.UUID))
 		})
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})
 		l.checkFrozen("is suspended")
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/connections"
@@ -18,7 +17,7 @@ import (
 
 // Observe reads the hosts of the applied spec and of desired, which may be nil. It changes nothing on them, and fails
 // only if ctx ends. A tenant's spec adds no hosts or pools, whatever it claims to have.
-func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
 	return c.observeFor(ctx, forPlan, desired)
 }
 
@@ -37,7 +36,7 @@ const (
 const followUpAge = time.Minute
 
 // observeFor is Observe for a given purpose.
-func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.Spec) (*planner.Observed, error) {
+func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.Spec) (*observed.Fleet, error) {
 	defer c.hosts.Hold()()
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
@@ -83,13 +82,13 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 
 // Glance is Observe for a status, which doesn't wait for a host that has just fallen silent. That host may only be
 // slow, so nothing may be decided from the result.
-func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
 	return c.observeFor(ctx, forGlance, desired)
 }
 
 // noteAnswers notes which hosts have answered. One without our claim may have been reinstalled, and so have lost the
 // pools and Ceph keys that this process gave it.
-func (c *Controller) noteAnswers(seen *planner.Observed) {
+func (c *Controller) noteAnswers(seen *observed.Fleet) {
 	unclaimed := map[spec.Address]bool{}
 	for address, h := range seen.Hosts {
 		if h.Reachable {
@@ -140,7 +139,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 
 // LastObservation returns the last observation of the hosts without contacting them, or nil if there was none. The
 // caller must not modify it.
-func (c *Controller) LastObservation() *planner.Observed {
+func (c *Controller) LastObservation() *observed.Fleet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seen

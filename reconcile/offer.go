@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -80,8 +81,8 @@ type plannedOffer struct {
 	driftcontrol.Offer
 	before   state.State // the record when planning began
 	proposed state.State // the record with the offered spec applied
-	opts     planner.Options
-	plan     *planner.Plan
+	opts     plan.Options
+	plan     *plan.Plan
 
 	provenance *state.Provenance // may be nil
 	objections []string          // those of Offer.Review
@@ -111,7 +112,7 @@ func (d offerDecider) decide(
 	out = driftcontrol.Decision{Plan: p.plan, Revision: p.head()}
 	var nothing planner.NothingLeftError
 	if errors.As(err, &nothing) { // A refusal shows in the folder's status, whereas an error would be retried forever.
-		out.Refused = []planner.Message{{Code: planner.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}
+		out.Refused = []plan.Message{{Code: plan.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}
 		return out, false, nil
 	}
 	if err != nil {
@@ -304,11 +305,11 @@ func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) e
 }
 
 // summarizePlan describes a plan in one line.
-func summarizePlan(p *planner.Plan) string {
+func summarizePlan(p *plan.Plan) string {
 	s, deferred := p.Summary, p.Deferred()
 	text, ended := "", 0
 	for i := range deferred {
-		if deferred[i].Action == planner.ActTerminate {
+		if deferred[i].Action == plan.ActTerminate {
 			ended++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -23,7 +24,7 @@ func (l *lab) offerCommit(commit string, auto planner.AutoApply) driftcontrol.De
 	wanted := l.copySpec()
 	out, err := l.c.Offer(l.t.Context(), driftcontrol.Offer{
 		Spec: &wanted, By: "test", Folder: "main", Commit: commit,
-		Review: func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+		Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 			return &state.Provenance{Source: "main", Branch: "main"}, nil
 		},
 	}, planner.Policy{Auto: auto})
@@ -141,7 +142,7 @@ func TestSameCommitUndoesNoOverride(t *testing.T) {
 		l.spec.Instances[0].Priority = 1
 		if _, err := l.c.Offer(t.Context(), driftcontrol.Offer{
 			Spec: new(l.copySpec()), By: "ann", Folder: "/home/ann",
-			Review: func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+			Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 				return &state.Provenance{Over: "main"}, nil
 			},
 		}, planner.Policy{}); err != nil {

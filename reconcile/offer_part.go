@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -37,7 +38,7 @@ func (d offerDecider) goAheadInPart(ctx context.Context, p *plannedOffer) (tried
 // termination that awaits approval doesn't hold up an unrelated drain. It reports whether it attempted an approval, in
 // which case the offer has to be planned again.
 func (c *Controller) approvePart(
-	ctx context.Context, a planner.Approval, whole *planner.Plan, proposed state.State, policy planner.Policy,
+	ctx context.Context, a planner.Approval, whole *plan.Plan, proposed state.State, policy planner.Policy,
 ) (bool, error) {
 	if proposed.Desired == nil || proposed.Desired.Base == nil {
 		return false, nil
@@ -59,10 +60,10 @@ func (c *Controller) approvePart(
 
 // approveModes is approvePart for the hosts whose modes an offer edits, whatever else it has.
 func (c *Controller) approveModes(
-	ctx context.Context, a planner.Approval, whole *planner.Plan, policy planner.Policy,
+	ctx context.Context, a planner.Approval, whole *plan.Plan, policy planner.Policy,
 ) (tried bool, err error) {
-	var part *planner.Plan
-	if !planner.FindModesAhead(whole, policy, func(hosts []spec.Address) *planner.Plan {
+	var part *plan.Plan
+	if !planner.FindModesAhead(whole, policy, func(hosts []spec.Address) *plan.Plan {
 		a.Options.Target = hosts
 		part, _, _, err = c.computePlan(ctx, forPlan, a.Spec, a.Options)
 		return part
@@ -73,7 +74,7 @@ func (c *Controller) approveModes(
 }
 
 // commitPart approves the plan for the targets or exclusions of a.
-func (c *Controller) commitPart(ctx context.Context, a planner.Approval, part *planner.Plan) (tried bool, _ error) {
+func (c *Controller) commitPart(ctx context.Context, a planner.Approval, part *plan.Plan) (tried bool, _ error) {
 	if part.Base != a.Base { // The offer has to be reviewed against the new revision.
 		return true, nil
 	}
@@ -88,9 +89,9 @@ func (c *Controller) commitPart(ctx context.Context, a planner.Approval, part *p
 }
 
 // hasNewWork reports whether a plan does more than continue open operations and record blocks.
-func hasNewWork(p *planner.Plan) bool {
+func hasNewWork(p *plan.Plan) bool {
 	return len(p.Operations)+len(p.Cancel) > 0 ||
-		slices.ContainsFunc(p.Changes, func(ch planner.Change) bool {
-			return ch.Action != planner.ActContinue && !ch.IsBlockEdit()
+		slices.ContainsFunc(p.Changes, func(ch plan.Change) bool {
+			return ch.Action != plan.ActContinue && !ch.IsBlockEdit()
 		})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -83,7 +84,7 @@ func TestMergedDrainEmptiesItsHost(t *testing.T) {
 			wanted := l.copySpec()
 			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{
 				Spec: &wanted, By: "test", Folder: "main",
-				Review: func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+				Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 					return &state.Provenance{Source: "main", Branch: "main"}, nil
 				},
 			}, planner.Policy{Auto: planner.AutoAll})

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
@@ -39,11 +40,11 @@ func (d offerDecider) submitRest(ctx context.Context, p *plannedOffer) (id strin
 // reasonsToHoldRest returns why the drift controller won't do what is left of the applied spec.
 func (d offerDecider) reasonsToHoldRest(p *plannedOffer) []string {
 	policy := drift.PolicyOf(p.before.Settings, drift.Unfinished)
-	rest := slices.DeleteFunc(slices.Clone(p.plan.Changes), func(ch planner.Change) bool { return !drift.IsUndone(&ch) })
+	rest := slices.DeleteFunc(slices.Clone(p.plan.Changes), func(ch plan.Change) bool { return !drift.IsUndone(&ch) })
 	if len(rest) == 0 || p.plan.Blocked() != nil || policy == state.DriftIgnore {
 		return nil
 	}
-	reasons := planner.Judge(&planner.Plan{Changes: rest, Summary: p.plan.Summary}, d.policy).Why
+	reasons := planner.Judge(&plan.Plan{Changes: rest, Summary: p.plan.Summary}, d.policy).Why
 	if policy == state.DriftReport {
 		reasons = append(reasons, "unfinished work is only reported")
 	}

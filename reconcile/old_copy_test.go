@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -30,10 +31,10 @@ func (l *lab) useOldRecord(old state.State) {
 // checkBlocked fails unless every entry point recognizes the record as an old copy.
 func (l *lab) checkBlocked(when string) {
 	l.t.Helper()
-	plan, wanted := l.plan(), l.copySpec()
+	p, wanted := l.plan(), l.copySpec()
 	_, err := l.c.Approve(l.t.Context(),
-		planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
-	if why := plan.Blocked(); !errors.Is(err, reconcile.ErrBlocked) || why == nil || why.Code != planner.CodeBehind {
+		planner.Approval{Spec: &wanted, Base: p.Base, Digest: p.Digest, Request: "req"})
+	if why := p.Blocked(); !errors.Is(err, reconcile.ErrBlocked) || why == nil || why.Code != plan.CodeBehind {
 		l.t.Errorf("%s: blocked by %+v, approved with %v", when, why, err)
 	}
 	if err := l.c.Housekeeping(l.t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
@@ -226,7 +227,7 @@ func TestOldCopyForgetsNoWord(t *testing.T) {
 		unconfirmed(l)
 		l.apply()
 		old := l.rec.State()
-		l.asks = []planner.Ask{{Action: planner.AskConfirm, Instance: "instance.vm"}}
+		l.asks = []plan.Ask{{Action: plan.AskConfirm, Instance: "instance.vm"}}
 		l.apply()
 		l.asks = nil
 		l.kill()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -60,7 +60,7 @@ func TestResumedMigrationEndsWithoutItsSource(t *testing.T) {
 						l.volumes(1024, 0)
 						l.applyOnFirst()
 						want, hosts := l.writeAll(1), l.copySpec().Hosts
-						ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
+						ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
 						l.interruptBefore(step)
 						lose(l)
 						time.Sleep(30 * time.Minute)
@@ -108,7 +108,7 @@ func TestSourceThatWasSeenInUseIsNotGivenUpForItsSilence(t *testing.T) {
 			l.wantInstances(1)
 			l.applyOnFirst()
 			in, arrive := l.only(), l.delayDefinition()
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 			l.interruptBefore("start")
 			if arrive(); !stamped {
 				l.must(l.openHost(1).SetStamp(t.Context(), in.UUID, hypervisor.Stamp{}))
@@ -159,7 +159,7 @@ func TestSourceThatCannotBeReadMayBeInUse(t *testing.T) {
 					l.wantInstances(1)
 					l.applyOnFirst()
 					in, arrive := l.only(), l.delayDefinition()
-					ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+					ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 					l.interruptBefore("start")
 					arrive()
 					l.workByHand("kvm1", in.UUID, 8)
@@ -188,7 +188,7 @@ func TestMigrationEndsWithoutItsSourceAndItsNewDomain(t *testing.T) {
 		l.wantInstances(1)
 		l.applyOnFirst()
 		want := l.writeAll(1)
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})(l)
 		l.interruptBefore("start")
 		l.must(l.openHost(2).UndefineDomain(t.Context(), l.only().UUID))
 		sourceLosses["fenced"](l)
@@ -229,7 +229,7 @@ func TestMigrationEndsWithoutItsSourceInEachTypeOfPool(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, cold=%t", kind, cold), func(t *testing.T) {
 				inPoolLab(t, kind, nil, func(l *poolLab) {
 					want := l.writeAll(7)
-					ask(planner.Ask{Action: planner.AskMigrate, Instance: l.only().Address, Cold: cold})(l.lab)
+					ask(plan.Ask{Action: plan.AskMigrate, Instance: l.only().Address, Cold: cold})(l.lab)
 					l.interruptBefore("clean")
 					sourceLosses["fenced"](l.lab)
 					time.Sleep(30 * time.Minute)
@@ -247,7 +247,7 @@ func TestOnlyUndeletedFilesGoToTheTrash(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.wantInstances(1)
 		l.applyOnFirst()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(l)
 		l.interruptBefore("clean")
 		// Only the first deletion succeeds, which is that of the config drive.
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "DeleteVolume", Times: 1})

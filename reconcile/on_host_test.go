@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -25,7 +25,7 @@ func backedUpIntoPool(l *lab) {
 
 func movedAwayFromBackups(l *lab) {
 	backedUpIntoPool(l)
-	l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+	l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 }
 
 func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
@@ -37,13 +37,13 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withRules(t, spec.Backup{Keep: 2, Pool: "pool.vms"}, func(l *lab) {
 				first := l.writeAll(1)
-				l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "first"})
+				l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "first"})
 				l.backUpNow()
 				second := l.writeAll(2)
 				l.backUpNow()
-				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+				l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 				remove := l.world.Inject(fault)
-				l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "first"})
+				l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "first"})
 				l.checkSees("in the snapshot", first)
 				if name == "no download" {
 					remove() // A backup has a manifest to read.

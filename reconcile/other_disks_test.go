@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -63,8 +63,8 @@ func (l *lab) checkSeesItsWrites(s *externalSnapshot, when string) {
 	}
 }
 
-func messageOf(all []planner.Message, code string) string {
-	if at := slices.IndexFunc(all, func(m planner.Message) bool { return m.Code == code }); at >= 0 {
+func messageOf(all []plan.Message, code string) string {
+	if at := slices.IndexFunc(all, func(m plan.Message) bool { return m.Code == code }); at >= 0 {
 		return all[at].Summary + "\n" + strings.Join(all[at].Detail, "\n")
 	}
 	return ""
@@ -125,7 +125,7 @@ func snapshotAtStep(t *testing.T, sc scenario, n int) (reached bool) {
 	}
 	l.apply()
 	l.checkSeesItsWrites(taken, "in the end")
-	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 || messageOf(p.Warnings, planner.CodeOtherDisks) != "" {
+	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 || messageOf(p.Warnings, plan.CodeOtherDisks) != "" {
 		t.Errorf("the last plan: %+v %+v %+v\n%s", p.Changes, p.Errors, p.Warnings, l.dump())
 	}
 	return true
@@ -146,7 +146,7 @@ func TestExternalSnapshotFreezesOnlyItsGuest(t *testing.T) {
 		stop()
 		l.wantInstances(2)
 		want := "blockcommit " + in.Domain + " " + taken.overlays[0].To + " --base " + in.Disks[0].Path + " --active"
-		if p := l.plan(); len(p.Errors) > 0 || !strings.Contains(messageOf(p.Warnings, planner.CodeOtherDisks), want) {
+		if p := l.plan(); len(p.Errors) > 0 || !strings.Contains(messageOf(p.Warnings, plan.CodeOtherDisks), want) {
 			t.Errorf("want a warning with %q: %+v %+v", want, p.Warnings, p.Errors)
 		}
 		l.apply()
@@ -155,7 +155,7 @@ func TestExternalSnapshotFreezesOnlyItsGuest(t *testing.T) {
 			t.Errorf("the other guest wasn't made\n%s", l.dump())
 		}
 		l.spec.Instances[0].State = spec.Shelved
-		if p := l.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, planner.CodeOtherDisks), "has to wait") {
+		if p := l.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, plan.CodeOtherDisks), "has to wait") {
 			t.Errorf("shelving: %+v %+v", p.Changes, p.Errors)
 		}
 		l.spec.Instances = l.spec.Instances[1:]
@@ -208,7 +208,7 @@ func TestAdoptedGuestNeverGetsItsVolumeTwice(t *testing.T) {
 			l.checkSeesItsWrites(taken, "after an apply")
 		}
 		volume := taken.overlays[len(taken.overlays)-1]
-		if m := messageOf(l.plan().Warnings, planner.CodeOtherDisks); !strings.Contains(m, "--base "+volume.From) {
+		if m := messageOf(l.plan().Warnings, plan.CodeOtherDisks); !strings.Contains(m, "--base "+volume.From) {
 			t.Errorf("the warning: %s", m)
 		}
 		l.must(l.world.CommitDisk("kvm1", taken.uuid, volume.To))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -190,7 +190,7 @@ func TestTakeoverOfARebuildThatWasUnderWay(t *testing.T) {
 		l.kill()
 		var old state.State
 		l.startWithHook("define", operation.Before, func() { old = l.rec.State() })
-		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})
 		rebuilt := l.only().Disks[0].Path
 		l.kill()
 		l.restore(old)

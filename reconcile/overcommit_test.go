@@ -22,8 +22,8 @@ func (l *lab) wantHugeGuest() {
 	l.spec.Instances = append(l.spec.Instances, huge)
 }
 
-func warnsOfOvercommit(p *planner.Plan) bool {
-	return slices.ContainsFunc(p.Warnings, func(m planner.Message) bool { return m.Code == plan.CodeOvercommit })
+func warnsOfOvercommit(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeOvercommit })
 }
 
 func TestWatcherOvercommitsOnlyWithApproval(t *testing.T) {

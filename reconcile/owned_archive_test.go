@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -79,7 +79,7 @@ func TestAServerToRestoreIsNotCreatedAnew(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		l.stopLoops()
 		l.must(l.view().Restore(t.Context(), id))
-		p, _, err := l.c.Plan(t.Context(), nil, planner.Options{Tenant: "shop"})
+		p, _, err := l.c.Plan(t.Context(), nil, plan.Options{Tenant: "shop"})
 		if l.must(err); len(p.Operations) > 0 {
 			t.Errorf("a plan for other changes has %+v", p.Changes)
 		}

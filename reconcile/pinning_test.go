@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -43,10 +43,10 @@ func TestPinsFollowTheGuest(t *testing.T) {
 				t.Fatalf("after %s: recorded %s on kvm%d, found %+v (%v)\n%s", after, held, on, d.Binding, err, l.dump())
 			}
 		}
-		ask := func(a planner.Ask) { a.Instance = "instance.vm[0]"; l.asks = []planner.Ask{a} }
+		ask := func(a plan.Ask) { a.Instance = "instance.vm[0]"; l.asks = []plan.Ask{a} }
 		l.wantInstances(1)
 		l.applyOnFirst()
-		ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm2"})
+		ask(plan.Ask{Action: plan.AskMigrate, Host: "host.kvm2"})
 		want("a live migration", 2, 1)
 		l.rescue()
 		want("a rescue", 2, 1)
@@ -54,7 +54,7 @@ func TestPinsFollowTheGuest(t *testing.T) {
 		want("its end", 2, 1)
 		l.loseDomains()
 		want("a repair", 2, 1)
-		ask(planner.Ask{Action: planner.AskRebuild})
+		ask(plan.Ask{Action: plan.AskRebuild})
 		want("a rebuild", 2, 1)
 		l.setPower(spec.Shelved)
 		l.apply()
@@ -63,7 +63,7 @@ func TestPinsFollowTheGuest(t *testing.T) {
 		want("an unshelve", 3, 1)
 		l.spec.Instances[0].Host = ""
 		l.apply()
-		ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm1", Cold: true})
+		ask(plan.Ask{Action: plan.AskMigrate, Host: "host.kvm1", Cold: true})
 		want("a cold migration", 1, 1)
 		l.spec.Instances[0].Flavor = wide.Address
 		l.requireResizeConfirmation()
@@ -76,7 +76,7 @@ func TestPinsFollowTheGuest(t *testing.T) {
 		l.loseRecord()
 		l.takeover()
 		want("a takeover", 2, 2)
-		ask(planner.Ask{Action: planner.AskRevert})
+		ask(plan.Ask{Action: plan.AskRevert})
 		want("a revert", 2, 1)
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -20,8 +22,8 @@ import (
 // Plan observes the hosts and computes the plan for desired, or for the applied spec if desired is nil. It writes
 // nothing.
 func (c *Controller) Plan(
-	ctx context.Context, desired *spec.Spec, opts planner.Options,
-) (*planner.Plan, *planner.Observed, error) {
+	ctx context.Context, desired *spec.Spec, opts plan.Options,
+) (*plan.Plan, *observed.Fleet, error) {
 	plan, seen, _, err := c.computePlan(ctx, forPlan, desired, opts)
 	return plan, seen, err
 }
@@ -29,8 +31,8 @@ func (c *Controller) Plan(
 // computePlan is Plan, and also returns the state that it planned from: the record with desired applied. It refuses a
 // spec that would leave the fleet empty, whatever its origin, unless opts.Destroy is set.
 func (c *Controller) computePlan(
-	ctx context.Context, why purpose, desired *spec.Spec, opts planner.Options,
-) (*planner.Plan, *planner.Observed, state.State, error) {
+	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options,
+) (*plan.Plan, *observed.Fleet, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	trusted := ifOfTenant(desired, opts.Tenant)
 	opts = c.withServers(ctx, c.withIgnoredDrift(opts))
@@ -69,20 +71,20 @@ func (c *Controller) computePlan(
 }
 
 // FindGaps returns what is neither reached nor under way of the specs in force, judging by an observation.
-func (c *Controller) FindGaps(ctx context.Context, st state.State, seen *planner.Observed) ([]drift.Gap, error) {
+func (c *Controller) FindGaps(ctx context.Context, st state.State, seen *observed.Fleet) ([]drift.Gap, error) {
 	if st.Desired == nil || st.Revision == 0 || st.Site.Holds() {
 		return nil, nil
 	}
 	opts := drift.RepairOptions(st.Settings)
-	opts.Leave = append(opts.Leave, planner.ReasonBackup)
+	opts.Leave = append(opts.Leave, plan.ReasonBackup)
 	plan := c.planWithVerdicts(ctx, st, seen, opts)
 	return drift.Gaps(st, plan, drift.TriesOf(st)), ctx.Err()
 }
 
 // planAndRemember computes a plan, and keeps the external scheduler's answers for its approval.
 func (c *Controller) planAndRemember(
-	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
-) *planner.Plan {
+	ctx context.Context, st state.State, seen *observed.Fleet, opts plan.Options,
+) *plan.Plan {
 	plan := c.planWithVerdicts(ctx, st, seen, opts)
 	warnOfDetours(st, plan)
 	c.answers.Keep(extscheduler.PlanID{Tenant: opts.Tenant, Base: plan.Base, Digest: plan.Digest}, plan.Answers)
@@ -90,12 +92,12 @@ func (c *Controller) planAndRemember(
 }
 
 // warnOfDetours adds a warning for each operation that is known to carry a disk through the controller.
-func warnOfDetours(st state.State, plan *planner.Plan) {
-	for i := range plan.Operations {
-		op := &plan.Operations[i]
+func warnOfDetours(st state.State, p *plan.Plan) {
+	for i := range p.Operations {
+		op := &p.Operations[i]
 		if why := operation.DetourOf(st, op); why != "" {
-			plan.Warnings = append(plan.Warnings, planner.Message{
-				Code: planner.CodeDetour, Address: op.Subject(), Summary: why.Warning("the data of " + string(op.Subject())),
+			p.Warnings = append(p.Warnings, plan.Message{
+				Code: plan.CodeDetour, Address: op.Subject(), Summary: why.Warning("the data of " + string(op.Subject())),
 			})
 		}
 	}
@@ -103,10 +105,10 @@ func warnOfDetours(st state.State, plan *planner.Plan) {
 
 // planWithVerdicts computes a plan, for which it asks the external scheduler and inspects the guests that would move.
 func (c *Controller) planWithVerdicts(
-	ctx context.Context, st state.State, seen *planner.Observed, opts planner.Options,
-) *planner.Plan {
+	ctx context.Context, st state.State, seen *observed.Fleet, opts plan.Options,
+) *plan.Plan {
 	defer c.hosts.Hold()()
-	return portability.Plan(ctx, c.hosts.Connect, st, seen, func(seen *planner.Observed) *planner.Plan {
+	return portability.Plan(ctx, c.hosts.Connect, st, seen, func(seen *observed.Fleet) *plan.Plan {
 		plan := extscheduler.Plan(ctx, st, seen, seen.At, opts)
 		opts.Answers = plan.Answers
 		return plan
@@ -117,10 +119,10 @@ func (c *Controller) planWithVerdicts(
 // caller, where it ends one request and not the server.
 func (c *Controller) startObserving(
 	ctx context.Context, why purpose, desired *spec.Spec,
-) func() (*planner.Observed, error) {
+) func() (*observed.Fleet, error) {
 	var (
 		observing sync.WaitGroup
-		seen      *planner.Observed
+		seen      *observed.Fleet
 		err       error
 		panicked  any
 	)
@@ -132,7 +134,7 @@ func (c *Controller) startObserving(
 		}()
 		seen, err = c.observeFor(ctx, why, desired)
 	})
-	return func() (*planner.Observed, error) {
+	return func() (*observed.Fleet, error) {
 		if observing.Wait(); panicked != nil {
 			panic(panicked)
 		}
@@ -142,7 +144,7 @@ func (c *Controller) startObserving(
 
 // proposeAhead returns planner.Propose as a function of the record. A record without open operations will probably be
 // the same when the hosts have answered, so the proposal for it is made now.
-func (c *Controller) proposeAhead(desired *spec.Spec, opts planner.Options) func(state.State) state.State {
+func (c *Controller) proposeAhead(desired *spec.Spec, opts plan.Options) func(state.State) state.State {
 	propose := func(st state.State) state.State { return planner.Propose(st, c.specOrCurrent(desired), opts) }
 	early := c.rec.State()
 	if desired == nil || early.OpenOperations() > 0 {
@@ -168,14 +170,14 @@ func ifOfTenant(desired *spec.Spec, tenant string) *spec.Spec {
 
 // withIgnoredDrift excludes from a plan the kinds of drift that the settings ignore. While the drift controller makes
 // the backups it excludes those too, so that an unrelated apply doesn't wait for them.
-func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
+func (c *Controller) withIgnoredDrift(opts plan.Options) plan.Options {
 	settings := c.rec.State().Settings
 	opts.Leave = append(slices.Clip(opts.Leave), drift.Ignored(settings)...)
 	if opts.LeaveHalted && drift.PolicyOf(settings, drift.Redefined) != state.DriftMend { // It is a watcher's plan.
-		opts.Leave = append(opts.Leave, planner.ReasonFoundChanged)
+		opts.Leave = append(opts.Leave, plan.ReasonFoundChanged)
 	}
 	if _, running := c.DriftStatus(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
-		opts.Leave = append(opts.Leave, planner.ReasonBackup)
+		opts.Leave = append(opts.Leave, plan.ReasonBackup)
 	}
 	return opts
 }
@@ -192,7 +194,7 @@ func (c *Controller) Explain(
 	}
 	st := c.rec.State()
 	if desired != nil {
-		st = planner.Propose(st, desired, planner.Options{})
+		st = planner.Propose(st, desired, plan.Options{})
 	}
 	defer c.hosts.Hold()()
 	return extscheduler.Explain(ctx, st, portability.Explain(ctx, c.hosts.Connect, st, seen, address), address), nil

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,7 +19,7 @@ func (f *fixedRecord) State() state.State { return f.st }
 // TestAnEarlyProposalYieldsToANewerRecord: a plan is made from the record as it is when the hosts have answered.
 func TestAnEarlyProposalYieldsToANewerRecord(t *testing.T) {
 	rec := &fixedRecord{st: state.State{Index: 7}}
-	propose := New(rec, &trackingDriver{}, Options{}).proposeAhead(&spec.Spec{}, planner.Options{})
+	propose := New(rec, &trackingDriver{}, Options{}).proposeAhead(&spec.Spec{}, plan.Options{})
 	if first := propose(rec.st); first.Desired != propose(rec.st).Desired {
 		t.Error("the proposal is made again for the same record")
 	}

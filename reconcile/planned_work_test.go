@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -165,7 +166,7 @@ func TestARepairIsOnlyInformation(t *testing.T) {
 				l.staysQuiet(2 * time.Minute)
 				l.setMode(1, spec.ModeActive)
 				l.apply()
-				l.doQuietly(planner.Options{Rebalance: &spec.Rebalance{}})
+				l.doQuietly(plan.Options{Rebalance: &spec.Rebalance{}})
 				if told := l.staysQuiet(time.Minute); told != "" {
 					l.t.Errorf("afterwards: %s", told)
 				}
@@ -287,14 +288,14 @@ func rollQuietly(l *servedLab) {
 			l.t.Fatalf("%s: %q", step, r.Waits)
 		}
 	}
-	begin := planner.RollRequest{Step: planner.RollBegin, Options: planner.Options{Roll: &planner.RollOptions{Max: 1}}}
-	plan, _, err := l.c.Plan(ctx, nil, begin.Options)
+	begin := planner.RollRequest{Step: planner.RollBegin, Options: plan.Options{Roll: &planner.RollOptions{Max: 1}}}
+	p, _, err := l.c.Plan(ctx, nil, begin.Options)
 	l.must(err)
-	begin.Digest = plan.Digest
+	begin.Digest = p.Digest
 	begun, err := l.c.AdvanceRoll(ctx, begin)
 	l.must(err)
 	for _, h := range begun.Roll.Hosts {
-		l.doQuietly(planner.Options{Roll: &planner.RollOptions{Continue: true}})
+		l.doQuietly(plan.Options{Roll: &planner.RollOptions{Continue: true}})
 		step(planner.RollEmpty)
 		l.world.SetCondition(h.Host.Name, sim.Down)
 		l.staysQuiet(20 * time.Minute)
@@ -304,7 +305,7 @@ func rollQuietly(l *servedLab) {
 		step(planner.RollNext)
 		l.staysQuiet(time.Second)
 	}
-	l.doQuietly(planner.Options{Rebalance: &spec.Rebalance{}})
+	l.doQuietly(plan.Options{Rebalance: &spec.Rebalance{}})
 	step(planner.RollEnd)
 	l.staysQuiet(time.Minute)
 }
@@ -350,13 +351,13 @@ func TestAMigrationTakesNothingFromAFleetThatJustHasRoom(t *testing.T) {
 func (l *servedLab) migrateQuietly() {
 	for _, to := range []spec.Address{"host.kvm1", "host.kvm2", "host.kvm3"} {
 		if in, _ := l.vm(1); in.Host != to {
-			ask := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: to}
-			l.doQuietly(planner.Options{Asks: []planner.Ask{ask}})
+			ask := plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Host: to}
+			l.doQuietly(plan.Options{Asks: []plan.Ask{ask}})
 		}
 	}
 }
 
-func (l *servedLab) doQuietly(o planner.Options) {
+func (l *servedLab) doQuietly(o plan.Options) {
 	l.t.Helper()
 	plan, _, err := l.c.Plan(l.t.Context(), nil, o)
 	l.must(err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -223,8 +223,8 @@ func TestNoGuestComesToASnapshotOfItsShare(t *testing.T) {
 func TestNoRestartShutsDownWhatCannotStart(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, change := range map[string]func(*lab){
-		"reboot":            ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
-		"cold move":         ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}),
+		"reboot":            ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
+		"cold move":         ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}),
 		"resize":            (*lab).grow,
 		"rebuild":           (*lab).newImage,
 		"rescue":            (*lab).rescue,

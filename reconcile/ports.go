@@ -9,6 +9,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -86,7 +88,7 @@ type Options struct {
 	// Trace is called before and after each step; see operation.Env.
 	Trace func(op state.Operation, step string, when operation.TracePoint)
 	// TracePlan is called with each approved plan and the observation that it rests on, just before it is committed.
-	TracePlan func(request string, plan *planner.Plan, seen *planner.Observed)
+	TracePlan func(request string, plan *plan.Plan, seen *observed.Fleet)
 }
 
 func (o Options) withDefaults() Options {

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -35,15 +36,15 @@ var shutdowns = map[state.Action]func(*lab){
 	state.Stop:    func(l *lab) { l.setPower(spec.Stopped) },
 	state.Shelve:  func(l *lab) { l.setPower(spec.Shelved) },
 	state.Resize:  (*lab).grow,
-	state.Reboot:  ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
-	state.Migrate: ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}),
+	state.Reboot:  ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
+	state.Migrate: ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}),
 }
 
 // wantCut applies, and fails unless the plan announces a cut after a minute and the operation makes it, or neither.
 func (l *lab) wantCut(action state.Action, want bool) *state.Operation {
 	l.t.Helper()
 	wanted := l.copySpec()
-	p, _, err := l.c.Plan(l.t.Context(), &wanted, planner.Options{Asks: l.asks})
+	p, _, err := l.c.Plan(l.t.Context(), &wanted, plan.Options{Asks: l.asks})
 	l.must(err)
 	if shown := strings.Contains(fmt.Sprint(p.Changes), "power cut if still on after 1m"); shown != want {
 		l.t.Errorf("%s: the plan shows a cut: %t\n%+v", action, shown, p.Changes)
@@ -99,7 +100,7 @@ func TestHardStopOvertakesAStopOfTheBlock(t *testing.T) {
 		l.setPower(spec.Stopped)
 		l.approve()
 		time.Sleep(2 * time.Minute)
-		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, time.Minute)
+		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
 		if l.runningTotal() != 0 {
 			l.t.Errorf("the hard stop waits\n%s", l.dump())
 		}
@@ -132,7 +133,7 @@ func TestGuestThatIgnoresItsRecordedStopNeedsAttention(t *testing.T) {
 			l.t.Errorf("%d operations\n%s", n, l.dump())
 		}
 		l.expectAttention("stop_broken instance.vm[0]", "is left running; `novaplan stop -hard")
-		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, time.Minute)
+		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
 		l.wantFirstOff(1)
 	})
 }
@@ -168,7 +169,7 @@ func TestHardStopEndsAnUndoThatItsGuestHoldsUp(t *testing.T) {
 		if op := l.lastOperation(state.Resize); op.Phase.Final() || l.runningTotal() != 1 {
 			l.t.Fatalf("want the undo waiting for a running guest\n%s", l.dump())
 		}
-		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, 5*time.Minute)
+		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, 5*time.Minute)
 		if !l.lastOperation(state.Resize).Phase.Final() || l.runningTotal() != 0 {
 			l.t.Errorf("the advised stop hasn't helped\n%s", l.dump())
 		}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -27,7 +27,7 @@ func TestPrecache(t *testing.T) {
 			}
 		}
 		l.spec.Images[0].Precache = &spec.Precache{}
-		if p := l.plan(); len(p.Changes) == 0 || p.Changes[len(p.Changes)-1].Action != planner.ActPrecache {
+		if p := l.plan(); len(p.Changes) == 0 || p.Changes[len(p.Changes)-1].Action != plan.ActPrecache {
 			t.Errorf("the plan doesn't say it: %+v", p.Changes)
 		}
 		l.apply()

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -96,7 +97,7 @@ func newPoolLab(t *testing.T, trouble string, kinds []string) *poolLab {
 }
 
 // settle applies the spec under the lab's trouble, compares the guest's disks, and has it write to them again.
-func (l *poolLab) settle(what string, asks ...planner.Ask) {
+func (l *poolLab) settle(what string, asks ...plan.Ask) {
 	l.t.Helper()
 	time.Sleep(time.Second)
 	if l.trouble == "lost" {
@@ -148,9 +149,9 @@ func (l *poolLab) crashesDuring(ids []string) bool {
 func (l *poolLab) checkNothingStays() {
 	l.wantInstances(0)
 	l.volumes(0)
-	var discards []planner.Ask
+	var discards []plan.Ask
 	for _, s := range l.rec.State().Snapshots.All() {
-		discards = append(discards, planner.Ask{Action: planner.AskDiscard, Instance: s.Address})
+		discards = append(discards, plan.Ask{Action: plan.AskDiscard, Instance: s.Address})
 	}
 	l.settle("the end", discards...)
 	for id, trash := range l.rec.State().Trash.All() {
@@ -173,12 +174,12 @@ func (l *poolLab) become(power spec.Power) {
 	l.settle(string(power))
 }
 
-func askVM(action planner.AskAction) planner.Ask {
-	return planner.Ask{Action: action, Instance: "instance.vm"}
+func askVM(action plan.AskAction) plan.Ask {
+	return plan.Ask{Action: action, Instance: "instance.vm"}
 }
 
 // loseHost fences the guest's host, and brings it back afterwards.
-func (l *poolLab) loseHost(asks ...planner.Ask) {
+func (l *poolLab) loseHost(asks ...plan.Ask) {
 	l.t.Helper()
 	n := slices.IndexFunc(l.spec.Hosts, func(h spec.Host) bool { return h.Address == l.only().Host })
 	l.killHost(n + 1)
@@ -216,8 +217,8 @@ var poolStories = map[string]func(*poolLab){
 			Format: spec.FormatISO, Checksum: "sha256:" + strings.Repeat("3", 64)})
 		l.spec.Instances[0].CDROMs = []spec.CDROM{{Image: "image.iso"}}
 		l.settle("a new drive")
-		l.settle("a cold migration", planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
-		l.settle("a live migration", askVM(planner.AskMigrate))
+		l.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
+		l.settle("a live migration", askVM(plan.AskMigrate))
 		if l.spec.Pools[0].Shared {
 			before := l.readConfigDrive()
 			if l.loseHost(); l.readConfigDrive() != before {
@@ -238,18 +239,18 @@ var poolStories = map[string]func(*poolLab){
 		l.requireResizeConfirmation()
 		l.settle("an edit")
 		root := l.data[0]
-		l.settle("a cold migration", planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+		l.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 		if !l.spec.Pools[0].Shared {
 			l.data[0] = root
 		}
-		l.settle("its revert", askVM(planner.AskRevert))
+		l.settle("its revert", askVM(plan.AskRevert))
 	},
 	"exchanges": func(l *poolLab) {
 		root := l.data[0]
 		l.data[0] = sim.Data{}
-		l.settle("a rebuild", askVM(planner.AskRebuild))
+		l.settle("a rebuild", askVM(plan.AskRebuild))
 		l.data[0] = root
-		l.settle("its revert", askVM(planner.AskRevert))
+		l.settle("its revert", askVM(plan.AskRevert))
 		l.rescue()
 		l.settle("a rescue")
 		l.become(spec.Running)
@@ -259,7 +260,7 @@ var poolStories = map[string]func(*poolLab){
 		l.spec.Instances = nil
 		l.settle("a termination")
 		l.spec.Instances = blocks
-		l.settle("an undelete", askVM(planner.AskUndelete))
+		l.settle("an undelete", askVM(plan.AskUndelete))
 	},
 	"sizes": func(l *poolLab) {
 		l.extend(0, 12)
@@ -275,7 +276,7 @@ var poolStories = map[string]func(*poolLab){
 		root := l.data[0]
 		l.settle("a revertible resize")
 		l.data[0] = root
-		l.settle("its revert", askVM(planner.AskRevert))
+		l.settle("its revert", askVM(plan.AskRevert))
 	},
 	"backups": func(l *poolLab) {
 		l.keepBackups()
@@ -304,8 +305,8 @@ var poolStories = map[string]func(*poolLab){
 }
 
 var (
-	takeGold    = planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "gold"}
-	restoreGold = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "gold"}
+	takeGold    = plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "gold"}
+	restoreGold = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "gold"}
 )
 
 func (l *poolLab) readConfigDrive() string {
@@ -507,12 +508,12 @@ func TestUnshelveOnDeadHostLeaksNoCopy(t *testing.T) {
 
 func TestDeadHostLeaksNoReplacement(t *testing.T) {
 	for name, change := range map[string]func(*poolLab){
-		"rebuild": func(l *poolLab) { l.asks = []planner.Ask{askVM(planner.AskRebuild)} },
+		"rebuild": func(l *poolLab) { l.asks = []plan.Ask{askVM(plan.AskRebuild)} },
 		"rescue":  func(l *poolLab) { l.rescue() },
 		"restore": func(l *poolLab) {
 			l.settle("a snapshot",
-				planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "s", AllDisks: true})
-			l.asks = []planner.Ask{{Action: planner.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
+				plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "s", AllDisks: true})
+			l.asks = []plan.Ask{{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
 		},
 		"another pool": func(l *poolLab) { l.spec.Volumes[0].Pool = "pool.other" },
 		"another pool for a detached volume": func(l *poolLab) {

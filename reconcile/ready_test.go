@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -90,7 +90,7 @@ func (l *lab) wantSetback(a spec.Address, want string) {
 
 // unattended returns the actions that a controller or a watcher would take by itself.
 func (l *lab) unattended() (actions []state.Action) {
-	p, _, err := l.c.Plan(l.t.Context(), nil, planner.Options{Unasked: true})
+	p, _, err := l.c.Plan(l.t.Context(), nil, plan.Options{Unasked: true})
 	l.must(err)
 	for _, op := range p.Operations {
 		actions = append(actions, op.Action)
@@ -252,10 +252,10 @@ func TestRevertInMidRollout(t *testing.T) {
 
 // Every way of restarting guests stops at the first that doesn't get ready.
 func TestRestartsShareTheCheck(t *testing.T) {
-	for name, ask := range map[string]planner.Ask{
-		"reboot":       {Action: planner.AskReboot},
-		"rebuild":      {Action: planner.AskRebuild},
-		"cold migrate": {Action: planner.AskMigrate, Cold: true},
+	for name, ask := range map[string]plan.Ask{
+		"reboot":       {Action: plan.AskReboot},
+		"rebuild":      {Action: plan.AskRebuild},
+		"cold migrate": {Action: plan.AskMigrate, Cold: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -267,7 +267,7 @@ func TestRestartsShareTheCheck(t *testing.T) {
 				l.apply()
 				l.failBoots(9)
 				ask.Instance = "instance.vm"
-				l.asks = []planner.Ask{ask}
+				l.asks = []plan.Ask{ask}
 				l.apply()
 				touched := 0
 				for _, op := range l.rec.State().Operations.All() {
@@ -288,7 +288,7 @@ func TestRebootBesideAnUnreadyGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newCheckedLab(t, nil)
 		defer l.kill()
-		reboot := func(a spec.Address) { l.do(planner.Ask{Action: planner.AskReboot, Instance: a}) }
+		reboot := func(a spec.Address) { l.do(plan.Ask{Action: plan.AskReboot, Instance: a}) }
 		l.failBoots(1)
 		reboot("instance.vm[1]")
 		reboot("instance.vm[0]")
@@ -338,7 +338,7 @@ func TestCheckHoldsNothingUp(t *testing.T) {
 		"a new image":    (*lab).newImage,
 		"a stop":         func(l *lab) { l.setPower(spec.Stopped) },
 		"a removed wait": func(l *lab) { l.spec.Instances[0].Ready = nil },
-		"a reboot":       ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
+		"a reboot":       ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -369,7 +369,7 @@ func TestRebootsBeforeReady(t *testing.T) {
 		l := newCheckedLab(t, &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute})
 		defer l.kill()
 		began := time.Now()
-		l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
+		l.asks = []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm[0]"}}
 		l.approve()
 		for range 3 {
 			time.Sleep(50 * time.Second)
@@ -471,11 +471,11 @@ func TestRestoreKeepsTheHalt(t *testing.T) {
 		l := newCheckedLab(t, nil)
 		defer l.kill()
 		l.keepBackups()
-		l.do(planner.Ask{Action: planner.AskBackup, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskBackup, Instance: "instance.vm[0]"})
 		l.newImage()
 		l.failBoots(1)
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]"})
 		l.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
 		if got := l.unattended(); slices.Contains(got, state.Rebuild) {
 			t.Errorf("a watcher would go on with %v", got)
@@ -499,7 +499,7 @@ func TestNoCheckBelowItsLevel(t *testing.T) {
 		atLevel(scenario{setup: func(l *lab) { l.wantInstances(2) }}, state.LevelTeams).setup(l)
 		l.watched()
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskMigrate, Cold: true, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Cold: true, Instance: "instance.vm[0]"})
 		l.checkConverged()
 	})
 }

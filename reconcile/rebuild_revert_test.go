@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -20,7 +20,7 @@ import (
 func rebuiltGuests(l *lab) {
 	l.wantInstances(2)
 	l.apply()
-	l.asks = []planner.Ask{{Action: planner.AskRebuild, Instance: "instance.vm"}}
+	l.asks = []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.vm"}}
 }
 
 // root is the file that a guest boots from, by the record.
@@ -58,7 +58,7 @@ func TestRebuildIsTakenBack(t *testing.T) {
 					l.apply()
 				}
 				before, image := l.root("instance.vm[0]"), l.images()[0]
-				rebuild := func() { ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l) }
+				rebuild := func() { ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l) }
 				if how == "new image" {
 					rebuild = l.newImage
 				}
@@ -73,7 +73,7 @@ func TestRebuildIsTakenBack(t *testing.T) {
 						err, before, l.hasFile(before), l.images())
 				}
 				for _, want := range []string{before, after, before} {
-					ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"})(l)
+					ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(l)
 					l.apply()
 					l.checkConverged()
 					if got := l.root("instance.vm[0]"); got != want || !l.hasFile(before) || !l.hasFile(after) {
@@ -103,14 +103,14 @@ func TestNoWayBackWithoutTheDisk(t *testing.T) {
 		l.wantInstances(1)
 		l.apply()
 		before := l.root("instance.vm[0]")
-		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
 		if err := l.world.OpenDirect("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
 			before[strings.LastIndex(before, "/")+1:]); err != nil {
 			t.Fatal(err)
 		}
 		boots := l.world.Truth().Domains[0].Starts
-		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(l)
 		l.apply()
 		if op := l.lastOperation(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") ||
 			l.world.Truth().Domains[0].Starts != boots {
@@ -198,7 +198,7 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 		case step == "undelete" && d.has == "":
 			l.wantInstances(1)
 			if time.Now().Before(d.kept[gone]) {
-				ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})(l)
+				ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})(l)
 				d.has = gone
 				delete(d.kept, gone)
 			} else {
@@ -209,7 +209,7 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 				d.has = l.root("instance.vm[0]")
 			}
 		case step == "rebuild" && d.has != "":
-			ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"})(l)
+			ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})(l)
 			l.apply()
 			d.goes(d.has)
 			d.replaced = append(d.replaced, d.has)
@@ -219,7 +219,7 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 			}
 		case step == "revert" && d.has != "" && len(d.replaced) > 0:
 			back := d.replaced[len(d.replaced)-1]
-			ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm[0]"})(l)
+			ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm[0]"})(l)
 			l.apply()
 			delete(d.kept, back)
 			d.goes(d.has)

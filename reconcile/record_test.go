@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -22,7 +23,7 @@ func TestReadOnly(t *testing.T) {
 		c := reconcile.New(reconcile.ReadOnly{At: l.rec.State()}, l.world, reconcile.Options{})
 		defer c.Close()
 		wanted := l.copySpec()
-		plan, _, err := c.Plan(t.Context(), &wanted, planner.Options{})
+		plan, _, err := c.Plan(t.Context(), &wanted, plan.Options{})
 		if err != nil || plan.Summary.Create != 2 {
 			t.Fatalf("plan %+v, %v", plan, err)
 		}
@@ -131,7 +132,7 @@ func TestApproveWithoutASpec(t *testing.T) {
 		l := newLab(t, 1, true)
 		l.startController()
 		defer l.kill()
-		p, _, err := l.c.Plan(t.Context(), nil, planner.Options{})
+		p, _, err := l.c.Plan(t.Context(), nil, plan.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -20,10 +21,10 @@ import (
 )
 
 // askOfFirst approves a command for vm[0] without a spec, as the web page does, and gives it time.
-func (l *lab) askOfFirst(ask planner.Ask, wait time.Duration) {
+func (l *lab) askOfFirst(ask plan.Ask, wait time.Duration) {
 	l.t.Helper()
 	ask.Instance = "instance.vm[0]"
-	opts := planner.Options{Asks: []planner.Ask{ask}}
+	opts := plan.Options{Asks: []plan.Ask{ask}}
 	plan, _, err := l.c.Plan(l.t.Context(), nil, opts)
 	if err != nil || len(plan.Errors) > 0 {
 		l.t.Fatal(err, plan)
@@ -37,7 +38,7 @@ func (l *lab) askOfFirst(ask planner.Ask, wait time.Duration) {
 	time.Sleep(wait)
 }
 
-var recordStop = planner.Ask{Action: planner.AskStop, Record: true, Reason: "compromised"}
+var recordStop = plan.Ask{Action: plan.AskStop, Record: true, Reason: "compromised"}
 
 // wantFirstOff fails unless vm[0] is off with its stop, and was started no more than starts times.
 func (l *lab) wantFirstOff(starts int) {
@@ -112,7 +113,7 @@ func TestRecordedStopOutlasts(t *testing.T) {
 					t.Errorf("left: %+v %+v %q", p.Changes, p.Errors, l.reports())
 				}
 
-				l.askOfFirst(planner.Ask{Action: planner.AskStart}, 5*time.Minute)
+				l.askOfFirst(plan.Ask{Action: plan.AskStart}, 5*time.Minute)
 				if in, _ := l.vm(0); in.RecordedStop != nil || l.runningTotal() != 2 {
 					t.Errorf("%d guests run after the start, and the stop is %v", l.runningTotal(), in.RecordedStop)
 				}
@@ -185,9 +186,9 @@ func (l *lab) stopAt(step string, change, then func(*lab)) {
 }
 
 func TestRunningOperationLeavesAStoppedGuestOff(t *testing.T) {
-	ask := func(a planner.Ask) func(*lab) {
+	ask := func(a plan.Ask) func(*lab) {
 		a.Instance = "instance.vm[0]"
-		return func(l *lab) { l.asks = []planner.Ask{a} }
+		return func(l *lab) { l.asks = []plan.Ask{a} }
 	}
 	cancel := func(l *lab) {
 		id := l.rec.State().Busy("instance.vm[0]").ID
@@ -199,8 +200,8 @@ func TestRunningOperationLeavesAStoppedGuestOff(t *testing.T) {
 	fail := func(method string) func(*lab) {
 		return func(l *lab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Method: method}) }
 	}
-	cold := ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm2", Cold: true})
-	live := ask(planner.Ask{Action: planner.AskMigrate, Host: "host.kvm2"})
+	cold := ask(plan.Ask{Action: plan.AskMigrate, Host: "host.kvm2", Cold: true})
+	live := ask(plan.Ask{Action: plan.AskMigrate, Host: "host.kvm2"})
 	for name, c := range map[string]struct {
 		step         string
 		change, then func(*lab)
@@ -219,7 +220,7 @@ func TestRunningOperationLeavesAStoppedGuestOff(t *testing.T) {
 		"resize":                  {"define", (*lab).grow, nil, 1, true},
 		"resize that is undone":   {"define", (*lab).grow, cancel, 1, false},
 		"rescue":                  {"define", (*lab).rescue, nil, 1, true},
-		"reboot":                  {"start", ask(planner.Ask{Action: planner.AskReboot}), nil, 1, true},
+		"reboot":                  {"start", ask(plan.Ask{Action: plan.AskReboot}), nil, 1, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -259,7 +260,7 @@ func TestRecordedStopTakesNoSpec(t *testing.T) {
 		l.wantInstances(1)
 		ask, wanted := recordStop, l.copySpec()
 		ask.Instance = "instance.vm[0]"
-		opts := planner.Options{Asks: []planner.Ask{ask}}
+		opts := plan.Options{Asks: []plan.Ask{ask}}
 		plan, _, err := l.c.Plan(t.Context(), &wanted, opts)
 		l.must(err)
 		_, err = l.c.Approve(t.Context(),
@@ -284,7 +285,7 @@ func TestHardStopOvertakesASoftOne(t *testing.T) {
 		if l.runningTotal() != 1 {
 			t.Fatal("its power was cut before its shutdown_timeout")
 		}
-		l.askOfFirst(planner.Ask{Action: planner.AskStop, Record: true, Hard: true}, time.Minute)
+		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
 		l.wantFirstOff(1)
 		l.checkConverged()
 	})
@@ -332,7 +333,7 @@ func TestUnchangedSpecLeavesAnOverride(t *testing.T) {
 		merge := func(commit string) driftcontrol.Decision {
 			wanted := l.copySpec()
 			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{Spec: &wanted, Commit: commit, Folder: "main",
-				Review: func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+				Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 					return &state.Provenance{Source: "main", Branch: "main"}, nil
 				}}, planner.Policy{})
 			if err != nil {
@@ -345,7 +346,7 @@ func TestUnchangedSpecLeavesAnOverride(t *testing.T) {
 		merge("a")
 		byHand := l.copySpec()
 		byHand.Instances[0].State = spec.Stopped
-		plan, _, err := l.c.Plan(t.Context(), &byHand, planner.Options{})
+		plan, _, err := l.c.Plan(t.Context(), &byHand, plan.Options{})
 		if err == nil {
 			_, err = l.c.Approve(t.Context(), planner.Approval{Spec: &byHand, Base: plan.Base, Digest: plan.Digest,
 				Request: "by-hand", Provenance: &state.Provenance{Over: "main"}})

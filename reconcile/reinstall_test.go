@@ -12,13 +12,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // onReinstalledHost makes a request after kvm1 has lost its domains and local files.
-func onReinstalledHost(a planner.Ask) func(*lab) {
+func onReinstalledHost(a plan.Ask) func(*lab) {
 	return func(l *lab) {
 		l.world.Reinstall("kvm1")
 		l.world.Wipe("kvm1")
@@ -29,7 +30,7 @@ func onReinstalledHost(a planner.Ask) func(*lab) {
 var recovering = []scenario{
 	{"restore after a reinstallation", false, backedUpTwice, onReinstalledHost(restoreLatest), 1},
 	{"rebuild after a reinstallation", false, withBackups,
-		onReinstalledHost(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}), 1},
+		onReinstalledHost(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"}), 1},
 }
 
 func TestKillAtEachStepOfRecoveries(t *testing.T) {
@@ -69,7 +70,7 @@ func TestRebuildOnAReinstalledHostKeepsTheFirmware(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		l.must(l.c.Housekeeping(l.t.Context()))
 		variables, tpms := l.firmware(), l.tpms()
-		onReinstalledHost(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		onReinstalledHost(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
 		l.checkFirmwareKept(variables)
 		l.checkTPMsKept(tpms)
@@ -227,9 +228,9 @@ func TestAdviceRecoversRescuedAndUnconfirmedGuests(t *testing.T) {
 				said := fmt.Sprint(l.plan().Warnings)
 				for _, m := range regexp.MustCompile("`novaplan (\\w+)").FindAllStringSubmatch(said, -1) {
 					followed = append(followed, m[1])
-					l.do(map[string]planner.Ask{
+					l.do(map[string]plan.Ask{
 						"restore": restoreLatest, "confirm": confirmAll, "revert": revertAll,
-						"rebuild": {Action: planner.AskRebuild, Instance: "instance.vm"},
+						"rebuild": {Action: plan.AskRebuild, Instance: "instance.vm"},
 					}[m[1]])
 				}
 				if strings.Join(followed, " ") != c.advice {

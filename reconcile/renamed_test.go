@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -360,7 +360,7 @@ func TestRenamedWhatIsKept(t *testing.T) {
 		}
 		l.wantInstances(1)
 		l.spec.Instances[0].Image, l.spec.Instances[0].NICs = "image.renamed", []spec.NIC{{Network: "network.home"}}
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
 		if now, _ := l.vm(0); now == nil || now.UUID != was.UUID {
 			t.Errorf("%+v came back, want %s\n%s", now, was.UUID, l.dump())

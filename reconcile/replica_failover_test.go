@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -126,7 +127,7 @@ func revertBelowOverlay(t *testing.T, setup func(*lab)) {
 		l.reviveFirst()
 		l.apply()
 		l.must(l.c.Housekeeping(l.t.Context()))
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm1"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Host: "host.kvm1"})
 		l.do(revertLatest)
 		l.checkFailedWith(state.Revert, overlays[0].To+" on kvm1 is an overlay on its disk")
 		l.checkSees("after the refused revert", saved[:len(newest)])
@@ -156,7 +157,7 @@ func TestFailoverGrowsBasesAndBackupsGoOn(t *testing.T) {
 		l.spec.Instances[0].OnHostLoss = spec.LossWait
 		l.killHost(1)
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Replica: true})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Replica: true})
 		l.checkSees("after the failover", saved)
 		l.checkRealSizes("after the failover", l.only().ReplicatedDisks()[0].MiB(), 2048)
 		l.do(backUp)

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -29,7 +30,7 @@ func leaveLayers(t *testing.T, prepare, test func(*movingGuest)) {
 		g.world.Inject(sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 2})
 	}, func(g *movingGuest) {
 		prepare(g)
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
 		g.apply()
 		if in := g.only(); in.Host != "host.kvm2" || len(in.Layers) != 2 {
 			g.t.Fatalf("it is on %s with the layers %v\n%s", in.Host, in.Layers, g.dump())
@@ -154,17 +155,17 @@ func TestLayerJoinsTheDiskOnItsOwnHost(t *testing.T) {
 		g.wantAdopted(strangerWithOneDisk())
 		g.apply()
 		address := g.only().Address
-		g.do(planner.Ask{Action: planner.AskMigrate, Instance: address, Host: "host.kvm3"})
+		g.do(plan.Ask{Action: plan.AskMigrate, Instance: address, Host: "host.kvm3"})
 		g.spec.Instances[0].Replica, g.spec.Instances[0].OnHostLoss = &spec.Replica{Interval: time.Minute}, spec.LossRestore
 		g.apply()
 		g.nextRound()
 		partner := g.rec.State().ReplicaOf(g.only()).Host
-		g.do(planner.Ask{Action: planner.AskMigrate, Instance: address})
+		g.do(plan.Ask{Action: plan.AskMigrate, Instance: address})
 		g.killHost(3)
 		g.apply()
 		time.Sleep(time.Hour)
 		g.failOverAndReturn(3)
-		g.do(planner.Ask{Action: planner.AskRevert, Instance: address})
+		g.do(plan.Ask{Action: plan.AskRevert, Instance: address})
 		g.checkHasAll(partner.Short())
 	})
 }
@@ -243,7 +244,7 @@ func TestLiveMoveUnderAppArmor(t *testing.T) {
 			for _, f := range c.faults {
 				g.world.Inject(f)
 			}
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: g.only().Address})(g.lab)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: g.only().Address})(g.lab)
 			g.apply()
 			g.write()
 			if c.stops {
@@ -324,7 +325,7 @@ func TestTakeoverOfAStuckMoveKeepsItsLayers(t *testing.T) {
 		g.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: time.Second})
 		time.AfterFunc(time.Millisecond, func() { g.world.Inject(sim.Fault{Kind: sim.Drop, Method: "GetDomain"}) })
 	}, func(g *movingGuest) {
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
 		g.apply()
 		if g.only().Phase != state.Frozen {
 			g.t.Fatal(g.dump())
@@ -335,7 +336,7 @@ func TestTakeoverOfAStuckMoveKeepsItsLayers(t *testing.T) {
 			g.t.Fatalf("it is on %s with the layers %v\n%s", in.Host, in.Layers, g.dump())
 		}
 		g.write()
-		if g.do(askVM(planner.AskReboot)); len(g.only().Layers) > 0 {
+		if g.do(askVM(plan.AskReboot)); len(g.only().Layers) > 0 {
 			g.t.Errorf("its layers aren't merged\n%s", g.dump())
 		}
 		g.checkHasAll("kvm2")

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -18,7 +19,7 @@ import (
 )
 
 func migrateCold(l *lab) {
-	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: l.only().Address, Cold: true}}
+	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: l.only().Address, Cold: true}}
 }
 
 // movingOntoReplicas are the scenarios in which a guest leaves kvm1 for its replica on kvm2, or comes back.
@@ -194,7 +195,7 @@ func (g *movingGuest) byHand(call domainCall) {
 // A full copy would make a new file, so a guest that comes back to its first files was never copied whole.
 func TestMovesOntoAReplicaSendOnlyTheDifference(t *testing.T) {
 	for name, move := range map[string]func(*lab){
-		"live": ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}), "cold": migrateCold,
+		"live": ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}), "cold": migrateCold,
 	} {
 		t.Run(name, func(t *testing.T) {
 			whileMoving(t, "", nil, func(g *movingGuest) {
@@ -378,7 +379,7 @@ func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 				}
 				g.startController()
 				g.spec.Instances[0].OnHostLoss = spec.LossRestore
-				ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(g.lab)
+				ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
 				g.apply()
 				g.killHost(c.dies)
 				g.apply()

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -215,7 +215,7 @@ func TestRoundsPauseAndGoOn(t *testing.T) {
 			r.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Hold: true}})
 			_, err := r.c.Observe(r.t.Context(), nil)
 			r.must(err)
-			r.must(r.approveInForce(planner.Options{})) // A restored record has no replicas.
+			r.must(r.approveInForce(plan.Options{})) // A restored record has no replicas.
 			return state.Command{ResumeStacks: &state.ResumeStacks{Tenants: []string{""}}}
 		},
 	} {

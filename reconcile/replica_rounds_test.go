@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -392,7 +393,7 @@ var slowCopies = sim.Options{Latency: time.Millisecond, GuestWrites: 5 << 30, Up
 // reboot returns how long a hard reboot of the first guest takes.
 func (r *roundLab) reboot() time.Duration {
 	r.t.Helper()
-	r.do(planner.Ask{Action: planner.AskReboot, Instance: r.only().Address, Hard: true})
+	r.do(plan.Ask{Action: plan.AskReboot, Instance: r.only().Address, Hard: true})
 	op := r.lastOperation(state.Reboot)
 	if op.Phase != state.Done {
 		r.t.Fatalf("the reboot is %s: %s", op.Phase, op.Error)

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -275,7 +276,7 @@ func TestLostDiskAdviceNamesTheReplica(t *testing.T) {
 		l.stopByHand(l.only().Address)
 		l.must(l.world.DeleteFiles("kvm1", l.only().Disks[0].Path))
 		l.checkWarns("its replica on kvm2 has that of", "novaplan restore -replica", "without the replica, ")
-		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
 		time.Sleep(12 * time.Hour)
 		l.must(l.c.Housekeeping(l.t.Context()))
 		if !slices.Contains(l.filesOn("kvm2"), root) {

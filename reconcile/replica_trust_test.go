@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -210,7 +211,7 @@ func TestMoveWithAHostThatFailsToCompare(t *testing.T) {
 	}{{hypervisor.ErrUnsupported, true}, {hypervisor.ErrRefused, false}} {
 		inFailoverLab(t, replicatedOnFirst, func(l *lab, _, newest []sim.Data) {
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SumRange", Err: c.err})
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 			if l.checkSees("after the move", newest); (l.only().Host == "host.kvm2") != c.moves {
 				t.Errorf("with %v it is on %s", c.err, l.only().Host)
 			}
@@ -221,7 +222,7 @@ func TestMoveWithAHostThatFailsToCompare(t *testing.T) {
 	}
 }
 
-var failOver = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Replica: true}
+var failOver = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Replica: true}
 
 func backedUpAndReplicated(l *lab) {
 	managedOnFirst(l)
@@ -247,7 +248,7 @@ func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
 		}, "in doubt", slices.Clone[[]sim.Data]},
 		"a new volume": {func(l *lab) { l.volumes(1024, 0, 0); l.apply() }, "lacks volume.data[1]",
 			func(saved []sim.Data) []sim.Data { return append(saved, sim.Data{}) }},
-		"a new root disk": {func(l *lab) { l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}) },
+		"a new root disk": {func(l *lab) { l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"}) },
 			"lacks its root disk", func(saved []sim.Data) []sim.Data { return []sim.Data{{}, saved[1]} }},
 		"a deleted file": {func(l *lab) { l.must(l.world.DeleteFiles(l.replicaBase(1))) }, "lacks volume.data[0]",
 			func(saved []sim.Data) []sim.Data { return []sim.Data{saved[0], {}} }},
@@ -283,13 +284,13 @@ func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
 func TestReplicaGetsItsImageBack(t *testing.T) {
 	movedOnce := func(l *lab) {
 		replicatedOnFirst(l)
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 		l.nextRound()
 	}
 	for name, use := range map[string]func(*lab){
 		"in a round":    (*lab).nextRound,
 		"in a failover": func(l *lab) { l.killHost(2); l.apply() },
-		"in a move":     func(l *lab) { l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}) },
+		"in a move":     func(l *lab) { l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFailoverLab(t, movedOnce, func(l *lab, _, newest []sim.Data) {
@@ -362,7 +363,7 @@ func keepsDown(t *testing.T, protect func(*lab), loss spec.HostLoss) {
 		}
 		protect(l)
 		l.spec.Instances[0].OnHostLoss = loss
-		if p := l.plan(); len(p.Errors) > 0 || len(p.Warnings) != 1 || p.Warnings[0].Code != planner.CodeStaysDown {
+		if p := l.plan(); len(p.Errors) > 0 || len(p.Warnings) != 1 || p.Warnings[0].Code != plan.CodeStaysDown {
 			t.Errorf("with %s the plan has %v and %v", loss, p.Errors, p.Warnings)
 		}
 		l.apply()

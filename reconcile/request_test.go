@@ -5,13 +5,13 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // TestADomainHasTheLastRequest: after any operation, the domain's stamp has the ID of the request that caused it.
 func TestADomainHasTheLastRequest(t *testing.T) {
-	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
+	asked := func(a plan.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.startController()
@@ -24,16 +24,16 @@ func TestADomainHasTheLastRequest(t *testing.T) {
 			do     func(*lab)
 		}{
 			{state.Stop, func(l *lab) { l.setPower(spec.Stopped) }},
-			{state.TakeSnapshot, asked(planner.Ask{Action: planner.AskSnapshot})},
+			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
 			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
 			{state.Pause, func(l *lab) { l.setPower(spec.Paused) }},
 			{state.Resume, func(l *lab) { l.setPower(spec.Running) }},
 			{state.Suspend, func(l *lab) { l.setPower(spec.Suspended) }},
 			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
-			{state.TakeSnapshot, asked(planner.Ask{Action: planner.AskSnapshot})},
+			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
 			{state.GrowVolume, func(l *lab) { l.volumes(2048, 0) }},
-			{state.Reboot, asked(planner.Ask{Action: planner.AskReboot})},
-			{state.Migrate, asked(planner.Ask{Action: planner.AskMigrate})},
+			{state.Reboot, asked(plan.Ask{Action: plan.AskReboot})},
+			{state.Migrate, asked(plan.Ask{Action: plan.AskMigrate})},
 			{state.Resize, (*lab).grow},
 			{state.Detach, func(l *lab) { l.volumes(2048) }},
 			{state.Rebuild, (*lab).newImage},

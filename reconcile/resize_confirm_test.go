@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -91,7 +91,7 @@ func revertBack(t *testing.T, asked bool) {
 	l.apply()
 	l.checkPlanEmpty()
 	if asked {
-		l.asks = []planner.Ask{{Action: planner.AskRevert, Instance: "instance.vm"}}
+		l.asks = []plan.Ask{{Action: plan.AskRevert, Instance: "instance.vm"}}
 	} else {
 		time.Sleep(24 * time.Hour)
 	}
@@ -107,7 +107,7 @@ func revertBack(t *testing.T, asked bool) {
 			t.Errorf("%s has %d MiB and %v", d.Name, d.Definition.MemoryMiB, d.Disks)
 		}
 	}
-	if p := l.plan(); len(p.Warnings) != 2 || p.Warnings[0].Code != planner.CodeReverted {
+	if p := l.plan(); len(p.Warnings) != 2 || p.Warnings[0].Code != plan.CodeReverted {
 		t.Errorf("warnings: %+v", p.Warnings)
 	}
 
@@ -169,14 +169,14 @@ func TestUnconfirmedStays(t *testing.T) {
 		defer l.kill()
 		unconfirmed(l)
 		l.apply()
-		asked := planner.Options{Asks: []planner.Ask{{Action: planner.AskRebuild, Instance: "instance.vm"}}}
+		asked := plan.Options{Asks: []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.vm"}}}
 		if p, _, err := l.c.Plan(t.Context(), nil, asked); err != nil || !p.Empty() || len(p.Errors) != 2 ||
-			p.Errors[0].Code != planner.CodeUnconfirmed {
+			p.Errors[0].Code != plan.CodeUnconfirmed {
 			t.Errorf("a rebuild: %+v %+v %v", p.Changes, p.Errors, err)
 		}
 		l.setMode(1, spec.ModeDrain)
 		l.setMode(2, spec.ModeDrain)
-		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Unplaced), planner.CodeUnconfirmed) {
+		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Unplaced), plan.CodeUnconfirmed) {
 			t.Errorf("a drain: %+v %+v", p.Changes, p.Unplaced)
 		}
 	})
@@ -223,7 +223,7 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 		"resize again": func(*lab) {},
 		"snapshot": func(l *lab) {
 			l.spec.Instances[0].Flavor = "flavor.small"
-			l.asks = []planner.Ask{{Action: planner.AskSnapshot, Instance: "instance.vm[0]"}}
+			l.asks = []plan.Ask{{Action: plan.AskSnapshot, Instance: "instance.vm[0]"}}
 		},
 		"shelve": func(l *lab) { l.spec.Instances[0].Flavor = "flavor.small"; l.setPower(spec.Shelved) },
 	} {
@@ -287,7 +287,7 @@ func TestRevertOutlivesTheRecord(t *testing.T) {
 		l.startController()
 		unconfirmed(l)
 		l.apply()
-		l.asks = []planner.Ask{{Action: planner.AskRevert, Instance: "instance.vm"}}
+		l.asks = []plan.Ask{{Action: plan.AskRevert, Instance: "instance.vm"}}
 		l.apply()
 		l.passDays(3) // the trash would be lost too
 		l.loseRecord()
@@ -348,7 +348,7 @@ func undoLate(t *testing.T, keep bool) {
 	}}
 	l.startController()
 	defer l.kill()
-	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
+	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 	ids := l.approve()
 	time.Sleep(time.Hour)
 	l.apply()

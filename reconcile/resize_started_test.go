@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -248,8 +248,8 @@ func TestResizeOfDisksAloneAcceptsAGuestThatWasStartedOnThem(t *testing.T) {
 }
 
 func TestStoppedGuestThatIsStartedOnItsOldDisksKeepsThem(t *testing.T) {
-	rebuild := planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"}
-	revert := ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm[0]"})
+	rebuild := plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"}
+	revert := ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm[0]"})
 	for name, request := range map[string]func(*lab){
 		"rebuild":          ask(rebuild),
 		"revert a rebuild": func(l *lab) { l.do(rebuild); revert(l) },

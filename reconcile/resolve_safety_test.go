@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -97,7 +97,7 @@ func TestADiscardedCopyWaitsForItsFencedHost(t *testing.T) {
 					t.Fatalf("reverts %v\n%s", reverts, l.dump())
 				}
 				for _, entry := range reverts {
-					l.do(planner.Ask{Action: planner.AskRevert, Instance: address, Name: entry})
+					l.do(plan.Ask{Action: plan.AskRevert, Instance: address, Name: entry})
 					l.checkGuestSees(address, want)
 				}
 			})
@@ -145,7 +145,7 @@ func TestResolveKnowsOfAnEarlierLeadersDeletion(t *testing.T) {
 	for _, kind := range []sim.FaultKind{sim.Late, sim.Delay} {
 		inLab(t, func(t *testing.T, l *lab) {
 			in := l.runningGuest()
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address})(l)
 			l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "DeleteVolume", Times: 1}) // the config drive
 			l.world.Inject(sim.Fault{Kind: kind, Host: "kvm1", Method: "DeleteVolume", After: 5 * time.Minute})
 			l.approve()

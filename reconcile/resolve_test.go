@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -135,7 +135,7 @@ var freezes = []struct {
 	{"torn post-copy", "complete complete", func(l *lab) {
 		l.spec.Pools[0].Shared, l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = true, time.Minute, spec.PostCopy
 		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: l.runningGuest().Address})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: l.runningGuest().Address})(l)
 		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
 		l.apply()
 	}},
@@ -293,14 +293,14 @@ func TestResolveRefusesChangedCopiesAndCanBeReverted(t *testing.T) {
 		done := l.resolve(in.Address, "kvm2")
 		l.checkResolved(dest, 0)
 		l.checkKeepRefused(l.copiesOf(in.Address), "kvm2", "nothing to resolve")
-		l.do(planner.Ask{Action: planner.AskRevert, Instance: in.Address, Name: done.Reverts[0]})
+		l.do(plan.Ask{Action: plan.AskRevert, Instance: in.Address, Name: done.Reverts[0]})
 		l.checkResolved(source, 0)
 	})
 }
 
 func TestResolveRefusesAnIncompleteCopy(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: l.runningGuest().Address})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: l.runningGuest().Address})(l)
 		l.interruptBefore("migrate")
 		l.withoutLoop(func() { l.checkKeepRefused(l.copiesOf(l.only().Address), "kvm2", "incomplete") })
 	})
@@ -340,7 +340,7 @@ func TestResolveKeepsFirmwareAndTPM(t *testing.T) {
 		l.spec.Images[0].Properties["hw_tpm_version"] = "2.0"
 		in := l.runningGuest()
 		firmware, tpms := l.firmware(), l.tpms()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 		l.interruptBefore("start")
 		l.withoutLoop(func() { l.resolve(in.Address, "kvm1") })
 		l.apply()

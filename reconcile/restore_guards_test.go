@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -32,7 +32,7 @@ func TestRestoreReadsNoParentFromAnotherPlace(t *testing.T) {
 		copyBackups(l, l, "tape")
 		l.must(os.Remove(filepath.Join(l.opts.Backups.Root, "tape", "np-backup-"+parent+".json")))
 		l.do(scanOf("tape"))
-		l.checkAskRefused(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", From: "tape"},
+		l.checkAskRefused(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", From: "tape"},
 			parent+", which is not in")
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -55,7 +55,7 @@ func (l *lab) loseSite() lostSite {
 // restoreSite makes each further approval restore that guest, as repeating the command does.
 func (l *lab) restoreSite() {
 	guestOfSite(l)
-	l.restoreAll = &planner.RestoreAll{From: "daily"}
+	l.restoreAll = &plan.RestoreAll{From: "daily"}
 }
 
 func (l *lab) checkIsBack(lost lostSite) {
@@ -102,7 +102,7 @@ func TestSiteIsNotRestoredBesideTheOriginal(t *testing.T) {
 		l.must(l.world.OpenDirect("kvm2").DefineDomain(t.Context(), original))
 		l.restoreSite()
 		l.apply()
-		p, _, err := l.c.Plan(t.Context(), nil, planner.Options{RestoreAll: l.restoreAll})
+		p, _, err := l.c.Plan(t.Context(), nil, plan.Options{RestoreAll: l.restoreAll})
 		if l.must(err); l.only() != nil || !strings.Contains(fmt.Sprint(p.Errors), "kvm2 has the original") {
 			t.Errorf("the guest is %+v, and the errors are %v", l.only(), p.Errors)
 		}
@@ -113,7 +113,7 @@ func TestNoServerMakesALostGuestBlank(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.loseSite()
 		guestOfSite(l)
-		p, _, err := l.c.Plan(t.Context(), new(l.copySpec()), planner.Options{Unasked: true})
+		p, _, err := l.c.Plan(t.Context(), new(l.copySpec()), plan.Options{Unasked: true})
 		if l.must(err); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), "still to be restored") {
 			t.Errorf("the operations are %+v, and the errors %v", p.Operations, p.Errors)
 		}

@@ -13,14 +13,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
-var revertLatest = planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}
+var revertLatest = plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}
 
 // only returns the record of the spec's first instance.
 func (l *lab) only() *state.Instance {
@@ -58,9 +58,9 @@ func (l *lab) checkSees(when string, want []sim.Data) {
 }
 
 // checkAskRefused checks that a command is planned with no operation, and with an error that says want.
-func (l *lab) checkAskRefused(a planner.Ask, want string) {
+func (l *lab) checkAskRefused(a plan.Ask, want string) {
 	l.t.Helper()
-	p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), planner.Options{Asks: []planner.Ask{a}})
+	p, _, err := l.c.Plan(l.t.Context(), new(l.copySpec()), plan.Options{Asks: []plan.Ask{a}})
 	if l.must(err); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), want) {
 		l.t.Errorf("%d operations and the errors %v, want %q", len(p.Operations), p.Errors, want)
 	}
@@ -145,7 +145,7 @@ func TestRevertTakesBackAWholeRestore(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, between := range map[string]func(*lab){
 		"in place":        func(*lab) {},
-		"on another host": func(l *lab) { l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}) },
+		"on another host": func(l *lab) { l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}) },
 		"in another pool": func(l *lab) {
 			l.spec.Pools = append(l.spec.Pools,
 				spec.Pool{Address: "pool.fast", Name: "fast", Type: spec.PoolDir, Path: "/srv/fast"})
@@ -213,7 +213,7 @@ func TestRestoreWhenTheHostIsDead(t *testing.T) {
 		l.checkAskRefused(restoreLatest, `write mode = "fenced"`)
 		l.killHost(1)
 		if before.HasLocalData() {
-			l.checkAskRefused(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Disk: "root"},
+			l.checkAskRefused(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Disk: "root"},
 				"restored too")
 		}
 		l.do(restoreLatest)
@@ -262,7 +262,7 @@ func TestLostVolumeThatNoBackupHas(t *testing.T) {
 		l.writeAll(2)
 		l.killHost(1)
 		l.checkAskRefused(restoreLatest, "name the others: -disk root")
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Disk: "root"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Disk: "root"})
 		l.checkSees("after the restore", append(saved, sim.Data{}))
 		l.checkConvergedOnOldDisks()
 	})
@@ -288,14 +288,14 @@ func TestFailedRestoreOfALostGuest(t *testing.T) {
 
 func TestGuestGoesBackToASnapshot(t *testing.T) {
 	withEachGuest(t, func(l *lab, _, taken []sim.Data) {
-		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "pre"})
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "pre"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 		newest := l.writeAll(4)
-		l.checkAskRefused(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "post"},
+		l.checkAskRefused(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "post"},
 			"snapshot.pre")
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "pre"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "pre"})
 		l.checkSees("at the snapshot", []sim.Data{taken[0], newest[1]})
-		l.do(planner.Ask{Action: planner.AskDiscard, Instance: "snapshot.pre"})
+		l.do(plan.Ask{Action: plan.AskDiscard, Instance: "snapshot.pre"})
 		l.do(revertLatest)
 		l.checkSees("after the revert", newest)
 		l.do(revertLatest)
@@ -327,9 +327,9 @@ func TestAdoptedDiskIsRestoredIntoItself(t *testing.T) {
 		l.must(l.c.Housekeeping(t.Context()))
 		l.writeAll(2)
 		l.checkAskRefused(restoreLatest, "no disk for data1")
-		l.checkAskRefused(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Disk: "data1"},
+		l.checkAskRefused(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Disk: "data1"},
 			"no disk for data1")
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Disk: "root,data2"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Disk: "root,data2"})
 		l.checkSees("after the restore", []sim.Data{saved[0], saved[2]})
 	})
 }
@@ -340,8 +340,8 @@ func copyBackups(from, to *lab, folder string) {
 	to.must(os.CopyFS(filepath.Join(to.opts.Backups.Root, folder), files))
 }
 
-func scanOf(folder string) planner.Ask {
-	return planner.Ask{Action: planner.AskScanBackups, Instance: planner.ScannedFolder, Name: folder}
+func scanOf(folder string) plan.Ask {
+	return plan.Ask{Action: plan.AskScanBackups, Instance: plan.ScannedFolder, Name: folder}
 }
 
 func TestRestoreReadsThePlaceThatWasNamed(t *testing.T) {
@@ -357,7 +357,7 @@ func TestRestoreReadsThePlaceThatWasNamed(t *testing.T) {
 		garbage := make([]byte, first.Disks[0].StoredBytes)
 		l.must(os.WriteFile(filepath.Join(l.opts.Backups.Root, "daily", file), garbage, 0o600))
 		l.do(scanOf("tape"))
-		l.do(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", From: "tape"})
+		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", From: "tape"})
 		l.checkSees("after the restore", copied)
 		l.checkConvergedOnOldDisks()
 	})
@@ -395,11 +395,11 @@ func TestBackupsOfAnotherFleetAreLeftAlone(t *testing.T) {
 		copyBackups(other, l, "daily")
 		l.do(scanOf("daily"))
 		l.checkAskRefused(restoreLatest, "-backup "+theirs.ID+`  of fleet "staging"`)
-		l.do(planner.Ask{Action: planner.AskVerifyBackup, Instance: theirs.Address()})
+		l.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: theirs.Address()})
 		for range 3 { // These prune.
 			l.do(backUp)
 		}
-		l.do(planner.Ask{Action: planner.AskDiscardBackup, Instance: theirs.Address()})
+		l.do(plan.Ask{Action: plan.AskDiscardBackup, Instance: theirs.Address()})
 		store, err := l.opts.Backups.Open("daily", false)
 		l.must(err)
 		if _, known := l.rec.State().Backups.Get(theirs.ID); known || backup.Verify(t.Context(), store, theirs) != nil {
@@ -418,14 +418,14 @@ var restoring = []scenario{
 	{"go back to a snapshot", false, func(l *lab) {
 		guests["adopted"].setup(l)
 		l.writeAll(1)
-		l.do(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "pre"})
+		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "pre"})
 		_, err := l.world.WriteDisk("kvm1", l.only().UUID, 0, 20)
 		l.must(err)
-	}, ask(planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "pre"}), 1},
+	}, ask(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "pre"}), 1},
 	{"revert a restore", false, restoredOver("adopted"), ask(revertLatest), 1},
 	{"revert a restore after a migration", false, func(l *lab) {
 		restoredOver("local")(l)
-		l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 	}, ask(revertLatest), 1},
 }
 

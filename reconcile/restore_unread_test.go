@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -65,7 +65,7 @@ func TestUnaskedRestoreWaitsForTheHostWithTheNewestBackup(t *testing.T) {
 	for name, isBack := range map[string]bool{"it returns": true, "the operator does without it": false} {
 		t.Run(name, func(t *testing.T) {
 			withTwoPlaces(t, spec.Backup{Pool: "pool.spare"}, func(l *lab, newest []sim.Data) {
-				l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm2"})
+				l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Host: "host.kvm2"})
 				l.killHost(1)
 				l.killHost(2)
 				l.apply()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -197,14 +197,14 @@ func TestNICWithoutASlot(t *testing.T) {
 	withTwoNICs(t, func(l *lab) {
 		l.setNICs(slices.Repeat([]spec.NIC{{Network: "network.lan"}}, 36)...)
 		l.apply()
-		if !slices.ContainsFunc(l.plan().Warnings, func(m planner.Message) bool {
-			return m.Code == planner.CodeNextStart && strings.Contains(m.Summary, "lacks nic35")
+		if !slices.ContainsFunc(l.plan().Warnings, func(m plan.Message) bool {
+			return m.Code == plan.CodeNextStart && strings.Contains(m.Summary, "lacks nic35")
 		}) {
 			t.Errorf("warnings: %+v", l.plan().Warnings)
 		}
 		l.setMode(1, spec.ModeDrain)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
 		l.apply()
 		l.checkConverged()
 		l.checkWired()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -210,7 +211,7 @@ func (s *rollStep) release(ctx context.Context) (string, error) {
 
 // whyOccupied names an operation or guest that a reboot of a host would interrupt, or returns "". The record is older
 // than the observation, so a guest that arrives in between is in one of the two.
-func (s *rollStep) whyOccupied(host spec.Address, seen *planner.Observed) string {
+func (s *rollStep) whyOccupied(host spec.Address, seen *observed.Fleet) string {
 	for op := range s.st.Open() {
 		in, _ := s.st.Instances.Get(string(op.Instance))
 		if op.From == host || op.To == host || in != nil && in.Host == host {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // withServers tells the plan of a roll where the servers run.
-func (c *Controller) withServers(ctx context.Context, opts planner.Options) planner.Options {
+func (c *Controller) withServers(ctx context.Context, opts plan.Options) plan.Options {
 	if opts.Roll != nil {
 		roll := *opts.Roll
 		roll.Servers, opts.Roll = c.Servers(ctx), &roll
@@ -59,7 +61,7 @@ func (s *rollStep) handOver(ctx context.Context, wave []*state.RollHost) error {
 }
 
 // offersOf is planner.Offers, with the healthy servers on the host itself.
-func (s *rollStep) offersOf(seen *planner.Observed, host spec.Address) (offers []string, problem string) {
+func (s *rollStep) offersOf(seen *observed.Fleet, host spec.Address) (offers []string, problem string) {
 	offers, problem = planner.Offers(s.st, seen, host)
 	for _, server := range s.servers.On(host) {
 		if server.Healthy && server.Guest == "" && s.st.Level >= state.LevelRealSize { // Older leaders list none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -25,7 +26,7 @@ func (l *lab) rollStep(step planner.RollStep, stage state.RollStage, waits strin
 	}
 }
 
-func (l *lab) approveInForce(opts planner.Options) error {
+func (l *lab) approveInForce(opts plan.Options) error {
 	plan, _, err := l.c.Plan(l.t.Context(), nil, opts)
 	if err == nil {
 		_, err = l.c.Approve(l.t.Context(), planner.Approval{Options: opts, Base: plan.Base, Digest: plan.Digest})
@@ -44,9 +45,9 @@ func TestAHostAdvancesOnlyByWhatIsSeenOfIt(t *testing.T) {
 		l.apply()
 		defer l.startDriftController(driftcontrol.Options{})()
 		begin := planner.RollRequest{Step: planner.RollBegin,
-			Options: planner.Options{Roll: &planner.RollOptions{Hosts: []spec.Address{"kvm1"}, StopUnmovable: true}}}
-		plan, _, _ := l.c.Plan(t.Context(), nil, begin.Options)
-		for k, digest := range []string{"another plan's", plan.Digest, plan.Digest} {
+			Options: plan.Options{Roll: &planner.RollOptions{Hosts: []spec.Address{"kvm1"}, StopUnmovable: true}}}
+		p, _, _ := l.c.Plan(t.Context(), nil, begin.Options)
+		for k, digest := range []string{"another plan's", p.Digest, p.Digest} {
 			begin.Digest = digest
 			if _, err := l.c.AdvanceRoll(t.Context(), begin); (err == nil) != (k == 1) {
 				t.Fatalf("begin %d: %v", k, err)
@@ -54,7 +55,7 @@ func TestAHostAdvancesOnlyByWhatIsSeenOfIt(t *testing.T) {
 		}
 		carryOn := func(running int) {
 			t.Helper()
-			err := l.approveInForce(planner.Options{Roll: &planner.RollOptions{Continue: true}})
+			err := l.approveInForce(plan.Options{Roll: &planner.RollOptions{Continue: true}})
 			if err != nil || l.runningTotal() != running {
 				t.Fatalf("%v, %v", l.runningByHost(), err)
 			}
@@ -99,7 +100,7 @@ func TestAWhatIfIsNeverApproved(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(2)
 		l.apply()
-		if err := l.approveInForce(planner.Options{Lose: []spec.Address{"kvm1"}}); !errors.Is(err, reconcile.ErrBlocked) {
+		if err := l.approveInForce(plan.Options{Lose: []spec.Address{"kvm1"}}); !errors.Is(err, reconcile.ErrBlocked) {
 			t.Errorf("got %v", err)
 		}
 	})

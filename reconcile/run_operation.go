@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/queue"
@@ -349,7 +350,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 }
 
 // lastOrNewObservation returns the last observation, or observes the hosts if there is none.
-func (c *Controller) lastOrNewObservation(ctx context.Context) (*planner.Observed, error) {
+func (c *Controller) lastOrNewObservation(ctx context.Context) (*observed.Fleet, error) {
 	if seen := c.LastObservation(); seen != nil {
 		return seen, nil
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -73,26 +75,26 @@ func (c *Controller) StartSite(ctx context.Context, by string) (result planner.S
 func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*state.Instance) string, error) {
 	c.approving.Lock()
 	defer c.approving.Unlock()
-	opts := planner.Options{Unasked: true, Leave: drift.Unrepaired(c.rec.State().Settings)}
+	opts := plan.Options{Unasked: true, Leave: drift.Unrepaired(c.rec.State().Settings)}
 	whole, seen, st, err := c.computePlan(ctx, forPlan, nil, opts)
 	if err != nil {
 		return nil, err
 	}
-	plan := &planner.Plan{Base: whole.Base, Digest: whole.Digest, Errors: whole.Errors}
+	p := &plan.Plan{Base: whole.Base, Digest: whole.Digest, Errors: whole.Errors}
 	early, omitted, tried := drift.EarlyStarts(st, seen, whole), map[string]bool{}, map[spec.Address]bool{}
 	for _, op := range whole.Operations {
 		omitted[op.ID] = op.Reason.Code != planner.ReasonSiteStart || early[op.Instance] != nil ||
 			slices.ContainsFunc(op.After, func(id string) bool { return omitted[id] })
 		if !omitted[op.ID] {
-			plan.Operations, tried[op.Instance] = append(plan.Operations, op), true
+			p.Operations, tried[op.Instance] = append(p.Operations, op), true
 		}
 	}
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: by, Origin: "site",
+		Options: opts, Base: p.Base, Digest: p.Digest, By: by, Origin: "site",
 		Request: "site-" + uuid.NewString(),
 	}
-	_, err = c.approveLocked(ctx, a, st, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return plan, seen, st, nil
+	_, err = c.approveLocked(ctx, a, st, func() (*plan.Plan, *observed.Fleet, state.State, error) {
+		return p, seen, st, nil
 	})
 	return func(in *state.Instance) string {
 		switch h := seen.Hosts[in.Host]; {
@@ -100,7 +102,7 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 			return reach.HostName(st, in.Host) + " doesn't answer"
 		case early[in.Address] != nil:
 			return fmt.Sprintf("it waits for %s; %s", early[in.Address].Address, cmp.Or(
-				planner.Objection(st, in, planner.AskStart), advise.Command("start %s", in.Address)+" starts it now"))
+				planner.Objection(st, in, plan.AskStart), advise.Command("start %s", in.Address)+" starts it now"))
 		case tried[in.Address]:
 			return "its start failed; " + advise.Command("history %s", in.Address) + " says why"
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -382,7 +383,7 @@ func TestSiteKeepsItsMajorityInARoll(t *testing.T) {
 	withSite(t, func(s *siteLab) {
 		s.wantInstances(1)
 		s.apply()
-		opts := planner.Options{Roll: &planner.RollOptions{}}
+		opts := plan.Options{Roll: &planner.RollOptions{}}
 		for i, h := range s.spec.Hosts[2:] {
 			s.servers = append(s.servers, planner.Server{Name: h.Name, Host: h.Address, Healthy: i > 0})
 			opts.Roll.Hosts = append(opts.Roll.Hosts, h.Address)

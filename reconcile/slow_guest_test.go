@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -43,14 +43,14 @@ func TestSlowGuestsAreWaitedFor(t *testing.T) {
 		"start":      {power(spec.Stopped), power(spec.Running)},
 		"suspend":    {power(spec.Running), power(spec.Suspended)},
 		"resume":     {power(spec.Suspended), power(spec.Running)},
-		"reboot":     {power(spec.Running), ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})},
+		"reboot":     {power(spec.Running), ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})},
 		"resize":     {power(spec.Running), double},
 		"hot resize": {func(l *lab) { l.spec.Flavors[0].MaxRAM = 512 << 10 }, double},
 		"rebuild":    {power(spec.Running), (*lab).newImage},
 		"rescue":     {power(spec.Running), (*lab).rescue},
 		"restore":    {power(spec.Running), (*lab).loseDomains},
 		"evacuate":   {(*lab).applyOnFirst, func(l *lab) { l.killHost(1) }},
-		"cold":       {power(spec.Running), ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})},
+		"cold":       {power(spec.Running), ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})},
 	}
 	troubles := map[string]func(*lab){
 		"calm":       func(*lab) {},
@@ -128,7 +128,7 @@ func TestALargeQEMUMayTakeMinutesToExit(t *testing.T) {
 		l.apply()
 		busy := hypervisor.WithSpeaker(hypervisor.ErrUnknown, hypervisor.SpeakerLibvirt)
 		time.AfterFunc(5*time.Minute, l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DestroyDomain", Err: busy}))
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Hard: true})
 		l.checkConverged()
 	})
 }

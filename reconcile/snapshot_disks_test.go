@@ -10,16 +10,16 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
-	takeAll     = planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm", Name: "all", AllDisks: true}
-	restoreAll  = planner.Ask{Action: planner.AskRestore, Instance: "instance.vm", Snapshot: "all"}
-	takeData    = planner.Ask{Action: planner.AskSnapshot, Instance: "volume.data[0]", Name: "data"}
-	restoreData = planner.Ask{Action: planner.AskRestore, Instance: "volume.data[0]", Snapshot: "data"}
+	takeAll     = plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "all", AllDisks: true}
+	restoreAll  = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "all"}
+	takeData    = plan.Ask{Action: plan.AskSnapshot, Instance: "volume.data[0]", Name: "data"}
+	restoreData = plan.Ask{Action: plan.AskRestore, Instance: "volume.data[0]", Snapshot: "data"}
 )
 
 // checkHolds compares the content of a volume.
@@ -136,7 +136,7 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 			l.settle("create")
 			f.After, f.Times = time.Hour, max(1, f.Times)
 			l.world.Inject(f)
-			l.asks = []planner.Ask{takeAll}
+			l.asks = []plan.Ask{takeAll}
 			ids := l.approve()
 			time.Sleep(30 * time.Second)
 			l.kill()
@@ -197,7 +197,7 @@ func TestPurgeSparesTheHolderOfASnapshot(t *testing.T) {
 		}
 		l.addCopy("system", spec.Volume{Snapshot: "snapshot.all", Disk: "root"})
 		l.settle("a copy")
-		l.settle("a discard", planner.Ask{Action: planner.AskDiscard, Instance: "snapshot.all"})
+		l.settle("a discard", plan.Ask{Action: plan.AskDiscard, Instance: "snapshot.all"})
 		if done, err := l.purge("default"); err != nil || len(done.Kept) > 0 {
 			l.t.Errorf("the second purge: %+v, %v", done, err)
 		}
@@ -225,7 +225,7 @@ func TestTenantCopiesOnlyItsOwnWithinItsQuota(t *testing.T) {
 		l.checkRefused(l.plan(), "no stack shares")
 		v.SourceVolume = ""
 		l.apply()
-		l.checkAskRefused(planner.Ask{Action: planner.AskRestore, Instance: v.Address, Snapshot: "secret"}, "there is no")
+		l.checkAskRefused(plan.Ask{Action: plan.AskRestore, Instance: v.Address, Snapshot: "secret"}, "there is no")
 		l.spec.Snapshots = []spec.Snapshot{{Address: "shop/snapshot.all", Instance: in.Address, AllDisks: true}}
 		l.checkRefused(l.plan(), "would exceed its quota")
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -55,7 +55,7 @@ func (l *lab) revokeWhileLeaving(in *state.Instance, fault sim.FaultKind) {
 		l.world.Inject(sim.Fault{Kind: fault, Method: "UndefineDomain", Times: 1})
 		time.AfterFunc(150*time.Millisecond, func() { l.world.SetCondition("kvm1", sim.Cut) })
 	})
-	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 	l.approve()
 	time.Sleep(10 * time.Minute)
 	if l.lastOperation(state.Migrate).Phase != state.Revoking {
@@ -161,7 +161,7 @@ func TestOldDefinitionOfAGuestThatWasGivenBackIsNotAdopted(t *testing.T) {
 			l.apply()
 			l.setPower(spec.Stopped)
 			l.apply()
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.old1", Cold: true})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true})
 			l.spec.Instances, l.spec.Removed = nil, []spec.Removed{{From: "instance.old1"}}
 			l.apply()
 			l.must(l.openHost(1).DefineDomain(t.Context(), old))
@@ -185,7 +185,7 @@ func TestTakeoverOfAFrozenGuestIgnoresADefinitionWithoutDisks(t *testing.T) {
 		inLab(t, func(t *testing.T, l *lab) {
 			in, want := l.stoppedGuest()
 			late, tried := l.definitionOf(in.UUID), *in
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})
 			tried.Generation++
 			var err error
 			late.Stamp, err = operation.Stamp(l.rec.State(), &tried, "test")

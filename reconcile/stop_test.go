@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -45,7 +45,7 @@ func TestASlowPowerCutSucceeds(t *testing.T) {
 		l.apply()
 		const slow = 25 * time.Second
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DestroyDomain", After: slow})
-		l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true})
+		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Hard: true})
 		if took := l.durationOf(state.Reboot); took < slow || l.runningTotal() != 1 {
 			t.Errorf("it took %s\n%s", took, l.dump())
 		}
@@ -72,7 +72,7 @@ func TestAbortedReboot(t *testing.T) {
 			defer l.kill()
 			l.wantInstances(1)
 			l.apply()
-			ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
+			ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
 			ids := l.approve()
 			time.Sleep(after)
 			l.c.Abort()
@@ -96,7 +96,7 @@ func TestRefusedReboot(t *testing.T) {
 		l.wantInstances(1)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 2})
-		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
 		l.apply()
 		if op := l.lastOperation(state.Reboot); op.Phase != state.Failed {
 			t.Errorf("it is %s\n%s", op.Phase, l.dump())

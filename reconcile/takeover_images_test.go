@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -65,7 +65,7 @@ func TestTakeoverFindsImages(t *testing.T) {
 					l.noPools()
 				}
 				l.apply()
-				ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
+				ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
 				l.apply()
 				l.spec.Instances[1].State = spec.Shelved
 				l.apply()

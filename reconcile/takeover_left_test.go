@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -132,7 +132,7 @@ func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 		l.startController()
 		l.wantInstances(1)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(l)
 		l.apply()
 		l.setPower(spec.Shelved)
 		l.apply()
@@ -238,7 +238,7 @@ func TestLabelsFollowTheRecord(t *testing.T) {
 		}
 		l.wantInstances(1)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
+		ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
 		l.apply()
 		l.setPower(spec.Shelved)
 		l.apply()
@@ -256,7 +256,7 @@ func TestLabelsFollowTheRecord(t *testing.T) {
 		}
 		l.spec.Moved = nil
 		l.setPower(spec.Running)
-		l.asks = []planner.Ask{{Action: planner.AskDiscard, Instance: "snapshot.golden"}}
+		l.asks = []plan.Ask{{Action: plan.AskDiscard, Instance: "snapshot.golden"}}
 		l.apply()
 		l.apply()
 		if keep(); len(l.inPool(".label")) != 0 {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -292,7 +292,7 @@ func (l *lab) chooseFiles(all ...*state.Volume) {
 func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 	tier.Of(t, tier.CI)
 	restore := func(l *lab) { l.do(restoreDataBackup) }
-	revert := func(l *lab) { l.do(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}) }
+	revert := func(l *lab) { l.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}) }
 	moveTo := func(host spec.Address) func(*lab) { return func(l *lab) { l.spec.Instances[0].Host = host } }
 	for _, fault := range []string{"none", "gone host", "damaged label"} {
 		t.Run(fault, func(t *testing.T) {

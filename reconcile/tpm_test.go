@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -41,9 +41,9 @@ func (l *lab) checkTPMsKept(before map[string]string) {
 
 // TestTPMStaysWithItsGuest takes a guest through each kind of operation in turn.
 func TestTPMStaysWithItsGuest(t *testing.T) {
-	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
+	asked := func(a plan.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
 	power := func(p spec.Power) func(*lab) { return func(l *lab) { l.setPower(p) } }
-	cold := asked(planner.Ask{Action: planner.AskMigrate, Cold: true})
+	cold := asked(plan.Ask{Action: plan.AskMigrate, Cold: true})
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, shared)
@@ -53,11 +53,11 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 			l.wantInstances(1)
 			l.apply()
 			for i, change := range []func(*lab){
-				cold, cold, asked(planner.Ask{Action: planner.AskMigrate}), (*lab).loseDomains,
+				cold, cold, asked(plan.Ask{Action: plan.AskMigrate}), (*lab).loseDomains,
 				func(l *lab) { l.spec.Images[0].Properties = nil },
-				asked(planner.Ask{Action: planner.AskReboot, Hard: true}), (*lab).newImage,
+				asked(plan.Ask{Action: plan.AskReboot, Hard: true}), (*lab).newImage,
 				power(spec.Rescued), power(spec.Running), power(spec.Stopped), cold, power(spec.Running),
-				(*lab).growRevertibly, asked(planner.Ask{Action: planner.AskRevert}),
+				(*lab).growRevertibly, asked(plan.Ask{Action: plan.AskRevert}),
 			} {
 				before := l.tpms()
 				change(l)
@@ -78,7 +78,7 @@ func TestTPMOfAGuestThatIsUnshelvedFromItsReplica(t *testing.T) {
 		l.wantInstances(1)
 		l.applyOnFirst()
 		for range 2 {
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 		}
 		before := l.tpms()
 		l.setPower(spec.Shelved)
@@ -114,7 +114,7 @@ func TestTPMInAnUndoneUndelete(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		l.wantInstances(1)
-		l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm[0]"}}
+		l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
 		l.approve()
 		time.Sleep(5 * time.Minute)
 		ran := l.tpms()
@@ -125,7 +125,7 @@ func TestTPMInAnUndoneUndelete(t *testing.T) {
 
 		l.setMode(1, spec.ModeDrain) // The file with the state is still there.
 		l.setMode(2, spec.ModeActive)
-		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
 		if l.checkTPMsKept(ran); l.runningTotal() != 1 {
 			t.Error(l.dump())
 		}
@@ -174,7 +174,7 @@ func TestTPMThatAnUndoneUndeleteCannotReadIsKept(t *testing.T) {
 		if aside := l.rec.State().AllFirmware(slices.Collect(maps.Keys(ran))[0], state.FirmwareAside); len(aside) > 0 {
 			t.Errorf("the earlier state is offered as %s", aside[0].Name)
 		}
-		l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
 		l.takeNewerFirmware()
 		l.checkTPMsKept(ran)
 	})
@@ -185,7 +185,7 @@ func (l *lab) takeNewerFirmware() {
 	l.t.Helper()
 	for _, f := range l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside) {
 		if f.Newer {
-			l.do(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Name: f.Name})
+			l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: f.Name})
 			return
 		}
 	}
@@ -199,7 +199,7 @@ func (l *lab) beginUndeleteOnSecondHost() map[string]string {
 	l.setMode(1, spec.ModeDrain)
 	l.apply()
 	l.wantInstances(1)
-	l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm[0]"}}
+	l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
 	l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
 	l.approve()
 	time.Sleep(2 * time.Second)
@@ -216,7 +216,7 @@ func (l *lab) beginUndeleteOnSecondHost() map[string]string {
 func (l *lab) undeleteOnFirstHost(second spec.Mode) {
 	l.setMode(1, spec.ModeActive)
 	l.setMode(2, second)
-	l.do(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})
+	l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
 	if l.only().Host != "host.kvm1" || l.runningTotal() != 1 {
 		l.t.Fatal(l.dump())
 	}
@@ -265,7 +265,7 @@ func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
 		}
 		l.apply()
 		for _, to := range []spec.Address{"host.kvm2", "host.kvm1"} {
-			l.do(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Host: to})
+			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Host: to})
 			if in := l.only(); in.Host != to || !in.TPM().IsZero() {
 				t.Fatalf("it is on %s with the TPM %s", in.Host, in.TPM())
 			}
@@ -284,7 +284,7 @@ func TestRequestedRebuildBootsWithTheImagesTPM(t *testing.T) {
 		l.apply()
 		l.tpm()
 		l.apply()
-		l.do(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})
+		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
 		if l.checkPlanEmpty(); l.only().TPM().IsZero() || len(l.tpms()) != 1 {
 			t.Errorf("it has the TPM %s, with the states %q", l.only().TPM(), l.tpms())
 		}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // A watcher applies the rest of a plan without the blocks that need approval.
@@ -22,7 +23,7 @@ func TestTransferWaitsForApproval(t *testing.T) {
 			t.Error("a guest is given away unasked")
 		}
 		held := planner.Withheld(p, planner.Policy{}, &base, &wanted)
-		rest, _, err := l.c.Plan(t.Context(), &wanted, planner.Options{Exclude: held})
+		rest, _, err := l.c.Plan(t.Context(), &wanted, plan.Options{Exclude: held})
 		if err != nil || len(rest.Errors)+len(rest.Changes) > 0 {
 			t.Errorf("without %v: %+v, %v", held, rest, err)
 		}

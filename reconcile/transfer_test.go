@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -99,7 +100,7 @@ func TestFolderLeavesTheDisksOfATransferredGuest(t *testing.T) {
 		s := l.becomes(def.UUID, "ACTIVE")
 
 		st := l.rec.State()
-		proposed := planner.Propose(st, st.Part("shop"), planner.Options{Tenant: "shop"})
+		proposed := planner.Propose(st, st.Part("shop"), plan.Options{Tenant: "shop"})
 		if pool := proposed.Desired.Index.Instances[s.Address].Pool; pool != "" {
 			t.Errorf("its disks are to move to %s", pool)
 		}
@@ -124,7 +125,7 @@ func TestNewInstanceBesideATransferredGuestIsGivenThePool(t *testing.T) {
 		part := *st.Part("shop")
 		web := spec.Instance{Address: part.Instances[0].Address + "_web", Name: "web", Flavor: "flavor.small"}
 		part.Instances = append(slices.Clone(part.Instances), web)
-		proposed := planner.Propose(st, &part, planner.Options{Tenant: "shop"})
+		proposed := planner.Propose(st, &part, plan.Options{Tenant: "shop"})
 		if pool := proposed.Desired.Index.Instances[web.Address].Pool; pool != "pool.vms" {
 			t.Errorf("its pool is %q", pool)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -98,7 +98,7 @@ func (l *lab) restoreBeside() (all []sim.Data) {
 	l.spec.Instances = append(l.spec.Instances, twin)
 	time.Sleep(time.Second)
 	l.apply()
-	l.do(planner.Ask{Action: planner.AskRestore, Instance: twin.Address, Snapshot: string(source.Address)})
+	l.do(plan.Ask{Action: plan.AskRestore, Instance: twin.Address, Snapshot: string(source.Address)})
 	in, _ := l.rec.State().Instances.Get(string(twin.Address))
 	for _, d := range in.BackedUpDisks() {
 		data, err := l.world.ReadFile(l.hostName(in.Host), d.Path)
@@ -192,7 +192,7 @@ func TestEachFailoverHoldsItsOwnDisks(t *testing.T) {
 		l.killHost(2)
 		l.apply()
 		l.passDays(2)
-		l.do(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm", Name: first})
+		l.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm", Name: first})
 		l.checkSees("after the revert of the first failover", newest)
 		l.expectHeld("once kvm2 is back")
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -97,7 +98,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 				}
 				if why == "overlay" {
 					l.wantInstances(1) // the purge was not accepted
-					ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+					ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 					l.apply()
 					if l.root("instance.vm[0]") != root {
 						t.Error("it doesn't come back")
@@ -161,7 +162,7 @@ func TestPurgeWaitsForMembers(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
-		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
 		l.checkConverged()
 		if _, err := l.purge("default"); err == nil || !strings.Contains(err.Error(), "level") {

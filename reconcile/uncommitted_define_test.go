@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -44,7 +44,7 @@ func TestWritesAfterAnUncommittedDefinitionAreKept(t *testing.T) {
 				l.apply()
 			}
 			l.wantInstances(1)
-			ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+			ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 		},
 		"rebuild elsewhere": func(l *lab) { l.wantInstances(1); l.expendable(); l.applyOnFirst(); fence(l) },
 		"restore elsewhere": func(l *lab) { backedUpOnFirst("local")(l); fence(l); l.approve(); ask(restoreLatest)(l) },

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -55,7 +56,7 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 				if name == "volume" {
 					l.spec.Instances = nil
 				}
-				ask(planner.Ask{Action: planner.AskUndelete, Instance: c.ask})(l)
+				ask(plan.Ask{Action: plan.AskUndelete, Instance: c.ask})(l)
 				l.approve()
 				l.kill()
 				time.Sleep(time.Hour)
@@ -92,7 +93,7 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 		l.wantInstances(0)
 		l.apply()
 		l.wantInstances(1)
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 		l.approve()
 		time.Sleep(time.Minute)
 		l.wantInstances(0)
@@ -122,7 +123,7 @@ func TestUndeleteStaysWithItsDisks(t *testing.T) {
 		l.apply()
 		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
 		if op := l.lastOperation(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
 			len(op.Tried) > 0 {
@@ -144,7 +145,7 @@ func TestUndeletedDiskIsOrdinary(t *testing.T) {
 			t.Fatalf("the trash has %v, want %s", l.trashedFiles(), root)
 		}
 		l.wantInstances(1)
-		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
 		if files := l.trashedFiles(); len(files) > 0 || l.only().Disks[0].Path != root {
 			t.Fatalf("after the undelete, it has %v, and the trash has %v", l.only().Disks, files)
@@ -204,7 +205,7 @@ func (l *lab) loseTrashOf(a spec.Address) {
 
 // applyFresh does what apply -fresh does.
 func (l *lab) applyFresh(a spec.Address) {
-	wanted, opts := l.copySpec(), planner.Options{Fresh: []spec.Address{a}}
+	wanted, opts := l.copySpec(), plan.Options{Fresh: []spec.Address{a}}
 	plan, _, err := l.c.Plan(l.t.Context(), &wanted, opts)
 	l.must(err)
 	approved, err := l.c.Approve(l.t.Context(), planner.Approval{

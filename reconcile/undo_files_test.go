@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -27,7 +27,7 @@ var copyingOperations = []struct {
 	{state.Migrate, "define", drainFirst},
 	{state.Shelve, "verify", func(l *lab) { l.setPower(spec.Shelved) }},
 	{state.MoveDisks, "decided", func(l *lab) { l.spec.Instances[0].Pool = "pool.b" }},
-	{state.TakeSnapshot, "verify", ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})},
+	{state.TakeSnapshot, "verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 }
 
 func (l *lab) filesOf(action state.Action) []journal.File {

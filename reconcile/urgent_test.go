@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -136,7 +137,7 @@ func TestRepairDoesNotWaitForASlowOffer(t *testing.T) {
 		l.apply()
 		offers := driftcontrol.NewSpecQueue()
 		defer l.startDriftController(driftcontrol.Options{Offers: offers})()
-		offers.Put(driftcontrol.Offer{Spec: new(l.copySpec()), Check: func(*planner.Plan) []planner.Message {
+		offers.Put(driftcontrol.Offer{Spec: new(l.copySpec()), Check: func(*plan.Plan) []plan.Message {
 			time.Sleep(20 * time.Minute)
 			return nil
 		}})

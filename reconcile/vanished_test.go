@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -22,7 +22,7 @@ func (l *lab) interruptColdMigration(power spec.Power, step string) (*state.Inst
 	in, data := l.stoppedGuest()
 	l.setPower(power)
 	l.apply()
-	ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+	ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 	l.interruptBefore(step)
 	return in, data
 }
@@ -77,7 +77,7 @@ func TestAdoptedGuestThatVanishesInAColdMigrationIsNotFrozen(t *testing.T) {
 		l.adoptWithAutostart()
 		in, _ := l.rec.State().Instances.Get("instance.old1")
 		want := l.workByHand("kvm1", in.UUID, 7)
-		ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Cold: true})(l)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Cold: true})(l)
 		l.interruptBefore(state.StepMoved)
 		l.removeAtBothEnds(in)
 		l.resumeWork()
@@ -116,7 +116,7 @@ func TestVanishedGuestThatMayHaveUsedItsCopyStaysFrozen(t *testing.T) {
 			l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.store", Name: "store", Path: "/srv/store"})
 			l.oneWithAVolume()
 			l.applyOnFirst()
-			ask(planner.Ask{Action: planner.AskMigrate, Instance: l.only().Address, Cold: true})(l)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: l.only().Address, Cold: true})(l)
 			l.interruptBefore(state.StepMoved)
 			l.workByHand("kvm2", l.only().UUID, 8)
 			l.removeAtBothEnds(l.only())

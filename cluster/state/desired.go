@@ -1,9 +1,6 @@
 package state
 
 import (
-	"slices"
-	"time"
-
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
@@ -89,24 +86,6 @@ func (d *Desired) Interruptions(block spec.Address) int {
 		}
 	}
 	return 1
-}
-
-// HealthyTime returns the min_healthy_time of a block or group.
-//
-// Deprecated: Use [Desired.WatchOf].
-func (d *Desired) HealthyTime(block spec.Address) time.Duration {
-	if d == nil {
-		return 0
-	}
-	if g := d.Index.Groups[block]; g != nil && g.Update != nil {
-		return g.Update.MinHealthyTime
-	}
-	for _, in := range slices.Backward(d.Spec.Instances) {
-		if in.Update != nil && in.Address.Block() == block {
-			return in.Update.MinHealthyTime
-		}
-	}
-	return 0
 }
 
 // Parallel returns how many migrations may be under way: with one host at either end, and in total.

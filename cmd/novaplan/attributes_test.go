@@ -22,6 +22,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/export"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -148,7 +149,7 @@ func (e shapingExample) checkBackup(f *shapedFleet) {
 	original := e.folder(f, e.one, "backup {\ninterval = \"24h\"\npool = pool.vms\n}\n")
 	built := f.build(original)
 	f.apply(original)
-	f.apply(original, planner.Ask{Action: planner.AskBackup, Instance: "instance.x"})
+	f.apply(original, plan.Ask{Action: plan.AskBackup, Instance: "instance.x"})
 	backups := status.BackupsIn(f.rec.State(), "instance.x")
 	if len(backups) == 0 {
 		f.t.Fatal("no backup was made")
@@ -274,9 +275,9 @@ func (f *shapedFleet) load(text string) *spec.Spec {
 	return folder.Spec
 }
 
-func (f *shapedFleet) plan(s *spec.Spec, asks ...planner.Ask) *planner.Plan {
+func (f *shapedFleet) plan(s *spec.Spec, asks ...plan.Ask) *plan.Plan {
 	f.t.Helper()
-	p, _, err := f.ctl.Plan(f.t.Context(), s, planner.Options{Asks: asks})
+	p, _, err := f.ctl.Plan(f.t.Context(), s, plan.Options{Asks: asks})
 	if f.must(err); len(p.Errors)+len(p.Unplaced) > 0 {
 		f.t.Fatalf("the plan has %+v and %+v", p.Errors, p.Unplaced)
 	}
@@ -294,11 +295,11 @@ func (f *shapedFleet) build(s *spec.Spec) *state.Instance {
 	return operations[at].Build
 }
 
-func (f *shapedFleet) apply(s *spec.Spec, asks ...planner.Ask) {
+func (f *shapedFleet) apply(s *spec.Spec, asks ...plan.Ask) {
 	f.t.Helper()
 	p := f.plan(s, asks...)
 	_, err := f.ctl.Approve(f.t.Context(), planner.Approval{
-		Spec: s, Options: planner.Options{Asks: asks}, Base: p.Base, Digest: p.Digest,
+		Spec: s, Options: plan.Options{Asks: asks}, Base: p.Base, Digest: p.Digest,
 		Request: fmt.Sprint("r", f.rec.State().Index),
 	})
 	f.must(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -78,12 +78,12 @@ func newBackup(c *cli.Context) *cobra.Command {
 		case *list:
 			return b.list(args)
 		case *verify:
-			return b.tend(planner.AskVerifyBackup, args)
+			return b.tend(plan.AskVerifyBackup, args)
 		case len(args) == 0:
 			return cli.UsageError(cmd,
 				"backup wants an address, such as instance.db; `novaplan backup list` shows all backups")
 		case *discard:
-			return b.tend(planner.AskDiscardBackup, args)
+			return b.tend(plan.AskDiscardBackup, args)
 		}
 		return b.backUp(args)
 	}
@@ -118,7 +118,7 @@ trash. It never deletes the files of a backup that another fleet has made.` + ba
 	}
 	b := newBackupCommand(c, cmd)
 	cli.HideFlags(cmd, "host")
-	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(planner.AskDiscardBackup, args) }
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(plan.AskDiscardBackup, args) }
 	return cmd
 }
 
@@ -132,7 +132,7 @@ checks all backups. A damaged one is marked in novaplan backup list.` + backupsH
 	}
 	b := newBackupCommand(c, cmd)
 	cli.HideFlags(cmd, "host")
-	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(planner.AskVerifyBackup, args) }
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(plan.AskVerifyBackup, args) }
 	return cmd
 }
 
@@ -250,7 +250,7 @@ func (b *backupCommand) list(names []string) error {
 	return err
 }
 
-func (b *backupCommand) tend(action planner.AskAction, names []string) error {
+func (b *backupCommand) tend(action plan.AskAction, names []string) error {
 	all, err := b.find(names)
 	if err != nil {
 		return err
@@ -258,7 +258,7 @@ func (b *backupCommand) tend(action planner.AskAction, names []string) error {
 	if len(all) == 0 {
 		return errors.New("there are no backups in pools or folders of their own")
 	}
-	if own := discardableBackups(all, names); action == planner.AskDiscardBackup && len(own) < len(all) {
+	if own := discardableBackups(all, names); action == plan.AskDiscardBackup && len(own) < len(all) {
 		if len(own) == 0 {
 			return errors.New("these backups are of other fleets, whose files stay; by its ID, the record forgets one")
 		}
@@ -276,7 +276,7 @@ func (b *backupCommand) scan(place string) error {
 	if err := checkPlace(place); err != nil {
 		return err
 	}
-	ask := wire.Ask{Action: string(planner.AskScanBackups), Instance: string(planner.ScannedFolder), Name: place}
+	ask := wire.Ask{Action: string(plan.AskScanBackups), Instance: string(plan.ScannedFolder), Name: place}
 	if a, err := spec.ParseAddress(place); err == nil && a.Kind() == "pool" {
 		ask.Instance, ask.Name, ask.Host = string(a), "", b.host
 	} else if b.host != "" {

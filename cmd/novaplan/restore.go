@@ -21,7 +21,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -71,7 +71,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore -all -from bucket.offsite`,
 	}
 	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
-	r.request.Action = string(planner.AskRestore)
+	r.request.Action = string(plan.AskRestore)
 	addAsAppliedFlag(cmd, &r.flags)
 	ask := &r.request
 	cmd.Flags().StringVar(&ask.Name, "backup", "",

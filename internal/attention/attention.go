@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,7 +21,7 @@ import (
 type Input struct {
 	State state.State
 	Now   time.Time
-	Seen  *planner.Observed
+	Seen  *observed.Fleet
 	// IsFresh is set if Seen was made for this list. Otherwise its files may have been listed long ago.
 	IsFresh bool
 	Drift   *drift.Status // nil if no drift controller runs here
@@ -112,7 +113,7 @@ type finder struct {
 
 // Find returns what needs attention under the applied spec.
 func Find(in Input) List {
-	in.Seen = cmp.Or(in.Seen, &planner.Observed{})
+	in.Seen = cmp.Or(in.Seen, &observed.Fleet{})
 	f := &finder{Input: in, List: List{undecided: map[Key]bool{}}, byKey: map[Key]*Item{}}
 	if in.State.Site.Holds() {
 		f.addHold()

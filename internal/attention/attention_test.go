@@ -26,7 +26,7 @@ const db, shopWeb spec.Address = "instance.db", "shop/instance.web"
 type fleet struct {
 	attention.Input
 	spec *spec.Spec
-	host *planner.HostObservation
+	host *observed.Host
 	db   *state.Instance
 }
 
@@ -34,12 +34,12 @@ func newFleet() *fleet {
 	f := &fleet{spec: &spec.Spec{Pools: []spec.Pool{{Address: "pool.nas", Path: "/nas", Shared: true}}}}
 	f.Now, f.IsFresh = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), true
 	f.Members = []attention.Member{{ID: "x", IsLeader: true, IsVoter: true}}
-	f.Seen = &planner.Observed{
-		Hosts: map[spec.Address]*planner.HostObservation{}, Listed: []string{"/nas"}, Written: map[string]int64{},
+	f.Seen = &observed.Fleet{
+		Hosts: map[spec.Address]*observed.Host{}, Listed: []string{"/nas"}, Written: map[string]int64{},
 	}
 	for _, name := range []string{"b", "a"} {
 		f.spec.Hosts = append(f.spec.Hosts, spec.Host{Address: spec.NewAddress("host", name), Name: name})
-		f.host = &planner.HostObservation{Reachable: true, Claimed: true, LastSeen: f.Now, Revision: 1}
+		f.host = &observed.Host{Reachable: true, Claimed: true, LastSeen: f.Now, Revision: 1}
 		f.host.Inventory.Pools = []state.PoolInventory{{Path: "/nas", CapacityMiB: 1000, AvailableMiB: 500}}
 		f.Seen.Hosts[spec.NewAddress("host", name)] = f.host
 	}
@@ -51,8 +51,8 @@ func newFleet() *fleet {
 			Disks: []state.Disk{{Role: "root", Path: id}}, CreatedAt: f.Now.Add(-time.Hour),
 		})
 		f.spec.Instances, f.Seen.Written[id] = append(f.spec.Instances, spec.Instance{Address: a}), 1
-		f.host.Domains = append(f.host.Domains, planner.Domain{
-			UUID: id, Address: a, Cluster: "c", Power: planner.PowerRunning, Persistent: true, Disks: []string{id},
+		f.host.Domains = append(f.host.Domains, observed.Domain{
+			UUID: id, Address: a, Cluster: "c", Power: observed.PowerRunning, Persistent: true, Disks: []string{id},
 		})
 	}
 	f.State = st.Reindex()
@@ -100,7 +100,7 @@ func (f *fleet) backUp(nights ...string) {
 }
 
 func (f *fleet) stopForRoll(stage state.RollStage) {
-	f.host.Domains[0].Power, f.db.Stopped = planner.PowerOff, true
+	f.host.Domains[0].Power, f.db.Stopped = observed.PowerOff, true
 	f.State.Roll = &state.Roll{
 		Hosts: []state.RollHost{{Host: state.HostRef{Name: "a"}, Stage: stage}}, Stops: []string{f.db.UUID},
 	}
@@ -116,7 +116,7 @@ func (f *fleet) breakStop(during ...state.Operation) {
 }
 
 func (f *fleet) pauseByIOError() {
-	f.host.Domains[0].Power, f.host.Domains[0].PauseReason = planner.PowerPaused, planner.PausedByIOError
+	f.host.Domains[0].Power, f.host.Domains[0].PauseReason = observed.PowerPaused, observed.PausedByIOError
 }
 
 func (f *fleet) strand(outcome string) {
@@ -132,13 +132,13 @@ func TestFind(t *testing.T) {
 		want   string
 	}{
 		"in order":      {func(*fleet) {}, ""},
-		"crashed":       {func(f *fleet) { f.host.Domains[0].Power = planner.PowerCrashed }, down},
+		"crashed":       {func(f *fleet) { f.host.Domains[0].Power = observed.PowerCrashed }, down},
 		"missing":       {func(f *fleet) { f.host.Domains = f.host.Domains[1:] }, down},
-		"never started": {func(f *fleet) { f.host.Domains[0].Power, f.db.Stopped = planner.PowerOff, true }, down},
-		"paused by hand": {func(f *fleet) { f.host.Domains[0].Power = planner.PowerPaused },
+		"never started": {func(f *fleet) { f.host.Domains[0].Power, f.db.Stopped = observed.PowerOff, true }, down},
+		"paused by hand": {func(f *fleet) { f.host.Domains[0].Power = observed.PowerPaused },
 			"warning guest_down instance.db"},
 		"meant to be off": {func(f *fleet) {
-			f.host.Domains[0].Power, f.db.Stopped, f.spec.Instances[0].State = planner.PowerOff, true, spec.Stopped
+			f.host.Domains[0].Power, f.db.Stopped, f.spec.Instances[0].State = observed.PowerOff, true, spec.Stopped
 		}, ""},
 		"runs against its stop": {func(f *fleet) { f.breakStop() }, "critical stop_broken instance.db"},
 		"runs against its stop during other work": {func(f *fleet) {
@@ -160,18 +160,18 @@ func TestFind(t *testing.T) {
 			f.breakStop(state.Operation{Action: state.Stop, Phase: state.Done, Ended: f.Now})
 		}, ""},
 		"started since it was seen": {func(f *fleet) {
-			f.host.Domains[0].Power, f.host.LastSeen = planner.PowerOff, f.Now.Add(-time.Second)
+			f.host.Domains[0].Power, f.host.LastSeen = observed.PowerOff, f.Now.Add(-time.Second)
 			f.record(state.Operation{Phase: state.Done, Ended: f.Now})
 		}, ""},
 		"crashed during its backup": {func(f *fleet) {
-			f.host.Domains[0].Power = planner.PowerOff
+			f.host.Domains[0].Power = observed.PowerOff
 			f.record(state.Operation{ID: "1", Phase: state.Running, Kind: state.Elsewhere, Backup: &state.BackupJob{}})
 			f.State = f.State.Reindex()
 		}, down},
 		"stopped by a roll":     {func(f *fleet) { f.stopForRoll(state.RollEmpty) }, "info guest_down instance.db"},
 		"left off after a roll": {func(f *fleet) { f.stopForRoll(state.RollBack) }, down},
 		"queued for the site's start": {func(f *fleet) {
-			f.host.Domains[0].Power = planner.PowerOff
+			f.host.Domains[0].Power = observed.PowerOff
 			f.record(state.Operation{Phase: state.Pending, Reason: state.Reason{Code: planner.ReasonSiteStart}})
 		}, ""},
 		"disk lost":                  {func(f *fleet) { delete(f.Seen.Written, "/nas/0") }, "critical disk_lost instance.db"},
@@ -182,7 +182,7 @@ func TestFind(t *testing.T) {
 			"critical pool_full pool /nas, " + down},
 		"paused on a pool with room": {func(f *fleet) { f.pauseByIOError() }, down},
 		"unmounted": {func(f *fleet) {
-			f.host.Inventory.Pools[0].AvailableMiB, f.host.Idle = 0, []planner.IdlePool{{Path: "/nas", Why: "empty"}}
+			f.host.Inventory.Pools[0].AvailableMiB, f.host.Idle = 0, []observed.IdlePool{{Path: "/nas", Why: "empty"}}
 		}, "critical storage_missing host.a"},
 		"backup just due":            {func(f *fleet) { f.spec.Instances[0].Backup = &spec.Backup{Interval: 50 * time.Minute} }, ""},
 		"backups copied":             {func(f *fleet) { f.backUp("copied", "copied") }, ""},
@@ -196,7 +196,7 @@ func TestFind(t *testing.T) {
 		"backup late and failed": {func(f *fleet) {
 			f.spec.Instances[0].Backup = &spec.Backup{Interval: time.Minute}
 			f.record(state.Operation{Action: state.TakeSnapshot, Snapshot: &state.DiskSnapshot{BackupOf: f.db.UUID},
-				Reason: state.Reason{Code: planner.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
+				Reason: state.Reason{Code: plan.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
 		}, "warning backup_failing instance.db, warning backup_overdue instance.db"},
 		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} },
 			"info n_plus_one fleet"},
@@ -216,7 +216,7 @@ func TestFind(t *testing.T) {
 		"local": {func(f *fleet) { f.strand(plan.WaitsLocal); f.spec.Fencing.Enabled = true }, "info failover fleet"},
 		"held, and off or unplanned since": {func(f *fleet) {
 			f.State.Restoration = &state.Restoration{Held: []string{""}, TakenOver: true}
-			f.host.Domains[0].Power, f.HasPlan = planner.PowerOff, true
+			f.host.Domains[0].Power, f.HasPlan = observed.PowerOff, true
 			f.Gaps = []drift.Gap{{Address: "instance.newer"}}
 		}, "warning restored stack default, warning guest_down instance.db"},
 		"restored, and moved since": {func(f *fleet) {
@@ -244,12 +244,12 @@ func TestFind(t *testing.T) {
 
 func TestAGuestOnAnotherHost(t *testing.T) {
 	const twice, interrupted = "critical frozen instance.db", "warning stalled instance.db"
-	on, off := planner.Domain{Power: planner.PowerRunning}, planner.Domain{Power: planner.PowerOff}
-	sending := planner.Domain{Power: planner.PowerRunning, Migrating: true}
-	sent := planner.Domain{Power: planner.PowerPaused, PauseReason: "migration"}
-	incoming := planner.Domain{Power: planner.PowerIncoming}
+	on, off := observed.Domain{Power: observed.PowerRunning}, observed.Domain{Power: observed.PowerOff}
+	sending := observed.Domain{Power: observed.PowerRunning, Migrating: true}
+	sent := observed.Domain{Power: observed.PowerPaused, PauseReason: "migration"}
+	incoming := observed.Domain{Power: observed.PowerIncoming}
 	for name, c := range map[string]struct {
-		source, destination planner.Domain
+		source, destination observed.Domain
 		migration           state.Phase
 		isUnattended        bool
 		want                string
@@ -290,7 +290,7 @@ func TestAGuestOnAnotherHost(t *testing.T) {
 
 func TestATenantSeesTheEffectAndAnOperatorTheCause(t *testing.T) {
 	f := newFleet()
-	*f.host = planner.HostObservation{}
+	*f.host = observed.Host{}
 	for s, want := range map[scope.Scope]string{
 		{Selected: true, Tenant: "shop"}:                  "critical host_silent host.a",
 		{Selected: true, Tenant: "shop", Confined: true}:  "critical guest_down shop/instance.web",
@@ -307,7 +307,7 @@ func TestASilentHostIsCriticalOnceItWouldBeNotified(t *testing.T) {
 		0: "warning", 59 * time.Second: "warning", time.Minute: "critical",
 	} {
 		f := newFleet()
-		*f.host, f.Drift = planner.HostObservation{}, &drift.Status{}
+		*f.host, f.Drift = observed.Host{}, &drift.Status{}
 		if silent > 0 {
 			f.Drift.Reports = []drift.Report{{Since: f.Now.Add(-silent)}}
 			f.Drift.Reports[0].Kind, f.Drift.Reports[0].Address = drift.Host, "host.a"
@@ -344,7 +344,7 @@ func BenchmarkFind(b *testing.B) {
 	for i := range 10_000 {
 		in, d := *f.db, f.host.Domains[0]
 		in.Address, in.UUID = spec.Address(fmt.Sprintf("instance.web[%d]", i)), fmt.Sprint(i)
-		d.Address, d.UUID, d.Power = in.Address, in.UUID, planner.PowerOff
+		d.Address, d.UUID, d.Power = in.Address, in.UUID, observed.PowerOff
 		f.State.Instances, f.host.Domains = f.State.Instances.With(string(in.Address), &in), append(f.host.Domains, d)
 		f.spec.Instances = append(f.spec.Instances, spec.Instance{Address: in.Address})
 	}

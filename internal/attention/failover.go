@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -24,7 +25,7 @@ type Outlook struct {
 
 // NewOutlook works an outlook out, which takes seconds in a large fleet. It returns nil until every host has been
 // observed, because the others would count as having no room.
-func NewOutlook(st state.State, seen *planner.Observed, servers planner.Servers) *Outlook {
+func NewOutlook(st state.State, seen *observed.Fleet, servers planner.Servers) *Outlook {
 	if st.Desired == nil {
 		return nil
 	}
@@ -51,7 +52,7 @@ func without(all, some []string) []string {
 }
 
 // isOutdated reports whether a host has come back since.
-func (o *Outlook) isOutdated(seen *planner.Observed) bool {
+func (o *Outlook) isOutdated(seen *observed.Fleet) bool {
 	return slices.ContainsFunc(o.silent, func(a spec.Address) bool {
 		return seen.Hosts[a] != nil && seen.Hosts[a].Reachable
 	})

@@ -9,8 +9,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -49,7 +49,7 @@ func (f *finder) addGaps() {
 // isRisk reports whether a gap is a missing protection. That may last long, so it has an item of its own, which neither
 // hides its subject's other troubles nor is hidden by them.
 func isRisk(g drift.Gap) bool {
-	return g.Code == planner.CodeExposed || g.Code == planner.CodeUnenforced
+	return g.Code == plan.CodeExposed || g.Code == plan.CodeUnenforced
 }
 
 // leaveGapsUndecided keeps an item from ending merely because its work is tried again, or its host is silent.
@@ -116,7 +116,7 @@ func (f *finder) addReason(g drift.Gap) bool {
 	if item == nil || item.Severity == info || g.Class == drift.Left {
 		return false
 	}
-	isNews := !item.hasReason && g.Code != planner.CodeIOError // The item tells of that itself.
+	isNews := !item.hasReason && g.Code != plan.CodeIOError // The item tells of that itself.
 	if isNews && (g.Class != drift.Undone || g.Tries.Withdrawn || g.Tries.N > 0) {
 		item.Problem, item.hasReason = item.Problem+": "+describeGap(g), true
 	}
@@ -159,9 +159,9 @@ func (f *finder) addGap(subject spec.Address, problem string, g drift.Gap) {
 func describeGap(g drift.Gap) string {
 	switch {
 	case g.Address.Tenant() == "":
-	case g.Code == planner.CodeScheduler:
+	case g.Code == plan.CodeScheduler:
 		return "the fleet's scheduler failed"
-	case g.Code == planner.CodeAddressTaken: // If the address were a host's, its redaction would tell whose.
+	case g.Code == plan.CodeAddressTaken: // If the address were a host's, its redaction would tell whose.
 		return "it doesn't get an address that its block asks for"
 	}
 	return g.Problem
@@ -177,7 +177,7 @@ func adviseOnGap(g drift.Gap) string {
 		return "`novaplan apply` does it after all; otherwise take its edit back"
 	case g.Class == drift.Undone:
 		return "`novaplan apply` does it"
-	case g.Code == planner.CodeNoValidHost && g.Class == drift.Unplaced:
+	case g.Code == plan.CodeNoValidHost && g.Class == drift.Unplaced:
 		return "add a host, make room, or change what is asked for; `novaplan plan` shows more"
 	case g.Address.Tenant() != "", // The advice was written for the fleet's operators.
 		len(g.Advice) == 0, len(g.Advice) > maxAdviceLines, slices.ContainsFunc(g.Advice, isIndented):

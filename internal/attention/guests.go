@@ -12,6 +12,8 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -52,8 +54,8 @@ func (f *finder) addGuests() {
 			f.leaveUndecided(a, GuestDown, DiskLost, Drift, Unplugged)
 		case losses[a].Problem != "":
 			f.add(keyOf(DiskLost, a, ""), losses[a].Problem, losses[a].Remedy)
-		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d planner.Domain) bool {
-			return d.UUID == in.UUID && d.Power == planner.PowerRunning
+		case wanted && in.Stopped && !slices.ContainsFunc(o.Domains, func(d observed.Domain) bool {
+			return d.UUID == in.UUID && d.Power == observed.PowerRunning
 		}):
 			f.addUnstarted(in)
 		default:
@@ -86,7 +88,7 @@ func (f *finder) addUnstarted(in *state.Instance) {
 }
 
 func (f *finder) adviseStart(in *state.Instance) string {
-	return cmp.Or(planner.Objection(f.State, in, planner.AskStart), advise.Command("start %s", in.Address))
+	return cmp.Or(planner.Objection(f.State, in, plan.AskStart), advise.Command("start %s", in.Address))
 }
 
 // findLastWork returns when the last operation on each instance ended. That is after Now if one is running, or if one

@@ -7,18 +7,19 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 func TestCrashLoopTellsItsTries(t *testing.T) {
 	f := newFleet()
-	f.host.Domains[0].Power, f.Drift = planner.PowerCrashed, &drift.Status{}
+	f.host.Domains[0].Power, f.Drift = observed.PowerCrashed, &drift.Status{}
 	for n := range 3 {
 		at := f.Now.Add(time.Duration(n-3) * time.Minute)
 		f.State.Operations = f.State.Operations.With(fmt.Sprint(n), &state.Operation{
 			ID: fmt.Sprint(n), Instance: db, Action: state.StartUp, Phase: state.Done, Approved: at, Ended: at,
-			Reason: state.Reason{Code: planner.ReasonFoundCrashed},
+			Reason: state.Reason{Code: plan.ReasonFoundCrashed},
 		})
 	}
 	const crashed = "it should run, but it crashed"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -44,7 +44,7 @@ func (f *finder) addHosts() {
 // mayBeOff reports whether an operator has taken a host out of service.
 func mayBeOff(st state.State, h *spec.Host) bool { return state.IsDeclaredFenced(h) || st.MayBeOff(h) }
 
-func (f *finder) addSilentHost(h *spec.Host, o *planner.HostObservation) {
+func (f *finder) addSilentHost(h *spec.Host, o *observed.Host) {
 	policy := f.State.Whole().Fencing.WithDefaults()
 	item := f.add(keyOf(HostSilent, h.Address, ""), "it "+o.Trouble()+": "+o.Error,
 		"`novaplan doctor` looks for the cause")

@@ -9,22 +9,23 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // activeDomain is a domain that runs or is paused.
 type activeDomain struct {
-	*planner.Domain
+	*observed.Domain
 	host *spec.Host
-	seen *planner.HostObservation
+	seen *observed.Host
 }
 
 func (d activeDomain) isMigrating() bool {
-	return d.Migrating || d.Power == planner.PowerPaused &&
+	return d.Migrating || d.Power == observed.PowerPaused &&
 		slices.Contains([]string{"migration", "starting_up", "postcopy"}, d.PauseReason)
 }
 
-func (d activeDomain) isOn(o *planner.HostObservation) bool {
+func (d activeDomain) isOn(o *observed.Host) bool {
 	return o == d.seen || o != nil && o.Inventory.UUID != "" && o.Inventory.UUID == d.seen.Inventory.UUID
 }
 
@@ -38,7 +39,7 @@ func (f *finder) findActiveDomains() map[string][]activeDomain {
 		}
 		for j := range o.Domains {
 			d := &o.Domains[j]
-			if d.Power.Active() && d.Power != planner.PowerIncoming &&
+			if d.Power.Active() && d.Power != observed.PowerIncoming &&
 				(d.Cluster == "" || d.Cluster == f.State.ClusterID) &&
 				!slices.ContainsFunc(active[d.UUID], func(other activeDomain) bool { return other.isOn(o) }) {
 				active[d.UUID] = append(active[d.UUID], activeDomain{d, &hosts[i], o})

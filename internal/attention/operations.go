@@ -7,7 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 )
 
 // addStalls lists the operations that get no further, unless a freeze or a silent host is listed as the cause.
@@ -68,7 +68,7 @@ func (f *finder) addInterrupted(op *state.Operation) {
 		item.Problem += "; the guest isn't seen to run"
 	}
 	if op.Action != state.Create && f.shouldRun(in.Address) &&
-		!slices.ContainsFunc(domains, func(d activeDomain) bool { return d.Power == planner.PowerRunning }) {
+		!slices.ContainsFunc(domains, func(d activeDomain) bool { return d.Power == observed.PowerRunning }) {
 		item.Severity = critical
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,11 +65,11 @@ func (f *finder) addPools() {
 type PausedPools map[[2]string]bool
 
 // FindPausedPools looks for such guests on the hosts that answer.
-func FindPausedPools(st state.State, seen *planner.Observed) PausedPools {
+func FindPausedPools(st state.State, seen *observed.Fleet) PausedPools {
 	all := PausedPools{}
 	for host, o := range seen.Hosts {
 		for i := 0; o.Reachable && i < len(o.Domains); i++ {
-			if d := &o.Domains[i]; d.Power == planner.PowerPaused && d.PauseReason == planner.PausedByIOError {
+			if d := &o.Domains[i]; d.Power == observed.PowerPaused && d.PauseReason == observed.PausedByIOError {
 				all.addGuest(st, host, d)
 			}
 		}
@@ -78,7 +77,7 @@ func FindPausedPools(st state.State, seen *planner.Observed) PausedPools {
 	return all
 }
 
-func (all PausedPools) addGuest(st state.State, host spec.Address, d *planner.Domain) {
+func (all PausedPools) addGuest(st state.State, host spec.Address, d *observed.Domain) {
 	in, ok := st.Instances.Get(string(d.Address))
 	for i := 0; ok && in.UUID == d.UUID && i < len(in.Disks); i++ {
 		switch pool := in.PoolOf(in.Disks[i]); {
@@ -144,7 +143,7 @@ func (f *finder) describeWriteObstacle(in *state.Instance) string {
 
 const adviseDoctor = "`novaplan doctor` says how to mend it"
 
-func (f *finder) addMissingStorage(h *spec.Host, o *planner.HostObservation) {
+func (f *finder) addMissingStorage(h *spec.Host, o *observed.Host) {
 	if o.Gaps.NoStorage {
 		f.leaveUndecided(h.Address, StorageMissing)
 		f.add(keyOf(StorageMissing, h.Address, ""), "libvirt's storage driver doesn't answer", adviseDoctor)

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // addSetbacks lists the guests that didn't get ready, and the rollouts that they have halted.
@@ -19,7 +20,7 @@ func (f *finder) addSetbacks() {
 		if s.Away && f.shouldRun(a) && f.byKey[keyOf(GuestDown, a, "")] == nil {
 			remedy := advise.Command("console -log %s", a) + " shows its boot, and `novaplan apply` checks it again"
 			if s.Action == state.Rebuild && !s.Reverted {
-				remedy += "; " + cmp.Or(planner.Objection(f.State, in, planner.AskRevert),
+				remedy += "; " + cmp.Or(planner.Objection(f.State, in, plan.AskRevert),
 					advise.Command("revert %s", a)+" brings back its old disk")
 			}
 			f.add(keyOf(NotReady, a, ""), "not ready: "+s.Why, remedy)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 )
 
 // addImpairments lists a guest that libvirt has as running, and that is of no use all the same. Unlike drift, that is
@@ -27,7 +27,7 @@ func (f *finder) addImpairments(in *state.Instance) {
 	}
 }
 
-func (f *finder) addUnplugged(in *state.Instance, d *planner.Domain) {
+func (f *finder) addUnplugged(in *state.Instance, d *observed.Domain) {
 	var macs, commands []string
 	for _, tap := range d.Unplugged {
 		macs = append(macs, tap.MAC)

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -14,15 +14,15 @@ func TestStartObstaclesAreListed(t *testing.T) {
 	for name, c := range map[string]struct {
 		obstacle state.Obstacle
 		ignored  []string
-		seen     *planner.Inspection
+		seen     *observed.Inspection
 		want     string
 	}{
 		"certain":          {certain, nil, nil, warning},
 		"doubt":            {doubt, []string{"vdb"}, nil, warning},
 		"certain, ignored": {certain, []string{"tpm"}, nil, info},
 		"doubt, ignored":   {doubt, []string{"tpm"}, nil, ""},
-		"seen mended":      {certain, nil, &planner.Inspection{}, ""},
-		"not inspected":    {certain, nil, &planner.Inspection{Error: "it hangs"}, warning},
+		"seen mended":      {certain, nil, &observed.Inspection{}, ""},
+		"not inspected":    {certain, nil, &observed.Inspection{Error: "it hangs"}, warning},
 		"only to moves":    {state.Obstacle{Prevents: state.CanMove}, nil, nil, ""},
 	} {
 		in := &state.Instance{Address: "instance.a", Host: "host.h", UUID: "u",
@@ -32,8 +32,8 @@ func TestStartObstaclesAreListed(t *testing.T) {
 		f.State.Desired.Index = spec.NewIndex(&spec.Spec{
 			Instances: []spec.Instance{{Address: in.Address, IgnoreObstacles: c.ignored}},
 		})
-		f.Seen = &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{
-			in.Host: {Inspected: map[string]*planner.Inspection{in.UUID: c.seen}},
+		f.Seen = &observed.Fleet{Hosts: map[spec.Address]*observed.Host{
+			in.Host: {Inspected: map[string]*observed.Inspection{in.UUID: c.seen}},
 		}}
 		got := ""
 		if f.addStartObstacles(in); len(f.Items) > 0 {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,7 +20,7 @@ func (f *finder) addBrokenStops() {
 	lastStop := f.findLastEnds(func(op *state.Operation) bool { return op.Action == state.Stop })
 	for _, in := range stopped {
 		a, domains := in.Address, f.active[in.UUID]
-		at := slices.IndexFunc(domains, func(d activeDomain) bool { return d.Power == planner.PowerRunning })
+		at := slices.IndexFunc(domains, func(d activeDomain) bool { return d.Power == observed.PowerRunning })
 		if at < 0 {
 			if o := f.Seen.Hosts[in.Host]; o == nil || !o.Reachable || len(domains) > 0 { // A backup may pause it.
 				f.leaveUndecided(a, StopBroken)

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 )
 
 // findAlterations reports the disks that were resized by hand, and those whose backing file is gone.
 func (f *finder) findAlterations() {
 	fleet := f.Shared
 	if fleet == nil {
-		fleet = &planner.Observed{}
+		fleet = &observed.Fleet{}
 	}
 	if !fleet.HasAlterations(f.seen) {
 		return

@@ -2,7 +2,8 @@ package drift
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,7 +18,7 @@ func ShouldBeOn(st state.State, in *state.Instance) bool {
 
 // EarlyStarts returns the guests that a plan would start before a dependency that is expected back, each with that
 // dependency. A plan can order only its own operations, and has none for a guest whose host doesn't answer.
-func EarlyStarts(st state.State, seen *planner.Observed, p *planner.Plan) map[spec.Address]*state.Instance {
+func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Address]*state.Instance {
 	s := &startOrder{st: st, starts: map[spec.Address]bool{}, missing: map[spec.Address]*state.Instance{}}
 	hasDependencies := false
 	for i := range p.Operations {
@@ -48,8 +49,8 @@ type startOrder struct {
 }
 
 // findAwaited lists the guests that aren't seen to run, and that no policy leaves off.
-func (s *startOrder) findAwaited(seen *planner.Observed) {
-	power := map[[2]string]planner.Power{}
+func (s *startOrder) findAwaited(seen *observed.Fleet) {
+	power := map[[2]string]observed.Power{}
 	for address, h := range seen.Hosts {
 		for i := 0; h.Reachable && i < len(h.Domains); i++ {
 			power[[2]string{string(address), h.Domains[i].UUID}] = h.Domains[i].Power
@@ -58,7 +59,7 @@ func (s *startOrder) findAwaited(seen *planner.Observed) {
 	s.awaited = map[spec.Address][]*state.Instance{}
 	for _, in := range s.st.Instances.All() {
 		a, kind, is := in.Address, Stopped, power[[2]string{string(in.Host), in.UUID}]
-		if is == planner.PowerCrashed {
+		if is == observed.PowerCrashed {
 			kind = Crashed
 		}
 		comesBack := s.st.Site.Restarts(in.UUID) || in.StartsWithHost() || PolicyFor(s.st, kind, a) == state.DriftMend

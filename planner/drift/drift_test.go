@@ -8,7 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -36,7 +37,7 @@ func TestPolicies(t *testing.T) {
 			t.Errorf("%s: %s, want %s", kind, got, want)
 		}
 	}
-	if diff := cmp.Diff([]string{planner.ReasonFoundStopped}, Ignored(s)); diff != "" {
+	if diff := cmp.Diff([]string{plan.ReasonFoundStopped}, Ignored(s)); diff != "" {
 		t.Errorf("ignored: %s", diff)
 	}
 	for _, code := range Unrepaired(s) {
@@ -44,7 +45,7 @@ func TestPolicies(t *testing.T) {
 			t.Errorf("%s is left", code)
 		}
 	}
-	if KindOf(planner.ReasonNew) != Unfinished || KindOf(planner.ReasonFoundMissing) != Missing {
+	if KindOf(plan.ReasonNew) != Unfinished || KindOf(plan.ReasonFoundMissing) != Missing {
 		t.Error("wrong kinds of reasons")
 	}
 }
@@ -117,8 +118,8 @@ func at(minute int, phase state.Phase, code, message string) state.Operation {
 }
 
 func TestTries(t *testing.T) {
-	started := func(minute int) state.Operation { return at(minute, state.Done, planner.ReasonFoundStopped, "") }
-	failed := func(minute int) state.Operation { return at(minute, state.Failed, planner.ReasonNew, "no") }
+	started := func(minute int) state.Operation { return at(minute, state.Done, plan.ReasonFoundStopped, "") }
+	failed := func(minute int) state.Operation { return at(minute, state.Failed, plan.ReasonNew, "no") }
 	for name, c := range map[string]struct {
 		ops       []state.Operation
 		n         int
@@ -126,33 +127,33 @@ func TestTries(t *testing.T) {
 		withdrawn bool
 	}{
 		"nothing":            {nil, 0, 0, false},
-		"what was asked for": {[]state.Operation{at(0, state.Done, planner.ReasonStateChanged, "")}, 0, 0, false},
+		"what was asked for": {[]state.Operation{at(0, state.Done, plan.ReasonStateChanged, "")}, 0, 0, false},
 		"once":               {[]state.Operation{started(0)}, 1, 1, false},
 		"twice":              {[]state.Operation{started(0), started(1)}, 2, 3, false},
 		"a loop":             {[]state.Operation{started(0), started(1), started(3), started(7)}, 4, 15, false},
 		"well in between":    {[]state.Operation{started(0), started(1), started(20)}, 1, 21, false},
 		"failed":             {[]state.Operation{failed(0), failed(5)}, 2, 7, false},
-		"worked at last": {[]state.Operation{failed(0), at(5, state.Done, planner.ReasonNew, "")}, 0, 0,
+		"worked at last": {[]state.Operation{failed(0), at(5, state.Done, plan.ReasonNew, "")}, 0, 0,
 			false},
-		"cancelled": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew,
+		"cancelled": {[]state.Operation{at(0, state.Cancelled, plan.ReasonNew,
 			state.CancelledByHand+" by token aa")}, 0, 0, true},
-		"cancelled, then asked": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand),
-			at(1, state.Done, planner.ReasonNew, "")}, 0, 0, false},
-		"replaced": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, "no longer planned")},
+		"cancelled, then asked": {[]state.Operation{at(0, state.Cancelled, plan.ReasonNew, state.CancelledByHand),
+			at(1, state.Done, plan.ReasonNew, "")}, 0, 0, false},
+		"replaced": {[]state.Operation{at(0, state.Cancelled, plan.ReasonNew, "no longer planned")},
 			0, 0, false},
-		"could not be started": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew,
+		"could not be started": {[]state.Operation{at(0, state.Cancelled, plan.ReasonNew,
 			state.Unstartable+": no room")}, 1, 1, false},
-		"backups, one an hour": {[]state.Operation{at(0, state.Done, planner.ReasonBackup, ""),
-			at(60, state.Done, planner.ReasonBackup, "")}, 0, 0, false},
-		"a cancelled backup": {[]state.Operation{at(0, state.Cancelled, planner.ReasonBackup,
+		"backups, one an hour": {[]state.Operation{at(0, state.Done, plan.ReasonBackup, ""),
+			at(60, state.Done, plan.ReasonBackup, "")}, 0, 0, false},
+		"a cancelled backup": {[]state.Operation{at(0, state.Cancelled, plan.ReasonBackup,
 			state.CancelledByHand)}, 1, 1, false},
-		"under way": {[]state.Operation{at(0, state.Running, planner.ReasonFoundStopped, "")}, 0, 0,
+		"under way": {[]state.Operation{at(0, state.Running, plan.ReasonFoundStopped, "")}, 0, 0,
 			false},
 		"no longer than the most": {[]state.Operation{started(0), started(1), started(3), started(7), started(15),
 			started(31), started(63), started(123)}, 8, 183, false},
 	} {
 		like := &state.Operation{
-			Action: state.StartUp, Instance: "instance.a", Reason: state.Reason{Code: planner.ReasonNew},
+			Action: state.StartUp, Instance: "instance.a", Reason: state.Reason{Code: plan.ReasonNew},
 		}
 		if len(c.ops) > 0 {
 			like.Reason = c.ops[0].Reason
@@ -170,11 +171,11 @@ func TestTries(t *testing.T) {
 
 // TestBackupsAreNoWord: a cancelled operation stays cancelled even if the instance is backed up later.
 func TestBackupsAreNoWord(t *testing.T) {
-	backup := at(60, state.Done, planner.ReasonBackup, "")
+	backup := at(60, state.Done, plan.ReasonBackup, "")
 	backup.Snapshot = &state.DiskSnapshot{BackupOf: "uuid"}
-	st := recordWith(at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand), backup)
+	st := recordWith(at(0, state.Cancelled, plan.ReasonNew, state.CancelledByHand), backup)
 	if !TriesOf(st).Of(&state.Operation{Action: state.StartUp, Instance: "instance.a",
-		Reason: state.Reason{Code: planner.ReasonNew}}).Withdrawn {
+		Reason: state.Reason{Code: plan.ReasonNew}}).Withdrawn {
 		t.Error("a backup makes a cancelled operation go on")
 	}
 }
@@ -183,17 +184,17 @@ func TestBackupsAreNoWord(t *testing.T) {
 // doesn't.
 func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 	for first, want := range map[string]bool{state.CancelledByHand: true, "no longer planned": false} {
-		st := recordWith(at(0, state.Cancelled, planner.ReasonNew, first))
-		second := at(0, state.Cancelled, planner.ReasonNew, "1-1, which it comes after, was cancelled")
+		st := recordWith(at(0, state.Cancelled, plan.ReasonNew, first))
+		second := at(0, state.Cancelled, plan.ReasonNew, "1-1, which it comes after, was cancelled")
 		second.ID, second.Instance, second.After = "1-2", "instance.b", []string{"1-1"}
 		st.Operations = st.Operations.With("1-2", &second)
 		again := &state.Operation{
-			Action: state.StartUp, Instance: "instance.b", Reason: state.Reason{Code: planner.ReasonNew},
+			Action: state.StartUp, Instance: "instance.b", Reason: state.Reason{Code: plan.ReasonNew},
 		}
 		if got := TriesOf(st).Of(again).Withdrawn; got != want {
 			t.Errorf("after %q: withdrawn %v", first, got)
 		}
-		again.Reason.Code = planner.ReasonFoundStopped
+		again.Reason.Code = plan.ReasonFoundStopped
 		if TriesOf(st).Of(again).Withdrawn {
 			t.Error("drift isn't mended because something else was cancelled")
 		}
@@ -203,8 +204,8 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 // Attempts are counted separately for each kind of drift.
 func TestTriesAreOfOneDeed(t *testing.T) {
 	tries := TriesOf(
-		recordWith(at(0, state.Done, planner.ReasonFoundStopped, ""),
-			at(1, state.Done, planner.ReasonFoundChanged, "")))
+		recordWith(at(0, state.Done, plan.ReasonFoundStopped, ""),
+			at(1, state.Done, plan.ReasonFoundChanged, "")))
 	for kind, want := range map[Kind]int{Stopped: 1, Redefined: 1, Missing: 0, Disk: 0} {
 		if got := tries.About(Finding{Kind: kind, Address: "instance.a"}).N; got != want {
 			t.Errorf("%s: %d tries, want %d", kind, got, want)
@@ -213,7 +214,7 @@ func TestTriesAreOfOneDeed(t *testing.T) {
 }
 
 func TestSnapshotOfAnAttachedVolumeBacksOff(t *testing.T) {
-	failed := at(0, state.Failed, planner.ReasonSnapshot, "it has failed")
+	failed := at(0, state.Failed, plan.ReasonSnapshot, "it has failed")
 	failed.Action, failed.Kind, failed.Volume = state.TakeSnapshot, state.OfDisks, &state.Volume{Address: "volume.v"}
 	planned := &state.Operation{Action: failed.Action, Kind: failed.Kind, Volume: failed.Volume, Reason: failed.Reason}
 	if tries := TriesOf(recordWith(failed)).Of(planned); !tries.Waits(failed.Ended) {
@@ -235,11 +236,11 @@ func TestFindNothingHalfWay(t *testing.T) {
 	since := settled
 	since.Instances = since.Instances.With("instance.a", &now)
 	since = since.Reindex()
-	seen := &planner.HostObservation{Reachable: true, Claimed: true, Domains: []planner.Domain{
-		{UUID: "u", Name: "np-a", Power: planner.PowerOff, Persistent: true, Cluster: "c", Address: "instance.a"},
+	seen := &observed.Host{Reachable: true, Claimed: true, Domains: []observed.Domain{
+		{UUID: "u", Name: "np-a", Power: observed.PowerOff, Persistent: true, Cluster: "c", Address: "instance.a"},
 	}}
 	look := Baseline{
-		State: settled, Before: settled, Shared: &planner.Observed{},
+		State: settled, Before: settled, Shared: &observed.Fleet{},
 		Files:    func(state.Pool) state.State { return settled },
 		Instance: func(string) (spec.Address, bool) { return "", false },
 		Ended:    func(string) bool { return false },
@@ -268,14 +269,14 @@ func TestFindNothingStrangeInAnAddressOfBefore(t *testing.T) {
 	})
 	st = st.Reindex()
 	look := Baseline{
-		State: st, Before: st, Shared: &planner.Observed{},
+		State: st, Before: st, Shared: &observed.Fleet{},
 		Files:    func(state.Pool) state.State { return st },
 		Instance: func(uuid string) (spec.Address, bool) { return "instance.now", uuid == "lives" },
 		Ended:    func(uuid string) bool { return uuid == "over" },
 	}
 	for uuid, want := range map[string]int{"lives": 0, "over": 0, "unheard of": 1} {
-		found := look.At("host.h", &planner.HostObservation{Reachable: true, Claimed: true, Domains: []planner.Domain{
-			{UUID: uuid, Name: "np-a", Power: planner.PowerOff, Persistent: true, Cluster: "c",
+		found := look.At("host.h", &observed.Host{Reachable: true, Claimed: true, Domains: []observed.Domain{
+			{UUID: uuid, Name: "np-a", Power: observed.PowerOff, Persistent: true, Cluster: "c",
 				Address: "instance.before"}}})
 		if len(found) != want {
 			t.Errorf("%s: %+v, want %d", uuid, found, want)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -41,7 +42,7 @@ type Baseline struct {
 	// Files returns the record as it was when the files of a pool were listed, which may be long before.
 	Files func(state.Pool) state.State
 	// Shared provides the files of the shared pools. Its Hosts are not read.
-	Shared *planner.Observed
+	Shared *observed.Fleet
 	// Instance returns the address of a recorded instance by its UUID, for domains whose stamp is missing or has an old
 	// address.
 	Instance func(uuid string) (spec.Address, bool)
@@ -50,7 +51,7 @@ type Baseline struct {
 }
 
 // At returns the differences on one host, in a deterministic order.
-func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Finding {
+func (b Baseline) At(address spec.Address, seen *observed.Host) []Finding {
 	if b.State.Site.Holds() || !seen.Reachable && b.State.IsRetired(address) {
 		return nil // Guests and hosts are meant to be off.
 	}
@@ -73,7 +74,7 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 	if !f.checkClaim() {
 		return f.found
 	}
-	domains := map[string]*planner.Domain{}
+	domains := map[string]*observed.Domain{}
 	for i := range seen.Domains {
 		domains[seen.Domains[i].UUID] = &seen.Domains[i]
 	}
@@ -99,7 +100,7 @@ type finder struct {
 	Baseline
 	host  spec.Address
 	spec  *spec.Host // nil if the host left the spec
-	seen  *planner.HostObservation
+	seen  *observed.Host
 	found []Finding
 	pools map[string]bool // the pools reported so far
 }
@@ -134,7 +135,7 @@ func (f *finder) isStable(in *state.Instance) bool {
 
 // isDownDuringBackup reports whether a guest is down, and nothing but a backup has worked on it since the observation.
 // A backup never stops a guest. d is nil if the domain is missing.
-func (f *finder) isDownDuringBackup(in *state.Instance, d *planner.Domain) bool {
+func (f *finder) isDownDuringBackup(in *state.Instance, d *observed.Domain) bool {
 	then, _ := f.Before.Instances.Get(string(in.Address))
 	for _, op := range []*state.Operation{f.Before.Busy(in.Address), f.State.Busy(in.Address)} {
 		if op != nil && !op.ReadsForBackup() {
@@ -142,7 +143,7 @@ func (f *finder) isDownDuringBackup(in *state.Instance, d *planner.Domain) bool 
 		}
 	}
 	return then == in && in.Phase == state.Active && d != nil && !d.Held &&
-		(d.Power == planner.PowerOff || d.Power == planner.PowerCrashed)
+		(d.Power == observed.PowerOff || d.Power == observed.PowerCrashed)
 }
 
 // IsUntouched reports whether an instance has not been worked on during or since the observation.
@@ -153,13 +154,13 @@ func (b Baseline) IsUntouched(a spec.Address) bool {
 }
 
 // compareInstance compares a recorded instance with its domain, which is nil if it is missing.
-func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
+func (f *finder) compareInstance(in *state.Instance, d *observed.Domain) {
 	f.compareDisks(in)
 	if d == nil {
 		f.add(Missing, in.Address, "", "its domain is gone")
 		return
 	}
-	if d.Migrating || d.Held || d.Power == planner.PowerIncoming {
+	if d.Migrating || d.Held || d.Power == observed.PowerIncoming {
 		return
 	}
 	if d.Name != in.Domain {
@@ -190,7 +191,7 @@ func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
 
 // comparePower reports only certain drift: the spec and the record agree that the guest runs, or is off, and the domain
 // contradicts them.
-func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
+func (f *finder) comparePower(in *state.Instance, d *observed.Domain) {
 	if f.State.Desired == nil {
 		return
 	}
@@ -199,22 +200,22 @@ func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
 		return
 	}
 	switch wanted := in.WantedPower(want); {
-	case wanted == spec.Stopped && in.Stopped && d.Power != planner.PowerOff && d.Power != planner.PowerCrashed:
+	case wanted == spec.Stopped && in.Stopped && d.Power != observed.PowerOff && d.Power != observed.PowerCrashed:
 		f.add(Running, in.Address, "", fmt.Sprintf("it is %s and wanted stopped", d.Power))
 	case (wanted == spec.Running || wanted == "" || wanted == spec.Rescued && in.Rescued()) && !in.Stopped:
 		switch d.Power {
-		case planner.PowerOff:
+		case observed.PowerOff:
 			if d.MissesAutostart(in, want) {
 				f.add(Autostart, in.Address, "", "it has been off since its host booted")
 				return
 			}
 			f.add(Stopped, in.Address, "", "it is off")
-		case planner.PowerCrashed:
+		case observed.PowerCrashed:
 			f.add(Crashed, in.Address, "", "it crashed")
-		case planner.PowerSaved:
+		case observed.PowerSaved:
 			f.add(Saved, in.Address, "", "it is off, its memory saved")
-		case planner.PowerPaused:
-			if d.PauseReason == planner.PausedByIOError {
+		case observed.PowerPaused:
+			if d.PauseReason == observed.PausedByIOError {
 				f.add(IOError, in.Address, "", "it is paused by an I/O error of its disk")
 				return
 			}
@@ -344,7 +345,7 @@ func (f *finder) findUnexpectedDomains() {
 		case recorded && in.UUID == d.UUID:
 			f.reportWrongHost(in, d)
 		case recorded, !f.IsUntouched(address):
-		case d.Cluster != "" && !(d.Power == planner.PowerOff && f.Ended(d.UUID)):
+		case d.Cluster != "" && !(d.Power == observed.PowerOff && f.Ended(d.UUID)):
 			f.add(Unknown, address, d.Name,
 				fmt.Sprintf("domain %s is stamped as %s, which the record doesn't have", d.Name, address))
 		}
@@ -353,11 +354,11 @@ func (f *finder) findUnexpectedDomains() {
 
 // reportWrongHost reports a domain whose instance is recorded on another host. It skips an inactive old definition,
 // which housekeeping removes.
-func (f *finder) reportWrongHost(in *state.Instance, d *planner.Domain) {
-	if in.Host == f.host || !f.isStable(in) || d.Migrating || d.Power == planner.PowerIncoming {
+func (f *finder) reportWrongHost(in *state.Instance, d *observed.Domain) {
+	if in.Host == f.host || !f.isStable(in) || d.Migrating || d.Power == observed.PowerIncoming {
 		return
 	}
-	active := d.Power == planner.PowerRunning || d.Power == planner.PowerPaused
+	active := d.Power == observed.PowerRunning || d.Power == observed.PowerPaused
 	if !active &&
 		(d.Generation < in.Generation || planner.LeftByAbandonedMigration(f.State, in, f.host, d.Generation)) {
 		return

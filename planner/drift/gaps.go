@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -35,13 +35,13 @@ const (
 
 // RepairOptions returns the options of a plan for the specs in force of all stacks. It leaves out the drift that is
 // only reported.
-func RepairOptions(s state.Settings) planner.Options {
-	return planner.Options{Leave: Unrepaired(s), Unasked: true}
+func RepairOptions(s state.Settings) plan.Options {
+	return plan.Options{Leave: Unrepaired(s), Unasked: true}
 }
 
 // Gaps reads the gaps from a plan that was computed from st with RepairOptions. It knows no causes of its own. Repairs
 // of drift and scheduled work are no gaps, because findings and schedules show those.
-func Gaps(st state.State, p *planner.Plan, tries AllTries) (all []Gap) {
+func Gaps(st state.State, p *plan.Plan, tries AllTries) (all []Gap) {
 	for i := range p.Errors {
 		all = append(all, gapOfMessage(Refused, &p.Errors[i]))
 	}
@@ -77,12 +77,12 @@ func Gaps(st state.State, p *planner.Plan, tries AllTries) (all []Gap) {
 }
 
 // IsUndone reports whether a line of a plan for the applied spec is work that the spec still asks for.
-func IsUndone(ch *planner.Change) bool {
-	return ch.Action != planner.ActContinue && ch.Action != planner.ActUpload && !ch.IsBlockEdit() &&
+func IsUndone(ch *plan.Change) bool {
+	return ch.Action != plan.ActContinue && ch.Action != plan.ActUpload && !ch.IsBlockEdit() &&
 		KindOf(ch.Reason.Code) == Unfinished
 }
 
-func gapOfMessage(class GapClass, m *planner.Message) Gap {
+func gapOfMessage(class GapClass, m *plan.Message) Gap {
 	g := Gap{Class: class, Address: m.Address, Code: m.Code, Problem: m.Summary, Advice: m.Detail}
 	if rest, ok := strings.CutPrefix(m.Summary, string(m.Address)+": "); ok {
 		g.Problem = rest
@@ -92,9 +92,9 @@ func gapOfMessage(class GapClass, m *planner.Message) Gap {
 	return g
 }
 
-func gapOfUnplaced(u *planner.Unplaced) Gap {
+func gapOfUnplaced(u *plan.Unplaced) Gap {
 	g := Gap{Class: Unplaced, Address: u.Address, Code: u.Reason.Code, Problem: u.Reason.Message}
-	if u.Reason.Code == planner.CodeNoValidHost {
+	if u.Reason.Code == plan.CodeNoValidHost {
 		g.Problem = "no host takes it (" + u.Reason.Message + ")"
 	}
 	if u.Placement != nil && u.Placement.Nearest != nil && u.Address.Tenant() == "" { // Tenants see no host's load.
@@ -103,7 +103,7 @@ func gapOfUnplaced(u *planner.Unplaced) Gap {
 	return g
 }
 
-func gapOfChange(ch *planner.Change, t Tries) Gap {
+func gapOfChange(ch *plan.Change, t Tries) Gap {
 	outcome := "is still to be done"
 	if t.Withdrawn {
 		outcome = "was cancelled"

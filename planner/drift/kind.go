@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -58,22 +59,22 @@ type treatment struct {
 
 // kinds lists every kind, in the order of display.
 var kinds = []treatment{
-	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
-	{kind: Autostart, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundRebooted}},
-	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
-	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
-	{kind: Paused, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},
-	{kind: IOError, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundIOError}},
-	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
-	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
+	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundStopped}},
+	{kind: Autostart, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundRebooted}},
+	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundCrashed}},
+	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundSaved}},
+	{kind: Paused, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundPaused}},
+	{kind: IOError, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundIOError}},
+	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundRunning}},
+	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundChanged}},
 	{kind: AutostartOn, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundAutostart}},
 	{kind: Renamed, defaultPolicy: state.DriftMend},
-	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundMissing}},
-	{kind: Image, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundNoFile}},
-	{kind: Claim, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundUnclaimed}},
+	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundMissing}},
+	{kind: Image, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundNoFile}},
+	{kind: Claim, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundUnclaimed}},
 	{kind: Unfinished, defaultPolicy: state.DriftMend},
-	{kind: Backup, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonBackup}},
-	{kind: Window, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonWindow}},
+	{kind: Backup, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonBackup}},
+	{kind: Window, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonWindow}},
 	{kind: Elsewhere, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Unknown, defaultPolicy: state.DriftReport, reportOnly: true},
 	{kind: Disk, defaultPolicy: state.DriftReport, reportOnly: true},
@@ -166,7 +167,7 @@ func kindNames() string {
 }
 
 // Unrepaired returns the reason codes of the changes that the drift controller does not make, for
-// planner.Options.Leave.
+// plan.Options.Leave.
 func Unrepaired(s state.Settings) []string {
 	return codesWithPolicy(s, func(p state.DriftPolicy) bool { return p != state.DriftMend })
 }

@@ -1,3 +1,3 @@
 // Package observed describes hosts and their domains as they were last observed. A [Fleet] is the planner's second
-// input, next to the record. Package planner has an alias for the types and constants here.
+// input, next to the record.
 package observed

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,19 +29,19 @@ func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Obje
 			others = append(others, o)
 		}
 	}
-	var asks []planner.Ask
+	var asks []plan.Ask
 	for _, o := range asking {
-		asks = append(asks, planner.Ask{Action: planner.AskAction(o.Change.Ask), Instance: o.Address})
+		asks = append(asks, plan.Ask{Action: plan.AskAction(o.Change.Ask), Instance: o.Address})
 	}
 	return errors.Join(
 		l.settle(ctx, tenant, failed),
-		l.plan(ctx, others, planner.Options{Tenant: tenant}),
-		l.plan(ctx, asking, planner.Options{Tenant: tenant, Asks: asks}),
+		l.plan(ctx, others, plan.Options{Tenant: tenant}),
+		l.plan(ctx, asking, plan.Options{Tenant: tenant, Asks: asks}),
 	)
 }
 
 // plan plans for a batch of objects, approves the plan, and settles the changes that it has nothing to do for.
-func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Options) error {
+func (l *loop) plan(ctx context.Context, batch []*state.Object, opts plan.Options) error {
 	if len(batch) == 0 {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (l *loop) plan(ctx context.Context, batch []*state.Object, opts planner.Opt
 	switch blocker := p.Plan.Blocked(); {
 	case blocker != nil && len(outcomes) == 0:
 		l.Log.Warn("the requests of API clients have to wait", "stack", opts.Tenant, "why", blocker.Summary)
-	case blocker != nil && blocker.Code == planner.CodeScheduler:
+	case blocker != nil && blocker.Code == plan.CodeScheduler:
 		l.Log.Error("the scheduler failed", "stack", opts.Tenant, "why", blocker.Summary, "detail", blocker.Detail)
 		fallthrough
 	case !p.Approved: // One object has kept the others from their turn.

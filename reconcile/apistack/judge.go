@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -68,7 +68,7 @@ func isPassing(p Planned, o *state.Object, fault *state.Fault) bool {
 }
 
 // refusalsOf returns the first reason that a plan gives for each address that it can't serve.
-func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
+func refusalsOf(p *plan.Plan) map[spec.Address]*state.Fault {
 	all := map[spec.Address]*state.Fault{}
 	for _, m := range p.Errors {
 		if m.Code != plan.CodeScheduler {
@@ -92,7 +92,7 @@ func refusalsOf(p *planner.Plan) map[spec.Address]*state.Fault {
 }
 
 // describeUnplaced says why there is no host. The plan's own words may name a host and its size.
-func describeUnplaced(u planner.Unplaced) string {
+func describeUnplaced(u plan.Unplaced) string {
 	if u.Reason.Code != plan.CodeNoValidHost {
 		return u.Reason.Message
 	}
@@ -119,7 +119,7 @@ func refusalFor(st state.State, o *state.Object, refusals map[spec.Address]*stat
 }
 
 // refusalOfVolume returns why a new volume finds no room. To a folder that is only a warning.
-func refusalOfVolume(p *planner.Plan, o *state.Object) *state.Fault {
+func refusalOfVolume(p *plan.Plan, o *state.Object) *state.Fault {
 	if o.Block.Volume == nil || o.Deleted {
 		return nil
 	}
@@ -175,7 +175,7 @@ func isComplete(p Planned, o *state.Object) bool {
 func isInSight(p Planned, have *state.Instance) bool {
 	host, mode := p.Observed.Hosts[have.Host], p.State.HostMode(have.Host)
 	return have.Phase == state.Active && mode != "" && mode != spec.ModeFenced &&
-		host != nil && host.Reachable && slices.ContainsFunc(host.Domains, func(d planner.Domain) bool {
+		host != nil && host.Reachable && slices.ContainsFunc(host.Domains, func(d observed.Domain) bool {
 		return d.UUID == have.UUID && !d.Migrating && !d.Held
 	})
 }

@@ -9,7 +9,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	loops "github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,9 +31,9 @@ type Record interface {
 
 // Planned is a plan with its inputs.
 type Planned struct {
-	Plan     *planner.Plan
+	Plan     *plan.Plan
 	State    state.State
-	Observed *planner.Observed
+	Observed *observed.Fleet
 	Approved bool // false if the plan was blocked or became stale
 }
 
@@ -40,7 +41,7 @@ type Planned struct {
 type Env struct {
 	Record Record
 	// Carry computes a plan for the applied spec, passes it to edit, and approves it unless it is blocked.
-	Carry func(ctx context.Context, opts planner.Options, edit func(Planned)) (Planned, error)
+	Carry func(ctx context.Context, opts plan.Options, edit func(Planned)) (Planned, error)
 	Log   *slog.Logger
 }
 

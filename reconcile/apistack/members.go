@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	loops "github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -56,7 +56,7 @@ func (l *loop) refreshMembers(ctx context.Context) (next time.Time) {
 		}
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(due)) {
-		opts := planner.Options{Tenant: tenant, AllowPartial: true}
+		opts := plan.Options{Tenant: tenant, AllowPartial: true}
 		opts.Hold = holdsFor(l.Record.State(), tenant, due[tenant])
 		if _, err := l.Carry(ctx, opts, tagWithRequests); err != nil && ctx.Err() == nil {
 			l.Log.Warn("can't update the members of security groups", "stack", tenant, "error", err)

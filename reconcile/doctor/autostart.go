@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -14,7 +15,7 @@ import (
 // the daemon only when somebody connects.
 func (c *checker) checkAutostart(ctx context.Context, s *spec.Host, h hypervisor.Files) []planner.Check {
 	if c.Observed == nil || c.Observed.Hosts[s.Address] == nil ||
-		!slices.ContainsFunc(c.Observed.Hosts[s.Address].Domains, func(d planner.Domain) bool { return d.Autostart }) {
+		!slices.ContainsFunc(c.Observed.Hosts[s.Address].Domains, func(d observed.Domain) bool { return d.Autostart }) {
 		return nil
 	}
 	finds := func(dirs ...string) (bool, error) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/doctor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
@@ -100,7 +100,7 @@ func examine(t *testing.T, dir string, daemons ...*replayedDaemon) report {
 	hosts := openHosts{}
 	req := doctor.Request{
 		Spec: &spec.Spec{Pools: []spec.Pool{{Path: dir, Shared: true}}}, Parallel: 1, Timeout: time.Minute,
-		Observed: &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{}},
+		Observed: &observed.Fleet{Hosts: map[spec.Address]*observed.Host{}},
 	}
 	for i, d := range daemons {
 		name := fmt.Sprint("h", i)
@@ -112,7 +112,7 @@ func examine(t *testing.T, dir string, daemons ...*replayedDaemon) report {
 		}
 		defer h.Close()
 		hosts[s.Address], req.Spec.Hosts = h, append(req.Spec.Hosts, s)
-		req.Observed.Hosts[s.Address] = &planner.HostObservation{
+		req.Observed.Hosts[s.Address] = &observed.Host{
 			Reachable: true, Inventory: state.Inventory{Pools: []state.PoolInventory{{Path: dir}}},
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -30,9 +31,9 @@ type Hosts interface {
 // Request describes the fleet to check.
 type Request struct {
 	Spec     *spec.Spec
-	State    state.State       // the record, with the hosts under their addresses in Spec
-	Observed *planner.Observed // a recent observation of the hosts
-	Served   bool              // a server watches the hosts
+	State    state.State     // the record, with the hosts under their addresses in Spec
+	Observed *observed.Fleet // a recent observation of the hosts
+	Served   bool            // a server watches the hosts
 	Servers  planner.Servers
 	Parallel int           // number of hosts that are checked at once; at least 1
 	Timeout  time.Duration // timeout of a call to a host

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -41,7 +42,7 @@ func TestMigrationPairs(t *testing.T) {
 
 func TestMigrationPairsSpareForeignHosts(t *testing.T) {
 	c := newChecker(3)
-	c.Observed = &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{
+	c.Observed = &observed.Fleet{Hosts: map[spec.Address]*observed.Host{
 		"host.kvm1": {Inventory: state.Inventory{Owner: "theirs"}},
 		"host.kvm2": {Inventory: state.Inventory{Owner: "ours"}, Claimed: true},
 		"host.kvm3": {},

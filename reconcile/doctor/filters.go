@@ -8,6 +8,8 @@ import (
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -31,7 +33,7 @@ func (c *checker) checkFilters(ctx context.Context, s *spec.Host) (checks []plan
 	for i := range seen.Domains {
 		d := &seen.Domains[i]
 		in, ok := c.State.Instances.Get(string(d.Address))
-		if !ok || in.UUID != d.UUID || d.Power != planner.PowerRunning || c.State.Busy(in.Address) != nil {
+		if !ok || in.UUID != d.UUID || d.Power != observed.PowerRunning || c.State.Busy(in.Address) != nil {
 			continue
 		}
 		nics, _ := operation.NICsOf(c.State.Desired, in, in.Host) // Plans report a network that doesn't fit.
@@ -46,7 +48,7 @@ func (c *checker) checkFilters(ctx context.Context, s *spec.Host) (checks []plan
 		}
 		if difference != "" {
 			reboot := "novaplan reboot " + advise.Quote(in.Address)
-			fix := cmp.Or(planner.Objection(c.State, in, planner.AskReboot), reboot)
+			fix := cmp.Or(planner.Objection(c.State, in, plan.AskReboot), reboot)
 			checks = append(checks, newCheck(s, "filters", planner.CheckWarning,
 				fmt.Sprintf("%s: %s", in.Address, difference), fix))
 		}

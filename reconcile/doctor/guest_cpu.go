@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -52,7 +53,7 @@ func (c *checker) checkInvariantTSC(ctx context.Context, s *spec.Host, suspects 
 	var names, fixes []string
 	for _, in := range suspects {
 		if name := string(in.Address); stuck[in.UUID] {
-			fix := cmp.Or(planner.Objection(c.State, in, planner.AskReboot), advise.Command("reboot %s", name))
+			fix := cmp.Or(planner.Objection(c.State, in, plan.AskReboot), advise.Command("reboot %s", name))
 			names, fixes = append(names, name), append(fixes, fix)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -47,7 +48,7 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 }
 
 // checkGuestFiles reports the guests that couldn't start, because a file of theirs or its backing file is gone.
-func (c *checker) checkGuestFiles(s *spec.Host, seen *planner.HostObservation) (checks []planner.Check) {
+func (c *checker) checkGuestFiles(s *spec.Host, seen *observed.Host) (checks []planner.Check) {
 	for _, a := range c.State.Residents(s.Address) {
 		in, ok := c.State.Instances.Get(string(a))
 		if !ok || in.Host != s.Address || c.State.Busy(a) != nil {
@@ -62,13 +63,13 @@ func (c *checker) checkGuestFiles(s *spec.Host, seen *planner.HostObservation) (
 }
 
 // checkMisplacedGuests reports guests that are active on this host but recorded on another.
-func (c *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservation) []planner.Check {
+func (c *checker) checkMisplacedGuests(s *spec.Host, seen *observed.Host) []planner.Check {
 	var checks []planner.Check
 	for i := range seen.Domains {
 		dom := &seen.Domains[i]
 		in, ok := c.State.Instances.Get(string(dom.Address))
 		if !ok || in.UUID != dom.UUID || in.Host == s.Address ||
-			dom.Power != planner.PowerRunning && dom.Power != planner.PowerPaused || c.State.Busy(in.Address) != nil {
+			dom.Power != observed.PowerRunning && dom.Power != observed.PowerPaused || c.State.Busy(in.Address) != nil {
 			continue
 		}
 		checks = append(checks,
@@ -80,12 +81,12 @@ func (c *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservati
 }
 
 // idlePool returns the observation of a pool that is not ready for use, or nil.
-func (c *checker) idlePool(s *spec.Host, path string) *planner.IdlePool {
+func (c *checker) idlePool(s *spec.Host, path string) *observed.IdlePool {
 	seen := c.Observed.Hosts[s.Address]
 	if seen == nil {
 		return nil
 	}
-	if i := slices.IndexFunc(seen.Idle, func(p planner.IdlePool) bool { return p.Path == path }); i >= 0 {
+	if i := slices.IndexFunc(seen.Idle, func(p observed.IdlePool) bool { return p.Path == path }); i >= 0 {
 		return &seen.Idle[i]
 	}
 	return nil

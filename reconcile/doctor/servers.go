@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 )
 
 // checkServers says which hosts carry servers, and whether a majority would outlive a host and return after an outage.
@@ -46,7 +47,7 @@ func (c *checker) checkServers() (checks []planner.Check) {
 func (c *checker) hasAutostart(s planner.Server) bool {
 	in, ok := c.State.Instances.Get(string(s.Guest))
 	return ok && c.Observed != nil && c.Observed.Hosts[s.Host] != nil &&
-		slices.ContainsFunc(c.Observed.Hosts[s.Host].Domains, func(d planner.Domain) bool {
+		slices.ContainsFunc(c.Observed.Hosts[s.Host].Domains, func(d observed.Domain) bool {
 			return d.UUID == in.UUID && d.Autostart
 		})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -26,7 +27,7 @@ func (namedHosts) Name(_ state.State, host spec.Address) string { return host.Sh
 
 // TestDoctorAgreesWithStatus gives both the same fleet, with one fault on the first host.
 func TestDoctorAgreesWithStatus(t *testing.T) {
-	type host = planner.HostObservation
+	type host = observed.Host
 	free := func(mib int64) func(*checker, *host) {
 		return func(_ *checker, h *host) { h.Inventory.Pools[0].AvailableMiB = mib }
 	}
@@ -38,11 +39,11 @@ func TestDoctorAgreesWithStatus(t *testing.T) {
 		"filling": {attention.PoolFilling, free(20)},
 		"small, with a paused guest": {attention.PoolFull, func(c *checker, h *host) {
 			free(20)(c, h)
-			h.Domains[0].Power, h.Domains[0].PauseReason = planner.PowerPaused, planner.PausedByIOError
+			h.Domains[0].Power, h.Domains[0].PauseReason = observed.PowerPaused, observed.PausedByIOError
 		}},
 		"silent": {attention.HostSilent, func(_ *checker, h *host) { *h = host{} }},
 		"unmounted": {attention.StorageMissing, func(_ *checker, h *host) {
-			h.Idle = []planner.IdlePool{{Path: "/vms", Why: "empty"}}
+			h.Idle = []observed.IdlePool{{Path: "/vms", Why: "empty"}}
 		}},
 		"misplaced": {attention.Frozen, func(c *checker, _ *host) {
 			in, _ := c.State.Instances.Get("instance.db")
@@ -58,10 +59,10 @@ func TestDoctorAgreesWithStatus(t *testing.T) {
 		c := newChecker(2)
 		first, seen := &c.Spec.Hosts[0], &host{Reachable: true, Claimed: true, Revision: 1}
 		seen.Inventory.Pools = []state.PoolInventory{{Path: "/vms", CapacityMiB: 1000, AvailableMiB: 500}}
-		seen.Domains = []planner.Domain{
-			{UUID: "u", Address: "instance.db", Power: planner.PowerRunning, Disks: []string{"/vms/db"}},
+		seen.Domains = []observed.Domain{
+			{UUID: "u", Address: "instance.db", Power: observed.PowerRunning, Disks: []string{"/vms/db"}},
 		}
-		c.Observed = &planner.Observed{Hosts: map[spec.Address]*host{first.Address: seen}}
+		c.Observed = &observed.Fleet{Hosts: map[spec.Address]*host{first.Address: seen}}
 		c.State.Instances = c.State.Instances.With("instance.db", &state.Instance{
 			Address: "instance.db", UUID: "u", Host: first.Address, Phase: state.Active,
 			Pool: state.NewPool(spec.Pool{Path: "/vms"}), Disks: []state.Disk{{Role: "root", Path: "/vms/db"}},

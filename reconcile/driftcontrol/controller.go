@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -64,7 +64,7 @@ type driftController struct {
 	restoration   *state.Restoration
 	readAt        time.Time // when readRecord last read the record
 
-	seen           *planner.Observed      // own observations that were compared so far; may be nil
+	seen           *observed.Fleet        // own observations that were compared so far; may be nil
 	observing      int                    // number of observations in progress
 	unmerged       []observation          // observations that are not merged yet
 	mergeAt        time.Time              // when to merge them; zero if there are none

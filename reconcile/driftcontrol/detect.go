@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -70,7 +71,7 @@ func (c *driftController) detectDrift(fresh []observation) {
 
 // describeParked returns the power of a host's guests that the spec doesn't want running. No finding tells that one
 // which should be paused or suspended has been resumed, and only a plan does.
-func describeParked(st state.State, o *planner.HostObservation) string {
+func describeParked(st state.State, o *observed.Host) string {
 	var lines []string
 	for i := 0; st.Desired != nil && i < len(o.Domains); i++ {
 		d := &o.Domains[i]
@@ -86,10 +87,10 @@ func describeParked(st state.State, o *planner.HostObservation) string {
 
 // findUnusablePools returns a host's pools that hang or lack their storage, without the texts, which may vary. A plan
 // may leave their guests alone, and a finding tells only of the pools with root disks.
-func findUnusablePools(o *planner.HostObservation) (pools []planner.IdlePool) {
+func findUnusablePools(o *observed.Host) (pools []observed.IdlePool) {
 	for _, p := range o.Idle {
 		if p.Hung || p.Why != "" {
-			pools = append(pools, planner.IdlePool{Path: p.Path, Hung: p.Hung, Lost: p.Lost})
+			pools = append(pools, observed.IdlePool{Path: p.Path, Hung: p.Hung, Lost: p.Lost})
 		}
 	}
 	return pools

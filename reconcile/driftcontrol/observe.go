@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
@@ -32,10 +31,10 @@ type watchedHost struct {
 	flaps     int       // how often it came back recently
 	backAt    time.Time // when it last came back
 
-	parked     string             // see describeParked
-	unusable   []planner.IdlePool // see findUnusablePools
-	filesBasis state.State        // the record with which its files were last compared
-	stopEvents context.CancelFunc // stops the event listener
+	parked     string              // see describeParked
+	unusable   []observed.IdlePool // see findUnusablePools
+	filesBasis state.State         // the record with which its files were last compared
+	stopEvents context.CancelFunc  // stops the event listener
 }
 
 // observation is the result of observing one host.
@@ -232,7 +231,7 @@ const maxFlaps = 5
 
 // updateReachability notes whether a host answered. A host that comes back gets no repairs for a while, and for twice
 // as long each time that it comes back within an hour of the last.
-func (c *driftController) updateReachability(h *watchedHost, seen *planner.HostObservation) {
+func (c *driftController) updateReachability(h *watchedHost, seen *observed.Host) {
 	now := time.Now()
 	switch {
 	case seen.Reachable && h.seen && !h.reachable:

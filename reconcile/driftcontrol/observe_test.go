@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,8 +23,8 @@ func TestObservationOfReplacedHost(t *testing.T) {
 		sharedBasis:    map[string]state.State{},
 	}
 	seen := func() observe.Partial {
-		return observe.Partial{Observed: &planner.Observed{
-			Hosts: map[spec.Address]*planner.HostObservation{address: {Reachable: true}}, Listed: []string{"/srv/vms"},
+		return observe.Partial{Observed: &observed.Fleet{
+			Hosts: map[spec.Address]*observed.Host{address: {Reachable: true}}, Listed: []string{"/srv/vms"},
 		}}
 	}
 	c.acceptObservation(observation{address: address, host: was, sharedPools: []string{"/srv/vms"}, part: seen()})
@@ -46,12 +46,12 @@ func TestObservationOfReplacedHost(t *testing.T) {
 
 // A plan holds back the guests of a pool that hangs, but not those of one that only refuses writes.
 func TestPoolThatStopsHangingIsAChange(t *testing.T) {
-	unusable := func(p planner.IdlePool) []planner.IdlePool {
-		return findUnusablePools(&planner.HostObservation{Idle: []planner.IdlePool{p}})
+	unusable := func(p observed.IdlePool) []observed.IdlePool {
+		return findUnusablePools(&observed.Host{Idle: []observed.IdlePool{p}})
 	}
-	hung := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it hangs", Hung: true})
-	readOnly := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it is read-only"})
-	reworded := unusable(planner.IdlePool{Path: "/srv/vms", Why: "it is still read-only", Cure: "mount it again"})
+	hung := unusable(observed.IdlePool{Path: "/srv/vms", Why: "it hangs", Hung: true})
+	readOnly := unusable(observed.IdlePool{Path: "/srv/vms", Why: "it is read-only"})
+	reworded := unusable(observed.IdlePool{Path: "/srv/vms", Why: "it is still read-only", Cure: "mount it again"})
 	if slices.Equal(hung, readOnly) || !slices.Equal(readOnly, reworded) {
 		t.Errorf("hung: %v, read-only: %v, reworded: %v", hung, readOnly, reworded)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,9 +26,9 @@ type Offer struct {
 	Saved   time.Time // when the newest file arrived, regardless of its mtime; zero if unknown
 	// Review, if not nil, compares the files' commit with those in the record. It returns their provenance, and the
 	// reasons why no part of the plan may be approved automatically.
-	Review func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string)
+	Review func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string)
 	// Check, if not nil, returns further errors for the offer's plan, beyond the planner's own.
-	Check func(*planner.Plan) []planner.Message
+	Check func(*plan.Plan) []plan.Message
 	// Done, if not nil, is called with each decision about the offer, or with the error that prevented one.
 	Done func(Decision, error)
 	// WasInForce is set by the SpecQueue once the spec has come into force. The offer then never replaces another.
@@ -60,14 +61,14 @@ type TermsFunc func() (policy planner.Policy, cutOff string)
 // Decision is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was
 // approved.
 type Decision struct {
-	Plan        *planner.Plan     // may be nil
-	Same        bool              // the spec is already in force; with Waiting, what is left of it needs approval
-	Refused     []planner.Message // the errors for which no part of the spec can be applied
-	Waiting     string            // ID of the pending plan
-	WaitReasons []string          // the reasons why the plan needs approval, one clause each
-	Dropped     string            // why the pending plan was dropped; usually follows a result with Waiting
-	Revision    uint64            // the revision now in force
-	Request     string            // request ID of the approval, by which its operations can be followed
+	Plan        *plan.Plan     // may be nil
+	Same        bool           // the spec is already in force; with Waiting, what is left of it needs approval
+	Refused     []plan.Message // the errors for which no part of the spec can be applied
+	Waiting     string         // ID of the pending plan
+	WaitReasons []string       // the reasons why the plan needs approval, one clause each
+	Dropped     string         // why the pending plan was dropped; usually follows a result with Waiting
+	Revision    uint64         // the revision now in force
+	Request     string         // request ID of the approval, by which its operations can be followed
 	// Operations lists the approved operations and those that were already open.
 	Operations []string
 }

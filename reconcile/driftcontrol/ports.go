@@ -8,6 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -55,7 +57,7 @@ type Observer interface {
 	// ObserveBriefly observes some hosts without their pools and CPUs.
 	ObserveBriefly(ctx context.Context, hosts []spec.Address) (observe.Partial, error)
 	// Last returns the shared observation, or nil if there is none yet.
-	Last() *planner.Observed
+	Last() *observed.Fleet
 	// Merge updates the shared observation.
 	Merge(parts ...observe.Partial)
 }
@@ -65,7 +67,7 @@ type Actions interface {
 	// Approve commits the plan that recompute returns, if it matches the approval. The caller holds Env.Approving.
 	Approve(ctx context.Context, a planner.Approval, recompute PlanFunc) (planner.Approved, error)
 	// RecordInventory commits the changed inventories of the observed hosts. The caller holds Env.Approving.
-	RecordInventory(ctx context.Context, seen *planner.Observed) error
+	RecordInventory(ctx context.Context, seen *observed.Fleet) error
 	// Freeze freezes instances, except those that have changed in the record since before.
 	Freeze(ctx context.Context, before state.State, freezes []state.Freeze) error
 	// DecideOffer approves, submits or refuses an offer, and calls its Done. It calls terms before each plan, from the
@@ -75,10 +77,10 @@ type Actions interface {
 	// Calls may overlap.
 	Housekeeping(ctx context.Context, mayBegin func() bool) error
 	// Sweep deletes the stale definitions that were seen on some hosts.
-	Sweep(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error
+	Sweep(ctx context.Context, seen *observed.Fleet, hosts []spec.Address) error
 	// Rebalance makes one round of the spec's rebalance block.
 	Rebalance(ctx context.Context) error
 }
 
 // PlanFunc computes a plan, and returns it with the observation and the state that it is based on.
-type PlanFunc func() (*planner.Plan, *planner.Observed, state.State, error)
+type PlanFunc func() (*plan.Plan, *observed.Fleet, state.State, error)

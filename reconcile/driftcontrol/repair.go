@@ -15,6 +15,8 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/extscheduler"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -34,9 +36,9 @@ type repairRound struct {
 	renamed        []drift.Finding // domains whose new names are to be recorded
 	inventoryDirty bool
 	notes          []commit.Note
-	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
-	answers        external.Answers  // of the external scheduler, so that all plans of the round agree
-	computing      time.Duration     // see repairResult
+	seen           *observed.Fleet  // the observation on which hold is based; anything newer is unconfirmed
+	answers        external.Answers // of the external scheduler, so that all plans of the round agree
+	computing      time.Duration    // see repairResult
 
 	startBy map[spec.Address]time.Time // see roundState
 }
@@ -114,7 +116,7 @@ func (r *repairRound) run(ctx context.Context) (repairResult, error) {
 
 // recordInventory commits changed inventories, but never during an approval. An approval records the pools of its spec
 // before its revision, and an observation under the older revision would remove them again.
-func (r *repairRound) recordInventory(ctx context.Context, seen *planner.Observed) error {
+func (r *repairRound) recordInventory(ctx context.Context, seen *observed.Fleet) error {
 	r.env.Approving.Lock()
 	defer r.env.Approving.Unlock()
 	return r.env.Actions.RecordInventory(ctx, seen)
@@ -160,12 +162,12 @@ const maxPasses = 16
 
 // computePlan plans as of the start of the round, or of the last observation if that is later. Work can become due
 // without any change on a host.
-func (r *repairRound) computePlan(ctx context.Context, st state.State, opts planner.Options) *planner.Plan {
+func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan.Options) *plan.Plan {
 	now := r.now.UTC()
 	if r.seen.At.After(now) {
 		now = r.seen.At
 	}
-	return portability.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *planner.Observed) *planner.Plan {
+	return portability.Plan(ctx, r.env.Hosts.Connect, st, r.seen, func(seen *observed.Fleet) *plan.Plan {
 		opts.Answers = r.answers
 		begun := time.Now()
 		plan := extscheduler.Plan(ctx, st, seen, now, opts)
@@ -176,27 +178,27 @@ func (r *repairRound) computePlan(ctx context.Context, st state.State, opts plan
 
 // findGaps computes the plan without any holds, and reads the gaps from it.
 func (r *repairRound) findGaps(
-	ctx context.Context, st state.State, opts planner.Options, out *repairResult,
-) *planner.Plan {
+	ctx context.Context, st state.State, opts plan.Options, out *repairResult,
+) *plan.Plan {
 	opts.Hold = nil
-	plan := r.computePlan(ctx, st, opts)
-	whole := plan
+	p := r.computePlan(ctx, st, opts)
+	whole := p
 	for op := range st.Open() {
 		if op.MakesBackup() && !op.IsReleased() { // It would hide the gaps of its guest.
-			opts.Leave = append(slices.Clip(opts.Leave), planner.ReasonBackup)
+			opts.Leave = append(slices.Clip(opts.Leave), plan.ReasonBackup)
 			whole = r.computePlan(ctx, st, opts)
 			break
 		}
 	}
 	out.gaps, out.hasPlan = drift.Gaps(st, whole, out.tries), true
-	return plan
+	return p
 }
 
 // planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it
 // doesn't get there.
 func (r *repairRound) planAllowedChanges(
-	ctx context.Context, st state.State, opts *planner.Options, out *repairResult,
-) (plan *planner.Plan, converged bool) {
+	ctx context.Context, st state.State, opts *plan.Options, out *repairResult,
+) (plan *plan.Plan, converged bool) {
 	begun := time.Now()
 	defer func() {
 		out.computing += r.computing
@@ -233,37 +235,37 @@ func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 	opts.Hold, opts.NoBackup = slices.Compact(r.hold), append(r.failedBackups(st, out), heldStops(st)...)
 	out.retryAt(planner.NextBackup(st, r.now))
 	out.retryAt(planner.NextWindow(st, r.now))
-	plan, converged := r.planAllowedChanges(ctx, st, &opts, out)
-	for _, m := range plan.Errors {
-		if m.Code == planner.CodeScheduler {
+	p, converged := r.planAllowedChanges(ctx, st, &opts, out)
+	for _, m := range p.Errors {
+		if m.Code == plan.CodeScheduler {
 			out.waits = append(out.waits, m.Summary)
 			out.retryAt(r.now.Add(schedulerRest))
 		}
 	}
-	if len(plan.Freeze) > 0 {
-		return r.freezeMisplaced(ctx, plan, opts, out)
+	if len(p.Freeze) > 0 {
+		return r.freezeMisplaced(ctx, p, opts, out)
 	}
-	switch verdict := r.judge(plan); {
-	case st.IsHeld("") && (!converged || !outlastsHold(st, plan)):
+	switch verdict := r.judge(p); {
+	case st.IsHeld("") && (!converged || !outlastsHold(st, p)):
 		return nil
 	case !converged:
 		out.waits = append(out.waits, "automatic repairs can't be separated from other changes: run `novaplan apply`")
 		return nil
-	case len(plan.Operations) == 0:
+	case len(p.Operations) == 0:
 		return nil
-	case len(plan.Cancel) > 0 && st.OpenUnreleased() > 0:
+	case len(p.Cancel) > 0 && st.OpenUnreleased() > 0:
 		return nil // Approved operations are in progress. Another round follows when they end.
 	case !verdict.Auto:
 		out.waits = append(out.waits, verdict.Why...)
 		return nil
 	}
-	return r.approvePlan(ctx, plan, opts, out)
+	return r.approvePlan(ctx, p, opts, out)
 }
 
 // freezeMisplaced freezes instances that were found on the wrong host, if a second observation of all hosts involved
 // confirms it. The round does nothing else.
 func (r *repairRound) freezeMisplaced(
-	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
+	ctx context.Context, plan *plan.Plan, opts plan.Options, out *repairResult,
 ) error {
 	out.next = r.now.Add(minRest)
 	before := r.env.Record.State()
@@ -275,7 +277,7 @@ func (r *repairRound) freezeMisplaced(
 		}
 	}
 	for address, h := range r.seen.Hosts {
-		if slices.ContainsFunc(h.Domains, func(d planner.Domain) bool { return uuids[d.UUID] }) {
+		if slices.ContainsFunc(h.Domains, func(d observed.Domain) bool { return uuids[d.UUID] }) {
 			at[address] = true
 		}
 	}
@@ -304,11 +306,11 @@ func (r *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool 
 // failedBackups returns the instances whose last backup failed too recently to be retried. Only the backup is
 // postponed, not other repairs of the instance.
 func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Address {
-	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, r.now), func(a spec.Address) bool {
+	failed := slices.DeleteFunc(out.tries.Waiting(plan.ReasonBackup, r.now), func(a spec.Address) bool {
 		return st.Desired.BackupRules(a) == nil
 	})
 	for _, a := range failed {
-		out.retryAt(out.tries.Of(&state.Operation{Instance: a, Reason: state.Reason{Code: planner.ReasonBackup}}).Next)
+		out.retryAt(out.tries.Of(&state.Operation{Instance: a, Reason: state.Reason{Code: plan.ReasonBackup}}).Next)
 	}
 	if len(failed) > 0 {
 		others := ""
@@ -325,18 +327,18 @@ func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 
 // addressesToHold returns the addresses of the changes that may not be made automatically now, and adds the reasons to
 // out. st is the state from which the plan was computed.
-func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *repairResult) []spec.Address {
+func (r *repairRound) addressesToHold(st state.State, p *plan.Plan, out *repairResult) []spec.Address {
 	open := drift.HasWorkBesideBackups(st)
 	uncapped := r.policy
 	uncapped.Cap.Off = true
 	ops := map[string]*state.Operation{}
-	for i := range plan.Operations {
-		ops[plan.Operations[i].ID] = &plan.Operations[i]
+	for i := range p.Operations {
+		ops[p.Operations[i].ID] = &p.Operations[i]
 	}
-	hold := r.holdEarlyStarts(st, plan, out)
-	for i := range plan.Changes {
-		ch := &plan.Changes[i]
-		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
+	hold := r.holdEarlyStarts(st, p, out)
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		if len(ch.Operations) == 0 || ch.Action == plan.ActContinue {
 			continue
 		}
 		op := ops[ch.Operations[0]]
@@ -347,7 +349,7 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 		}
 		kind := drift.KindOf(ch.Reason.Code)
 		policy := drift.PolicyFor(r.env.Record.State(), kind, ch.Address)
-		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, uncapped)
+		verdict := planner.Judge(&plan.Plan{Changes: []plan.Change{*ch}, Summary: p.Summary}, uncapped)
 		if isPreapproved(*ch) || policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
 			continue
 		}
@@ -368,23 +370,23 @@ func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *r
 
 // approvePlan observes the plan's hosts again, and approves the plan if it is unchanged.
 func (r *repairRound) approvePlan(
-	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
+	ctx context.Context, p *plan.Plan, opts plan.Options, out *repairResult,
 ) error {
 	kinds, begun := map[drift.Kind]int{}, map[spec.Address]bool{}
-	for i := range plan.Changes {
-		begun[plan.Changes[i].Address] = true
-		if len(plan.Changes[i].Operations) > 0 && plan.Changes[i].Action != planner.ActContinue {
-			kinds[drift.KindOf(plan.Changes[i].Reason.Code)]++
+	for i := range p.Changes {
+		begun[p.Changes[i].Address] = true
+		if len(p.Changes[i].Operations) > 0 && p.Changes[i].Action != plan.ActContinue {
+			kinds[drift.KindOf(p.Changes[i].Reason.Code)]++
 		}
 	}
 	r.env.Approving.Lock()
 	defer r.env.Approving.Unlock()
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "drift",
+		Options: opts, Base: p.Base, Digest: p.Digest, By: commit.ByController, Origin: "drift",
 		Request: state.RepairRequestPrefix + uuid.NewString(),
 	}
-	recompute := func() (*planner.Plan, *planner.Observed, state.State, error) {
-		if err := r.observeAgain(ctx, hostsOf(plan)); err != nil {
+	recompute := func() (*plan.Plan, *observed.Fleet, state.State, error) {
+		if err := r.observeAgain(ctx, hostsOf(p)); err != nil {
 			return nil, nil, state.State{}, err
 		}
 		st := r.env.Record.State()
@@ -402,21 +404,21 @@ func (r *repairRound) approvePlan(
 		return err
 	}
 	if approved.Stale {
-		out.next, out.changed = time.Now().Add(minRest), hostsOf(plan)
+		out.next, out.changed = time.Now().Add(minRest), hostsOf(p)
 		return nil
 	}
 	out.approved = kinds
 	out.gaps = slices.DeleteFunc(out.gaps, func(g drift.Gap) bool { return g.Class == drift.Undone && begun[g.Address] })
-	r.env.Log.Info("mending", "request", a.Request, "operations", len(plan.Operations))
-	out.unwritten, err = commit.Notes(ctx, r.env.Record, r.env.Log, describeChanges(plan))
+	r.env.Log.Info("mending", "request", a.Request, "operations", len(p.Operations))
+	out.unwritten, err = commit.Notes(ctx, r.env.Record, r.env.Log, describeChanges(p))
 	return err
 }
 
 // describeChanges returns a history note for each repair in the plan.
-func describeChanges(plan *planner.Plan) (all []commit.Note) {
-	for i := range plan.Changes {
-		ch := &plan.Changes[i]
-		if len(ch.Operations) > 0 && ch.Action != planner.ActContinue && !ch.Routine() {
+func describeChanges(p *plan.Plan) (all []commit.Note) {
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		if len(ch.Operations) > 0 && ch.Action != plan.ActContinue && !ch.Routine() {
 			all = append(all, commit.Note{
 				Address: ch.Address, Kind: string(ch.Action), Text: fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message),
 			})
@@ -426,7 +428,7 @@ func describeChanges(plan *planner.Plan) (all []commit.Note) {
 }
 
 // hostsOf lists the hosts that the plan's operations involve.
-func hostsOf(plan *planner.Plan) []spec.Address {
+func hostsOf(plan *plan.Plan) []spec.Address {
 	var hosts []spec.Address
 	listed := map[spec.Address]bool{}
 	for i := range plan.Operations {

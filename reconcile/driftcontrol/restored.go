@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,7 +26,7 @@ func (c *driftController) followRestoration(now *state.Restoration) {
 }
 
 // outlastsHold reports whether a plan has operations, and all of them may run although their stacks are held.
-func outlastsHold(st state.State, plan *planner.Plan) bool {
+func outlastsHold(st state.State, plan *plan.Plan) bool {
 	for i := range plan.Operations {
 		if !planner.OutlastsHold(st, &plan.Operations[i]) {
 			return false

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,8 +22,8 @@ const (
 )
 
 // holdEarlyStarts returns the guests whose starts wait for a dependency, and says so in the status.
-func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *repairResult) (hold []spec.Address) {
-	early := drift.EarlyStarts(st, r.seen, plan)
+func (r *repairRound) holdEarlyStarts(st state.State, p *plan.Plan, out *repairResult) (hold []spec.Address) {
+	early := drift.EarlyStarts(st, r.seen, p)
 	for _, a := range slices.Sorted(maps.Keys(early)) {
 		if st.IsHeld(a.Tenant()) { // Its time to wait begins when it may be started.
 			continue
@@ -39,7 +40,7 @@ func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *r
 		if hold = append(hold, a); len(hold) <= maxNamedWaits {
 			advice := advise.Command("start %s", a) + " starts it now"
 			if in, ok := st.Instances.Get(string(a)); ok {
-				advice = cmp.Or(planner.Objection(st, in, planner.AskStart), advice)
+				advice = cmp.Or(planner.Objection(st, in, plan.AskStart), advice)
 			}
 			out.waits = append(out.waits, fmt.Sprintf("%s waits for %s on %s, at most until %s; %s",
 				a, early[a].Address, r.env.Hosts.Name(st, early[a].Host), until.UTC().Format("15:04 MST"), advice))
@@ -52,19 +53,19 @@ func (r *repairRound) holdEarlyStarts(st state.State, plan *planner.Plan, out *r
 }
 
 // isPreapproved reports whether a change follows from a shutdown of the site or from a recorded stop.
-func isPreapproved(ch planner.Change) bool {
-	return ch.Reason.Code == planner.ReasonSiteStart || ch.Reason.Code == planner.ReasonRecordedStop
+func isPreapproved(ch plan.Change) bool {
+	return ch.Reason.Code == planner.ReasonSiteStart || ch.Reason.Code == plan.ReasonRecordedStop
 }
 
 // judge judges a plan without the changes that an earlier command has approved.
-func (r *repairRound) judge(plan *planner.Plan) planner.Verdict {
-	if !slices.ContainsFunc(plan.Changes, isPreapproved) {
-		return planner.Judge(plan, r.policy)
+func (r *repairRound) judge(p *plan.Plan) planner.Verdict {
+	if !slices.ContainsFunc(p.Changes, isPreapproved) {
+		return planner.Judge(p, r.policy)
 	}
-	rest := slices.DeleteFunc(slices.Clone(plan.Changes), func(ch planner.Change) bool {
-		return isPreapproved(ch) || len(ch.Operations) == 0 || ch.Action == planner.ActContinue
+	rest := slices.DeleteFunc(slices.Clone(p.Changes), func(ch plan.Change) bool {
+		return isPreapproved(ch) || len(ch.Operations) == 0 || ch.Action == plan.ActContinue
 	})
-	return planner.Judge(&planner.Plan{Changes: rest, Errors: plan.Errors, Summary: plan.Summary}, r.policy)
+	return planner.Judge(&plan.Plan{Changes: rest, Errors: p.Errors, Summary: p.Summary}, r.policy)
 }
 
 // followSite observes all hosts anew when a hold begins or ends, and the late ones when they have answered.

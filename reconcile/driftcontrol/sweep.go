@@ -5,15 +5,15 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // noteLeftDomains asks for a sweep of a host that has the definition of a guest that has left it. That can't wait for
 // housekeeping: if the call that made it came late, a start may be following.
-func (c *driftController) noteLeftDomains(st state.State, host spec.Address, o *planner.HostObservation) {
-	hasLeft := func(d planner.Domain) bool {
-		if d.Power != planner.PowerOff || d.Cluster != st.ClusterID {
+func (c *driftController) noteLeftDomains(st state.State, host spec.Address, o *observed.Host) {
+	hasLeft := func(d observed.Domain) bool {
+		if d.Power != observed.PowerOff || d.Cluster != st.ClusterID {
 			return false
 		}
 		in, ok := st.Instances.Get(string(d.Address))

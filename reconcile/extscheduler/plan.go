@@ -12,14 +12,16 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Plan is planner.Compute. It asks only what opts.Answers leaves open. If the scheduler fails, the plan says so.
 func Plan(
-	ctx context.Context, st state.State, seen *planner.Observed, now time.Time, opts planner.Options,
-) *planner.Plan {
-	var plan *planner.Plan
+	ctx context.Context, st state.State, seen *observed.Fleet, now time.Time, opts plan.Options,
+) *plan.Plan {
+	var plan *plan.Plan
 	settle(ctx, opts.Answers, func(answers external.Answers) *external.Call {
 		opts.Answers = answers
 		plan = planner.Compute(st, seen, now, opts)
@@ -29,10 +31,10 @@ func Plan(
 }
 
 // Explain is planner.Explain, with every placement of the plan explained.
-func Explain(ctx context.Context, st state.State, seen *planner.Observed, address spec.Address) *planner.Explanation {
+func Explain(ctx context.Context, st state.State, seen *observed.Fleet, address spec.Address) *planner.Explanation {
 	var e *planner.Explanation
 	settle(ctx, external.Answers{}, func(answers external.Answers) *external.Call {
-		if e = planner.Explain(st, seen, seen.At, planner.Options{Explain: true, Answers: answers}, address); e == nil {
+		if e = planner.Explain(st, seen, seen.At, plan.Options{Explain: true, Answers: answers}, address); e == nil {
 			return nil
 		}
 		return e.Questions
@@ -42,7 +44,7 @@ func Explain(ctx context.Context, st state.State, seen *planner.Observed, addres
 
 // Retry is planner.PlanRetry.
 func Retry(
-	ctx context.Context, st state.State, seen *planner.Observed, now time.Time, op *state.Operation,
+	ctx context.Context, st state.State, seen *observed.Fleet, now time.Time, op *state.Operation,
 ) planner.Retry {
 	var r planner.Retry
 	settle(ctx, external.Answers{}, func(answers external.Answers) *external.Call {

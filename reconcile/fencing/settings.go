@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +35,7 @@ func (f *Fencer) ReadPower(ctx context.Context, h *spec.Host, d state.FenceDevic
 
 // ReviewPlan checks the settings of the switches that a proposed spec puts to use. Those in use are left to the hourly
 // check, so that an upgrade of the agents can't block an unrelated apply.
-func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.Spec, plan *planner.Plan) {
+func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.Spec, plan *plan.Plan) {
 	if !proposed.Fencing.Enabled || f.env.Switches == nil {
 		return
 	}
@@ -66,14 +66,14 @@ func (f *Fencer) ReviewPlan(ctx context.Context, st state.State, proposed *spec.
 
 // warnOfLongWaits warns of an option that lets an agent wait for longer than it may run, and reports whether it did.
 // That time can't follow the options, because every leader must know when the agents of earlier ones have ended.
-func (f *Fencer) warnOfLongWaits(plan *planner.Plan, h *spec.Host, d state.FenceDevice) bool {
+func (f *Fencer) warnOfLongWaits(p *plan.Plan, h *spec.Host, d state.FenceDevice) bool {
 	s, _ := f.switchOf(h, d) // CheckSettings reports the error.
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		key := spec.FenceOptionKey(name)
 		seconds, _ := strconv.ParseFloat(s.Options[name], 64)
 		if (strings.HasSuffix(key, "_timeout") || key == "power_wait") && seconds >= hypervisor.SwitchTimeout.Seconds() {
-			plan.Warnings = append(plan.Warnings, planner.Message{
-				Code: planner.CodeFenceDevice, Address: h.Address, Source: h.Source,
+			p.Warnings = append(p.Warnings, plan.Message{
+				Code: plan.CodeFenceDevice, Address: h.Address, Source: h.Source,
 				Summary: fmt.Sprintf("%s of %s is ended within a minute, before its %s has passed", d.Name, h.Name, name),
 				Detail:  []string{"Set it to less than 60. If the power goes off later, the next attempt reads that back."},
 			})
@@ -83,17 +83,17 @@ func (f *Fencer) warnOfLongWaits(plan *planner.Plan, h *spec.Host, d state.Fence
 	return false
 }
 
-func reportSettings(plan *planner.Plan, h *spec.Host, d state.FenceDevice, err error) {
-	m := planner.Message{
-		Code: planner.CodeFenceDevice, Address: h.Address, Source: h.Source,
+func reportSettings(p *plan.Plan, h *spec.Host, d state.FenceDevice, err error) {
+	m := plan.Message{
+		Code: plan.CodeFenceDevice, Address: h.Address, Source: h.Source,
 		Summary: fmt.Sprintf("%s of %s can't be used: %v", d.Name, h.Name, err),
 		Detail:  []string{"`novaplan doctor` says what to do."},
 	}
 	m.Blocks = errors.Is(err, hypervisor.ErrSwitchSettings)
 	if m.Blocks {
 		m.Detail = []string{"Correct the fence block. man " + d.Agent + " lists the options."}
-		plan.Errors = append(plan.Errors, m)
+		p.Errors = append(p.Errors, m)
 	} else {
-		plan.Warnings = append(plan.Warnings, m)
+		p.Warnings = append(p.Warnings, m)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 )
@@ -38,7 +38,7 @@ func WhileRoomLasts(ctx context.Context, h hypervisor.Host, c Copy, work func(co
 		if err != nil {
 			return err
 		}
-		holdsGuest = d.PauseReason != planner.PausedByIOError
+		holdsGuest = d.PauseReason != observed.PausedByIOError
 	}
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
@@ -92,7 +92,7 @@ func (g *Guest) WarnIfCramped(ctx context.Context, rooms []Room, disks []state.D
 // checkNotStalled fails if a failed write has paused a guest. A pool's figures don't show every lack of room, and the
 // guest would otherwise stand still for the rest of its backup.
 func checkNotStalled(d hypervisor.Domain) error {
-	if d.PauseReason != planner.PausedByIOError {
+	if d.PauseReason != observed.PausedByIOError {
 		return nil
 	}
 	return fmt.Errorf("%w: a failed write has paused the guest, perhaps for lack of room for the backup's "+

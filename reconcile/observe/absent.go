@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -91,7 +92,7 @@ func (ob Observer) shareAbsence(ctx context.Context, lister sharedView, all []sh
 }
 
 // noteAbsent adds a pool's absent files to an observation, except those that an operation is about to make.
-func (ob Observer) noteAbsent(s *observedPool, o *planner.HostObservation) {
+func (ob Observer) noteAbsent(s *observedPool, o *observed.Host) {
 	if len(s.absent.Names) == 0 {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe/portability"
 	"github.com/novaplan/novaplan/spec"
@@ -112,7 +112,7 @@ func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found 
 
 // inspectDomains fills in Inspected. It fails only if the host doesn't respond.
 func (ob Observer) inspectDomains(
-	ctx context.Context, h *spec.Host, conn domainReader, domains []hypervisor.Domain, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn domainReader, domains []hypervisor.Domain, o *observed.Host,
 ) error {
 	for i := range domains {
 		generation, selected := ob.Adoptions.selects(h, &domains[i], ob.Brief)
@@ -130,10 +130,10 @@ func (ob Observer) inspectDomains(
 		ob.Adoptions.noteAutostart(h.Address, &domains[i], &seen.Found)
 		seen.Generation = generation
 		if err != nil {
-			seen = &planner.Inspection{Error: err.Error()}
+			seen = &observed.Inspection{Error: err.Error()}
 		}
 		if o.Inspected == nil {
-			o.Inspected = map[string]*planner.Inspection{}
+			o.Inspected = map[string]*observed.Inspection{}
 		}
 		o.Inspected[domains[i].UUID] = seen
 	}
@@ -147,8 +147,8 @@ func (ob Observer) isShared(file string) bool {
 	})
 }
 
-func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *planner.Inspection {
-	seen := &planner.Inspection{
+func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *observed.Inspection {
+	seen := &observed.Inspection{
 		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
 	}
@@ -201,7 +201,7 @@ func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *planner.Inspe
 		seen.Models[n.MAC], seen.VLANs[n.MAC] = n.Model, n.VLAN
 	}
 	for _, m := range f.Managers {
-		seen.Managers = append(seen.Managers, planner.Manager(m))
+		seen.Managers = append(seen.Managers, observed.Manager(m))
 	}
 	return seen
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -50,7 +49,7 @@ func (ob Observer) instancesReaching(host spec.Address, pool *spec.Pool) iter.Se
 }
 
 // findSharedAlterations is findAlterations for the host that has listed a shared pool.
-func (ob Observer) findSharedAlterations(ctx context.Context, lister sharedView, o *planner.Observed) {
+func (ob Observer) findSharedAlterations(ctx context.Context, lister sharedView, o *observed.Fleet) {
 	var found observed.Alterations
 	ob.measure(ctx, lister.visit, func(ctx context.Context) error {
 		return ob.findAlterations(ctx, lister.visit, lister.observedPool, &found)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -13,7 +13,7 @@ import (
 // its software stay the same. A host without KVM is asked only about flavors' choices, because no instance that needs
 // its processor is placed there.
 func (ob Observer) compareCPUs(
-	ctx context.Context, h hypervisor.Facts, qemu int, before, now *planner.HostObservation,
+	ctx context.Context, h hypervisor.Facts, qemu int, before, now *observed.Host,
 ) error {
 	if len(ob.CPUs) == 0 {
 		return nil
@@ -49,7 +49,7 @@ func (ob Observer) compareCPUs(
 }
 
 // hasSameCPUs reports whether two observations show the same machine, CPU and software.
-func hasSameCPUs(a, b *planner.HostObservation) bool {
+func hasSameCPUs(a, b *observed.Host) bool {
 	for _, software := range []string{"hypervisor_version", "libvirt_version"} {
 		if a.Inventory.Capabilities[software] != b.Inventory.Capabilities[software] {
 			return false

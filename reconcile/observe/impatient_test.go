@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -31,7 +30,7 @@ func TestImpatientObserverLeavesALostHost(t *testing.T) {
 		seen, err := Observer{
 			Hosts: []*spec.Host{{Address: "host.a"}}, Impatient: true,
 			Open: func(context.Context, *spec.Host) (hypervisor.Host, error) { return lostHost{}, nil },
-			Last: &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.a": {Reachable: true}}},
+			Last: &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": {Reachable: true}}},
 		}.Observe(t.Context(), time.Now())
 		if err != nil || !strings.Contains(seen.Hosts["host.a"].Error, "within 3s; it may only be slow") {
 			t.Errorf("%+v, %v", seen, err)

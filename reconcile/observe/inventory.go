@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -18,7 +18,7 @@ import (
 // readInventory fills in the host's hardware, capabilities and networks. Overrides from the spec aren't applied here;
 // state.Limits and the planner apply them, once.
 func (ob Observer) readInventory(
-	ctx context.Context, h *spec.Host, conn hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn hypervisor.Host, info hypervisor.HostInfo, o *observed.Host,
 ) error {
 	inv := &o.Inventory
 	inv.UUID, inv.Hostname, inv.Arch = info.UUID, info.Hostname, info.Arch
@@ -46,7 +46,7 @@ func (ob Observer) readInventory(
 	}
 	o.MTUs = survey.MTUs
 	for _, link := range survey.Links {
-		o.Links = append(o.Links, planner.Link(link))
+		o.Links = append(o.Links, observed.Link(link))
 	}
 	slices.Sort(inv.Bridges)
 	slices.Sort(inv.Networks)
@@ -100,7 +100,7 @@ func unusableReason(h *spec.Host, info hypervisor.HostInfo) string {
 }
 
 // HostChanged reports whether the observation of a reachable host differs from the record.
-func HostChanged(recorded *state.Host, name string, seen *planner.HostObservation) bool {
+func HostChanged(recorded *state.Host, name string, seen *observed.Host) bool {
 	if recorded == nil || recorded.Inventory.Version == 0 {
 		return true
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -12,7 +12,7 @@ import (
 const loadTimeout = time.Second
 
 // readLoad adds the host's real use, as far as it can be read. It comes last, so that it can't use up the deadline.
-func readLoad(ctx context.Context, h hypervisor.Facts, o *planner.HostObservation) {
+func readLoad(ctx context.Context, h hypervisor.Facts, o *observed.Host) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	load := h.HostLoad(ctx)

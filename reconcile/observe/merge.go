@@ -5,7 +5,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -13,14 +12,14 @@ import (
 // Merge returns last, updated with later observations of some of its hosts, oldest first. It doesn't modify its
 // arguments. Earlier data is kept where an observation has none: a brief one omits pools and CPUs, and any may omit the
 // files of a shared pool.
-func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
-	next := &planner.Observed{}
+func Merge(last *observed.Fleet, later ...Partial) *observed.Fleet {
+	next := &observed.Fleet{}
 	if last != nil {
 		*next = *last
 	}
 	next.Hosts = maps.Clone(next.Hosts)
 	if next.Hosts == nil {
-		next.Hosts = map[spec.Address]*planner.HostObservation{}
+		next.Hosts = map[spec.Address]*observed.Host{}
 	}
 	for _, p := range later {
 		if next.At.Before(p.Observed.At) {
@@ -49,17 +48,17 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 
 // Partial is an observation of some of the hosts.
 type Partial struct {
-	Observed *planner.Observed
+	Observed *observed.Fleet
 	Brief    bool
 }
 
 // mergeHost returns h, completed from before with the data that this observation omitted.
-func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObservation {
+func (p Partial) mergeHost(h, before *observed.Host) *observed.Host {
 	if !h.Reachable {
 		return h
 	}
 	if before == nil || !before.Reachable {
-		before = &planner.HostObservation{} // its pools weren't observed under any revision
+		before = &observed.Host{} // its pools weren't observed under any revision
 	}
 	with := *h
 	if p.Brief {
@@ -87,7 +86,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 }
 
 // isUnlisted reports whether the host has the pool but this observation didn't list its files.
-func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
+func (p Partial) isUnlisted(h *observed.Host, pool string) bool {
 	_, scanned := p.Observed.Gone[pool]
 	if scanned || slices.Contains(h.Listed, pool) || slices.Contains(p.Observed.Listed, pool) {
 		return false
@@ -101,7 +100,7 @@ func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
 }
 
 // mergeSharedFiles replaces the file sizes of the shared pools that this observation listed.
-func (p Partial) mergeSharedFiles(o *planner.Observed) {
+func (p Partial) mergeSharedFiles(o *observed.Fleet) {
 	listed := map[string]bool{}
 	for _, dir := range p.Observed.Listed {
 		listed[dir] = true

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -48,7 +48,7 @@ func (ob Observer) checkPoolMounted(
 	if s.info.Idle == nil && s.doubt == "" {
 		return nil
 	}
-	s.idle = &planner.IdlePool{
+	s.idle = &observed.IdlePool{
 		Path: s.pool.Path, Why: s.doubt, NoFolder: s.doubt == noFolder,
 		Lost: s.doubt != "" && len(e.recordedFiles) > 0 && (s.info.Idle == nil || !s.info.Idle.Mounts),
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -153,7 +153,7 @@ func UsableSpace(p *spec.Pool, raw hypervisor.PoolInfo) hypervisor.PoolInfo {
 }
 
 // measureNetworkedPool is listShared for a networked pool. If several hosts fail, their fault counts for all.
-func (ob Observer) measureNetworkedPool(ctx context.Context, p *spec.Pool, all []sharedView, o *planner.Observed) {
+func (ob Observer) measureNetworkedPool(ctx context.Context, p *spec.Pool, all []sharedView, o *observed.Fleet) {
 	if last := ob.Last; last != nil && !ob.Background { // This observation will replace that one.
 		o.Gone = last.Gone
 		if last.SharedPools[p.Path] != nil {
@@ -194,7 +194,7 @@ func (s sharedView) isReady() bool {
 }
 
 // listNetworked reads a pool's size and its cached images, and in the background finds the disks that are gone.
-func (ob Observer) listNetworked(ctx context.Context, s sharedView, o *planner.Observed) error {
+func (ob Observer) listNetworked(ctx context.Context, s sharedView, o *observed.Fleet) error {
 	if ob.Background && s.seen.Claimed { // If the scan fails, reading the size tells why.
 		if volumes, err := s.conn.SelectVolumes(ctx, s.port(), hypervisor.NamesOnly); err == nil {
 			s.files.images = cachedImages(volumes)

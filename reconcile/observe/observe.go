@@ -14,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -49,7 +50,7 @@ type Observer struct {
 	LastSeen func(spec.Address) time.Time
 	// Last is the previous observation over the same connections, or nil. A host that was unreachable then gets only a
 	// short timeout, because its connection has been redialling since.
-	Last *planner.Observed
+	Last *observed.Fleet
 	// Patient gives such a host its full time to connect, unless it has run out of that before. It may have just been
 	// mended, and the short timeout reports the error of the attempt before.
 	Patient bool
@@ -98,7 +99,7 @@ type PoolPeeker interface {
 }
 
 // Observe observes all hosts and dates the result now. It fails only if ctx ends.
-func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observed, error) {
+func (ob Observer) Observe(ctx context.Context, now time.Time) (*observed.Fleet, error) {
 	ctx = hypervisor.Impatiently(ctx)
 	ob = ob.withDefaults()
 	visits := make([]*visit, len(ob.Hosts))
@@ -113,8 +114,8 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observe
 	}
 	wait.Wait()
 	ob.judgePools(visits)
-	o := &planner.Observed{
-		At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts)),
+	o := &observed.Fleet{
+		At: now, Hosts: make(map[spec.Address]*observed.Host, len(ob.Hosts)),
 		Written: map[string]int64{}, SharedPools: map[string]*state.PoolInventory{},
 		CephSpace: ob.readCephSpace(ctx, visits),
 	}
@@ -177,7 +178,7 @@ func (ob Observer) observeHost(ctx context.Context, h *spec.Host, now time.Time)
 		v.seen = v.describeFailure(err, ob.LastSeen(h.Address))
 		return v
 	}
-	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
+	o := &observed.Host{Reachable: true, LastSeen: now, Revision: ob.Revision}
 	v.advice = distro.Of(info)
 	if user := info.System.QEMUUser; user != nil {
 		o.QEMUUser = strconv.Itoa(user.UID)
@@ -233,7 +234,7 @@ func (ob Observer) measure(ctx context.Context, v *visit, part func(context.Cont
 
 // noteMissingStorage completes the observation of a host whose storage driver doesn't answer. Its pools and their files
 // aren't gone, so they keep their recorded figures.
-func (ob Observer) noteMissingStorage(address spec.Address, o *planner.HostObservation) {
+func (ob Observer) noteMissingStorage(address spec.Address, o *observed.Host) {
 	o.Gaps.NoStorage = true
 	if recorded := ob.Recorded(address); recorded != nil {
 		o.Inventory.Pools = slices.Clone(recorded.Pools)
@@ -241,14 +242,14 @@ func (ob Observer) noteMissingStorage(address spec.Address, o *planner.HostObser
 }
 
 // lastObservation returns the previous observation of a host, or nil.
-func (ob Observer) lastObservation(address spec.Address) *planner.HostObservation {
+func (ob Observer) lastObservation(address spec.Address) *observed.Host {
 	if ob.Last == nil {
 		return nil
 	}
 	return ob.Last.Hosts[address]
 }
 
-func (ob Observer) readClaim(ctx context.Context, h hypervisor.Claims, o *planner.HostObservation) error {
+func (ob Observer) readClaim(ctx context.Context, h hypervisor.Claims, o *observed.Host) error {
 	claim, err := h.GetClaim(ctx)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
@@ -273,7 +274,7 @@ type domainReader interface {
 
 // readDomains lists all domains and sums the resources of the foreign ones.
 func (ob Observer) readDomains(
-	ctx context.Context, h *spec.Host, conn domainReader, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn domainReader, o *observed.Host,
 ) ([]hypervisor.Domain, error) {
 	domains, err := conn.ListDomains(hypervisor.WithMaxAge(ctx, ob.FullRound))
 	if err != nil {
@@ -290,8 +291,8 @@ func (ob Observer) isForeign(d *hypervisor.Domain) bool {
 	return d.Stamp == nil || d.Stamp.Cluster != ob.Cluster || ob.Cluster == ""
 }
 
-func (ob Observer) noteDomains(host spec.Address, domains []hypervisor.Domain, o *planner.HostObservation) {
-	o.Domains = make([]planner.Domain, len(domains))
+func (ob Observer) noteDomains(host spec.Address, domains []hypervisor.Domain, o *observed.Host) {
+	o.Domains = make([]observed.Domain, len(domains))
 	for i := range domains {
 		o.Domains[i] = convertDomain(&domains[i])
 		if ob.isForeign(&domains[i]) {
@@ -302,12 +303,12 @@ func (ob Observer) noteDomains(host spec.Address, domains []hypervisor.Domain, o
 	}
 }
 
-func convertDomain(d *hypervisor.Domain) planner.Domain {
-	p := planner.Domain{
-		UUID: d.UUID, Name: d.Name, Power: planner.Power(d.Power), PauseReason: d.PauseReason,
+func convertDomain(d *hypervisor.Domain) observed.Domain {
+	p := observed.Domain{
+		UUID: d.UUID, Name: d.Name, Power: observed.Power(d.Power), PauseReason: d.PauseReason,
 		Persistent: d.Persistent, Migrating: d.Migrating, Held: d.Held, VCPUs: d.VCPUs, MemoryMiB: d.MemoryMiB,
 		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: convertPlugs(d.Plugs),
-		CPUChoice: d.CPUChoice, HT: planner.HT(d.HT),
+		CPUChoice: d.CPUChoice, HT: observed.HT(d.HT),
 		SPICE: d.SPICE, Autostart: d.Autostart, Unstarted: d.Unstarted, HasFirmware: d.NVRAM != "" || !d.TPM.IsZero(),
 	}
 	p.PCI, p.MostVolumes, p.Unanswered, p.DisplayPort = d.PCI, d.MostVolumes, d.Unanswered, d.DisplayPort
@@ -336,10 +337,10 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	return p
 }
 
-func convertPlugs(all []hypervisor.NICSource) []planner.Plug {
-	out := make([]planner.Plug, len(all))
+func convertPlugs(all []hypervisor.NICSource) []observed.Plug {
+	out := make([]observed.Plug, len(all))
 	for i, p := range all {
-		out[i] = planner.Plug{Kind: string(p.Kind), Source: p.Source, Mode: p.Mode}
+		out[i] = observed.Plug{Kind: string(p.Kind), Source: p.Source, Mode: p.Mode}
 	}
 	return out
 }

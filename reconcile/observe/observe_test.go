@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -174,7 +174,7 @@ func TestWhatTakesThePool(t *testing.T) {
 		if !maps.Equal(seen.Written, map[string]int64{"/srv/a/ours": 3}) {
 			t.Errorf("written on shared pools: %v", seen.Written)
 		}
-		if diff := cmp.Diff([]planner.CachedImage{{Pool: "/srv/a", Digest: "0123456789ab"},
+		if diff := cmp.Diff([]observed.CachedImage{{Pool: "/srv/a", Digest: "0123456789ab"},
 			{Pool: "/srv/b", Digest: "0123456789ab"}}, seen.Hosts["host.h0"].Images); diff != "" {
 			t.Error(diff)
 		}

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // readBacking fills in Backing for the domains that need it. It fails only if the host doesn't respond.
-func (ob Observer) readBacking(ctx context.Context, conn domainReader, o *planner.HostObservation) error {
+func (ob Observer) readBacking(ctx context.Context, conn domainReader, o *observed.Host) error {
 	for i := range o.Domains {
 		d := &o.Domains[i]
 		if !ob.Adoptions.needsBacking(d) {
@@ -27,7 +27,7 @@ func (ob Observer) readBacking(ctx context.Context, conn domainReader, o *planne
 }
 
 // needsBacking reports whether a domain lacks a recorded disk, or may be a clone on a disk that is to be undeleted.
-func (a Adoptions) needsBacking(d *planner.Domain) bool {
+func (a Adoptions) needsBacking(d *observed.Domain) bool {
 	in, ok := a.record.Instances.Get(string(d.Address))
 	recorded := ok && in.UUID == d.UUID
 	if (!recorded || in.Found != nil) && a.mayUndelete != nil && a.mayUndelete() {
@@ -59,7 +59,7 @@ func hasBlockOfTrash(st state.State, s *spec.Spec) bool {
 	return false
 }
 
-func lacksDisk(d *planner.Domain, in *state.Instance) bool {
+func lacksDisk(d *observed.Domain, in *state.Instance) bool {
 	return slices.ContainsFunc(in.Disks, func(disk state.Disk) bool {
 		return !disk.CDROM && (!slices.Contains(d.Disks, disk.Path) ||
 			d.LiveDisks != nil && !slices.Contains(d.LiveDisks, disk.Path))

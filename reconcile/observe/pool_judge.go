@@ -3,7 +3,7 @@ package observe
 import (
 	"context"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -38,7 +38,7 @@ func (ob Observer) judgePools(visits []*visit) {
 		for i := range v.pools {
 			if s := &v.pools[i]; ob.needsJudge(s) {
 				if why, cure := ob.Judge.Judge(v.block, s.pool); why != "" {
-					idle := &planner.IdlePool{Path: s.pool.Path, Why: why, Cure: cure, Guarded: true}
+					idle := &observed.IdlePool{Path: s.pool.Path, Why: why, Cure: cure, Guarded: true}
 					*s = observedPool{pool: s.pool, doubt: why, idle: idle}
 				}
 			}

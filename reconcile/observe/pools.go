@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -61,7 +62,7 @@ type observedPool struct {
 	unlistable     bool                 // it has too many files
 	borrowed       *state.PoolInventory // another host's figures, if this one has only confirmed the pool
 	witness        string               // the path of the file by which it has confirmed the pool
-	idle           *planner.IdlePool    // nil if the pool is active or doesn't exist yet
+	idle           *observed.IdlePool   // nil if the pool is active or doesn't exist yet
 	doubt          string               // why its storage may be missing or is unusable; empty if all is well
 }
 
@@ -165,7 +166,7 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 }
 
 // mayHaveOwnFiles reports whether a pool is worth listing: it is usable, and its host is claimed or files are recorded.
-func (s *observedPool) mayHaveOwnFiles(o *planner.HostObservation) bool {
+func (s *observedPool) mayHaveOwnFiles(o *observed.Host) bool {
 	return s.doubt == "" && (o.Claimed || len(s.recordedFiles)+len(s.recordedCopies) > 0)
 }
 
@@ -205,7 +206,7 @@ func (ob Observer) measureDisks(ctx context.Context, v *visit) map[string]int64 
 
 // faultyPool describes a pool that is there and takes no disks.
 func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) observedPool {
-	idle := &planner.IdlePool{Path: p.Path, Why: string(fault), Cure: advice.MendPool(p.Path, fault)}
+	idle := &observed.IdlePool{Path: p.Path, Why: string(fault), Cure: advice.MendPool(p.Path, fault)}
 	idle.Hung = fault == hypervisor.PoolHung
 	return observedPool{pool: p, idle: idle, doubt: idle.Why}
 }
@@ -249,7 +250,7 @@ func peekVolumes(
 }
 
 // accountPools computes the usage of a host's pools. It must run after the shared pools were listed.
-func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *planner.HostObservation) {
+func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *observed.Host) {
 	recorded := ob.Recorded(address)
 	o.Written = map[string]int64{}
 	for i := range pools {
@@ -279,7 +280,7 @@ func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *p
 		}
 		o.Inventory.Pools = append(o.Inventory.Pools, suppressJitter(before, s.inventory(before)))
 		for _, digest := range s.files.images {
-			o.Images = append(o.Images, planner.CachedImage{Pool: s.pool.Path, Digest: digest})
+			o.Images = append(o.Images, observed.CachedImage{Pool: s.pool.Path, Digest: digest})
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -64,7 +64,7 @@ type sharedView struct {
 const maxListers = 3
 
 // listShared lists a shared pool through one of the hosts, and passes the result on to all of them.
-func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*visit, o *planner.Observed) {
+func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*visit, o *observed.Fleet) {
 	var scanned, confirmed, all []sharedView
 	for _, v := range visits {
 		i := slices.IndexFunc(v.pools, func(s observedPool) bool { return s.pool.Path == pool.Path })
@@ -131,7 +131,7 @@ func (s sharedView) list(ctx context.Context, sizes map[string]int64) error {
 // sharedSizes returns the bytes that the hosts have measured for their guests' disks in shared pools, by path. For a
 // host that isn't part of this observation, its last figures count.
 func (ob Observer) sharedSizes(visits []*visit) map[string]int64 {
-	hosts := map[spec.Address]*planner.HostObservation{}
+	hosts := map[spec.Address]*observed.Host{}
 	if ob.Last != nil && ob.Background {
 		maps.Copy(hosts, ob.Last.Hosts)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -30,14 +29,14 @@ var errAsBefore = errors.New("still no answer")
 type visit struct {
 	block      *spec.Host
 	conn       hypervisor.Host
-	before     *planner.HostObservation // may be nil
+	before     *observed.Host // may be nil
 	background bool
 	patient    bool
 	fenced     bool
 	spoke      bool // a request was answered
 
 	advice distro.Host
-	seen   *planner.HostObservation
+	seen   *observed.Host
 	pools  []observedPool
 }
 
@@ -120,8 +119,8 @@ func (v *visit) limit(stage hypervisor.Stage) (limit time.Duration, isRetry bool
 }
 
 // describeFailure returns the observation of a host that couldn't be read.
-func (v *visit) describeFailure(err error, lastSeen time.Time) *planner.HostObservation {
-	o := &planner.HostObservation{
+func (v *visit) describeFailure(err error, lastSeen time.Time) *observed.Host {
+	o := &observed.Host{
 		Error: hypervisor.UnreachableReason(err), LastSeen: lastSeen,
 		FailedDriver: string(hypervisor.FailedSubdriver(err)),
 		Spoke:        observed.Speaker(hypervisor.SpeakerOf(err)), TimedOut: string(hypervisor.TimedOut(err)),

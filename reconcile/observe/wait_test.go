@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -43,7 +43,7 @@ func TestSlowIsNotDead(t *testing.T) {
 		near, _ := l.Open(t.Context(), l.Hosts[0])
 		far := &farHost{Host: near, login: 20 * time.Second, listing: 10 * time.Minute}
 		l.Open = func(context.Context, *spec.Host) (hypervisor.Host, error) { return far, nil }
-		look := func() (*planner.HostObservation, time.Duration) {
+		look := func() (*observed.Host, time.Duration) {
 			began := time.Now()
 			l.Last, _ = l.Observe(t.Context(), began)
 			return l.Last.Hosts["host.h0"], time.Since(began)
@@ -62,7 +62,7 @@ func TestSlowIsNotDead(t *testing.T) {
 		if h, _ := look(); !h.Reachable {
 			t.Errorf("it doesn't come back: %s", h.Error)
 		}
-		far.login, l.Last.Hosts["host.h0"] = time.Hour, &planner.HostObservation{}
+		far.login, l.Last.Hosts["host.h0"] = time.Hour, &observed.Host{}
 		if h, took := look(); h.HasSpoken() || took > time.Second {
 			t.Errorf("a host known to be silent, after %s: %+v", took, h)
 		}

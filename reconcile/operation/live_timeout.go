@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,7 +67,7 @@ func (r *Runner) explainTimeout(s *stallDetector, err error) error {
 	case errors.Is(exceeded, errMemoryOutrun) && r.abortsAtTimeout():
 		return fmt.Errorf(`%w; to finish it, write on_timeout = "pause" there and apply that: %w`, exceeded, err)
 	case errors.Is(exceeded, errDisksOutrun):
-		if planner.Objection(r.env.Record.State(), r.inst, planner.AskMigrate) != "" {
+		if planner.Objection(r.env.Record.State(), r.inst, plan.AskMigrate) != "" {
 			return fmt.Errorf("%w; move it at a quieter time: %w", exceeded, err)
 		}
 		return fmt.Errorf("%w; move it at a quieter time, or with %s: %w", exceeded,

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // restoreSteps define and start an instance again from its recorded disks, because its domain is
@@ -69,9 +70,9 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 
 func failDisksMissing(_ context.Context, r *Runner) error {
 	st := r.env.Record.State()
-	action, remedy := planner.AskRebuild, advise.Command("rebuild %s", r.address())+" builds it anew"
+	action, remedy := plan.AskRebuild, advise.Command("rebuild %s", r.address())+" builds it anew"
 	if len(st.BackupsOf(r.inst.UUID)) > 0 {
-		action, remedy = planner.AskRestore, advise.Command("restore %s", r.address())+" brings back its backup"
+		action, remedy = plan.AskRestore, advise.Command("restore %s", r.address())+" brings back its backup"
 	}
 	if planner.Objection(st, r.inst, action) != "" {
 		remedy = "`novaplan plan` says how to go on"

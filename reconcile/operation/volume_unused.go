@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,7 +57,7 @@ func (r *Runner) otherHostsSeenWith(file string) (hosts []spec.Address) {
 	if seen == nil || !r.op.Volume.Pool.Shared {
 		return nil
 	}
-	has := func(d planner.Domain) bool {
+	has := func(d observed.Domain) bool {
 		return slices.Contains(d.Disks, file) || slices.Contains(d.LiveDisks, file)
 	}
 	for address, o := range seen.Hosts {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -20,7 +20,7 @@ type Writers interface {
 	// LetIn undoes that for a host that is no longer fenced, or says why not.
 	LetIn(ctx context.Context, host spec.Address) error
 	// LastObservation returns what was last seen of all hosts, or nil.
-	LastObservation() *planner.Observed
+	LastObservation() *observed.Fleet
 }
 
 // shutOut must succeed before anything is concluded from the silence of a fenced host. It covers the disks that the

@@ -218,7 +218,7 @@ func (s *shutdown) survey(st state.State) view {
 func (s *shutdown) preparePress(ctx context.Context, st state.State, c *guestCopy) func() {
 	conn, d := c.host.last.Load().conn, c.domain
 	in, _ := st.Instances.Get(string(c.in.Address))
-	mayResume := (d.PauseReason == "user" || d.PauseReason == planner.PausedByIOError) && !d.Migrating &&
+	mayResume := (d.PauseReason == "user" || d.PauseReason == observed.PausedByIOError) && !d.Migrating &&
 		in != nil && in.Phase == state.Active && in.Host == c.host.address && st.Busy(in.Address) == nil &&
 		c.copies == 1 && !observed.IsShutOut(st, in.Host)
 	return func() {

@@ -17,13 +17,15 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // fake is a controller of one host and one instance.
 type fake struct {
 	st       state.State
-	plan     *planner.Plan
+	plan     *plan.Plan
 	approved planner.Approved
 	got      *spec.Spec
 	progress chan planner.Progress
@@ -33,14 +35,14 @@ type fake struct {
 }
 
 func (f *fake) State() state.State { return f.st }
-func (f *fake) Observe(context.Context, *spec.Spec) (*planner.Observed, error) {
-	return &planner.Observed{At: time.Unix(100, 0), Hosts: map[spec.Address]*planner.HostObservation{
+func (f *fake) Observe(context.Context, *spec.Spec) (*observed.Fleet, error) {
+	return &observed.Fleet{At: time.Unix(100, 0), Hosts: map[spec.Address]*observed.Host{
 		"host.a": {Reachable: true, Claimed: true, LastSeen: time.Unix(99, 0),
 			Inventory: state.Inventory{VCPUs: 4, MemoryMiB: 1024}},
 	}}, nil
 }
 
-func (f *fake) Plan(ctx context.Context, s *spec.Spec, _ planner.Options) (*planner.Plan, *planner.Observed, error) {
+func (f *fake) Plan(ctx context.Context, s *spec.Spec, _ plan.Options) (*plan.Plan, *observed.Fleet, error) {
 	f.got = s
 	if f.plan == nil {
 		panic("no plan")
@@ -115,8 +117,8 @@ func serve(t *testing.T, f *fake, ports api.Ports) *client.Client {
 
 func TestPlanTravels(t *testing.T) {
 	f := &fake{
-		plan: &planner.Plan{
-			Digest: "d", Changes: []planner.Change{{Address: "instance.web", Action: planner.ActCreate, To: "host.a"}},
+		plan: &plan.Plan{
+			Digest: "d", Changes: []plan.Change{{Address: "instance.web", Action: plan.ActCreate, To: "host.a"}},
 		},
 	}
 	c := serve(t, f, api.Ports{Identity: wire.Identity{Version: "1.2.3", Mode: "sim"}, ReadOnly: "because"})
@@ -188,7 +190,7 @@ func TestApplyStreamsUntilSettled(t *testing.T) {
 }
 
 func TestStaleApplyReturnsTheNewPlan(t *testing.T) {
-	f := &fake{approved: planner.Approved{Stale: true, Plan: &planner.Plan{Digest: "new"}}}
+	f := &fake{approved: planner.Approved{Stale: true, Plan: &plan.Plan{Digest: "new"}}}
 	c := serve(t, f, api.Ports{Executor: f})
 	var got []wire.Event
 	if err := c.Apply(t.Context(), wire.ApplyRequest{Digest: "old"}, func(e wire.Event) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -146,7 +147,7 @@ func (h *Handler) streamApply(
 	}
 }
 
-func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *planner.Approval) error {
+func (h *Handler) stalePlanError(ctx context.Context, plan *plan.Plan, a *planner.Approval) error {
 	p := problem.From(&wire.Error{
 		Code: CodeStale, Message: "the fleet or its record changed since the plan was made",
 		Detail: []string{"Nothing was changed. The plan as it is now comes with this answer."},

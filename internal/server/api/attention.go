@@ -6,13 +6,13 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // AttentionInput returns what this controller knows of things that need attention. It contacts no host.
-func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attention.Input {
+func (h *Handler) AttentionInput(st state.State, seen *observed.Fleet) attention.Input {
 	in := attention.Input{State: st, Seen: seen, Now: time.Now(), Stalls: h.findStalls(st)}
 	in.IsUnattended, in.Rounds = h.Executor == nil, h.replicaRounds()
 	if _, leads := h.Leader(); leads && st.Roll != nil {
@@ -40,7 +40,7 @@ func (h *Handler) AttentionInput(st state.State, seen *planner.Observed) attenti
 
 // GapFinder is an optional interface of a Planner. FindGaps plans the applied spec against an observation.
 type GapFinder interface {
-	FindGaps(ctx context.Context, st state.State, seen *planner.Observed) ([]drift.Gap, error)
+	FindGaps(ctx context.Context, st state.State, seen *observed.Fleet) ([]drift.Gap, error)
 }
 
 // refreshGaps replaces the drift controller's gaps, if one runs, by those that follow from a new observation.
@@ -55,11 +55,11 @@ func (h *Handler) refreshGaps(ctx context.Context, in *attention.Input) (err err
 // Glancer is an optional interface of a Planner. Glance is Observe without the wait for a host that has just fallen
 // silent.
 type Glancer interface {
-	Glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error)
+	Glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error)
 }
 
 // glance observes the hosts for a status. Only a controller that watches them finds out later whether one was slow.
-func (h *Handler) glance(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+func (h *Handler) glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
 	if g, ok := h.Planner.(Glancer); ok && h.driftStatus() != nil {
 		return g.Glance(ctx, desired)
 	}

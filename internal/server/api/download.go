@@ -22,6 +22,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -73,8 +74,8 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 		s, finish := beginPieces(ctx, w, cancel)
 		if isInUse {
 			d.Take = func(ctx context.Context, name string) (err error) {
-				about.At, err = h.takeCopy(ctx, s, req.Body.By, planner.Ask{
-					Action: planner.AskSnapshot, Instance: d.Of, Name: name, Disk: d.Disk, Download: true,
+				about.At, err = h.takeCopy(ctx, s, req.Body.By, plan.Ask{
+					Action: plan.AskSnapshot, Instance: d.Of, Name: name, Disk: d.Disk, Download: true,
 				})
 				return err
 			}
@@ -139,7 +140,7 @@ func findDisk(
 
 // takeCopy carries out the snapshot that a download reads, and returns when that began. If ctx ends first, or the
 // operation can't go on, it is undone.
-func (h *Handler) takeCopy(ctx context.Context, s *pieceStream, by string, ask planner.Ask) (time.Time, error) {
+func (h *Handler) takeCopy(ctx context.Context, s *pieceStream, by string, ask plan.Ask) (time.Time, error) {
 	following, stop := context.WithCancel(ctx)
 	defer stop()
 	progress := h.Executor.Follow(following)
@@ -177,8 +178,8 @@ func (h *Handler) takeCopy(ctx context.Context, s *pieceStream, by string, ask p
 }
 
 // approveCopy plans and approves the snapshot of a download, and returns the ID of its operation.
-func (h *Handler) approveCopy(ctx context.Context, by string, ask planner.Ask) (string, error) {
-	c, opts := callOf(ctx), planner.Options{Tenant: ask.Instance.Tenant(), Asks: []planner.Ask{ask}}
+func (h *Handler) approveCopy(ctx context.Context, by string, ask plan.Ask) (string, error) {
+	c, opts := callOf(ctx), plan.Options{Tenant: ask.Instance.Tenant(), Asks: []plan.Ask{ask}}
 	p, _, err := h.Planner.Plan(ctx, nil, opts)
 	for tries := 0; err == nil && tries < 5; tries++ {
 		n := slices.IndexFunc(p.Operations, func(op state.Operation) bool {
@@ -204,13 +205,13 @@ func (h *Handler) approveCopy(ctx context.Context, by string, ask planner.Ask) (
 }
 
 // refusalOfCopy says why a plan lacks the snapshot of a download.
-func refusalOfCopy(p *planner.Plan, of spec.Address) error {
+func refusalOfCopy(p *plan.Plan, of spec.Address) error {
 	m := p.Blocked()
-	if n := slices.IndexFunc(p.Errors, func(m planner.Message) bool { return m.Address == of }); m == nil && n >= 0 {
+	if n := slices.IndexFunc(p.Errors, func(m plan.Message) bool { return m.Address == of }); m == nil && n >= 0 {
 		m = &p.Errors[n]
 	}
 	if m == nil {
-		m = &planner.Message{
+		m = &plan.Message{
 			Summary: string(of) + " can't be copied now", Detail: []string{"`novaplan status` shows why."},
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -81,11 +82,11 @@ func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 }
 
 // lastObserved returns the last observation of the hosts, which is never nil, and the addresses that guests reported.
-func (h *Handler) lastObserved() (*planner.Observed, map[string][]planner.GuestAddress) {
+func (h *Handler) lastObserved() (*observed.Fleet, map[string][]planner.GuestAddress) {
 	seen := h.LastObservation()
 	guests, ok := h.Planner.(Guests)
 	if seen == nil || !ok {
-		return cmp.Or(seen, &planner.Observed{}), nil
+		return cmp.Or(seen, &observed.Fleet{}), nil
 	}
 	return seen, h.guests.Get(func() map[string][]planner.GuestAddress {
 		return guests.GuestAddresses(context.Background(), nil) // It has its own timeout, and serves all callers.

@@ -17,12 +17,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // observedFixture applies s and observes the result. The API's last observation is then the returned value.
-func observedFixture(t *testing.T, s *spec.Spec) (*fixture, *atomic.Pointer[planner.Observed]) {
+func observedFixture(t *testing.T, s *spec.Spec) (*fixture, *atomic.Pointer[observed.Fleet]) {
 	t.Helper()
 	h := newFixture(t)
 	h.apply(h.as(state.Operator), h.encoded(s), "first")
@@ -30,7 +30,7 @@ func observedFixture(t *testing.T, s *spec.Spec) (*fixture, *atomic.Pointer[plan
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := new(atomic.Pointer[planner.Observed])
+	last := new(atomic.Pointer[observed.Fleet])
 	last.Store(seen)
 	h.ports.LastObservation = last.Load
 	h.server = h.serve(h.ports)
@@ -53,7 +53,7 @@ func TestOverviewWakesWhenAHostFallsSilent(t *testing.T) {
 	silent.Hosts = maps.Clone(silent.Hosts)
 	again := *silent.Hosts["host.kvm1"]
 	again.LastSeen = again.LastSeen.Add(time.Minute)
-	silent.Hosts["host.kvm1"], silent.Hosts["host.kvm2"] = &again, &planner.HostObservation{Error: "no route"}
+	silent.Hosts["host.kvm1"], silent.Hosts["host.kvm2"] = &again, &observed.Host{Error: "no route"}
 	last.Store(&silent)
 	next, err := c.Overview(t.Context(), first.Cursor, time.Minute)
 	if err != nil || next.Full || len(next.Hosts) != 1 || next.Hosts[0].State != "unreachable" ||
@@ -204,7 +204,7 @@ func TestCachedExplanationUsesTheLastObservation(t *testing.T) {
 	if got := explain(cached); got != fresh {
 		t.Errorf("cached: %s\nfresh: %s", got, fresh)
 	}
-	last.Store(&planner.Observed{At: time.Now()})
+	last.Store(&observed.Fleet{At: time.Now()})
 	if explain(cached) == fresh || explain(wire.ExplainRequest{}) != fresh {
 		t.Error("the last observation must decide the cached explanation, and only that")
 	}

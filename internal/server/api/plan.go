@@ -14,6 +14,8 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -121,7 +123,7 @@ func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire
 
 // wirePlan converts a plan to wire form and adds the controller's identity and the observed hosts.
 func (h *Handler) wirePlan(
-	ctx context.Context, plan *planner.Plan, seen *planner.Observed, desired *spec.Spec, opts planner.Options,
+	ctx context.Context, plan *plan.Plan, seen *observed.Fleet, desired *spec.Spec, opts plan.Options,
 ) *wire.Plan {
 	st := h.Planner.State()
 	if desired == nil || desired.Tenant {
@@ -173,7 +175,7 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 	seen := h.LastObservation()
 	cached := req.Body.Cached && desired == nil && seen != nil
 	if cached {
-		found = planner.Explain(h.Planner.State(), seen, seen.At, planner.Options{Explain: true}, address)
+		found = planner.Explain(h.Planner.State(), seen, seen.At, plan.Options{Explain: true}, address)
 	}
 	if !cached || found != nil && found.Questions != nil { // Only the controller asks an external scheduler.
 		if found, err = h.Planner.Explain(ctx, desired, address); err != nil {

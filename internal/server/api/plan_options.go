@@ -6,18 +6,18 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // parsePlanOptions validates the addresses and asks in o and converts it for the planner.
-func parsePlanOptions(o wire.Options) (planner.Options, error) {
-	opts := planner.Options{
+func parsePlanOptions(o wire.Options) (plan.Options, error) {
+	opts := plan.Options{
 		AllowPartial: o.AllowPartial, Destroy: o.Destroy, EditsOnly: o.EditsOnly, LeaveHalted: o.LeaveHalted,
 	}
 	opts.EmptyFor = o.EmptyFor
 	if r := o.RestoreAll; r != nil {
-		opts.RestoreAll = &planner.RestoreAll{
+		opts.RestoreAll = &plan.RestoreAll{
 			From: r.From, Host: spec.Address(r.Host), Of: r.Of, IgnoreLocked: r.IgnoreLocked,
 			IgnoreUnread: r.IgnoreUnread,
 		}
@@ -38,8 +38,8 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 	if err != nil {
 		return opts, err
 	}
-	if slices.Contains(o.Fresh, string(planner.FreshAll)) {
-		opts.Fresh = []spec.Address{planner.FreshAll}
+	if slices.Contains(o.Fresh, string(plan.FreshAll)) {
+		opts.Fresh = []spec.Address{plan.FreshAll}
 	} else {
 		opts.Fresh, err = parseAddresses(o.Fresh)
 		if err != nil {
@@ -47,10 +47,10 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		}
 	}
 	for _, ask := range o.Asks {
-		if !slices.Contains(planner.AskActions, planner.AskAction(ask.Action)) {
+		if !slices.Contains(plan.AskActions, plan.AskAction(ask.Action)) {
 			return opts, &wire.Error{
 				Code: wire.CodeInvalid, Message: fmt.Sprintf("%q can't be asked of an instance: the actions are %q",
-					ask.Action, planner.AskActions),
+					ask.Action, plan.AskActions),
 			}
 		}
 		a, err := parseAddresses([]string{ask.Instance})
@@ -60,7 +60,7 @@ func parsePlanOptions(o wire.Options) (planner.Options, error) {
 		if err := checkAskFields(ask); err != nil {
 			return opts, err
 		}
-		opts.Asks = append(opts.Asks, planner.Ask{Action: planner.AskAction(ask.Action), Instance: a[0],
+		opts.Asks = append(opts.Asks, plan.Ask{Action: plan.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
 			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason,
 			Replica: ask.Replica, DespiteLock: ask.DespiteLock})
@@ -73,31 +73,31 @@ func checkAskFields(ask wire.Ask) error {
 	for _, field := range []struct {
 		name  string
 		given bool
-		of    []planner.AskAction
+		of    []plan.AskAction
 	}{
-		{"hard", ask.Hard, []planner.AskAction{planner.AskReboot, planner.AskStop}},
-		{"record", ask.Record, []planner.AskAction{planner.AskStop}},
-		{"reason", ask.Reason != "", []planner.AskAction{planner.AskStop}},
-		{"despite_lock", ask.DespiteLock, []planner.AskAction{planner.AskStop}},
-		{"all_disks", ask.AllDisks, []planner.AskAction{planner.AskSnapshot}},
-		{"cold", ask.Cold, []planner.AskAction{planner.AskMigrate}},
-		{"host", ask.Host != "" && ask.From == "", []planner.AskAction{planner.AskMigrate, planner.AskScanBackups}},
-		{"name", ask.Name != "", []planner.AskAction{
-			planner.AskSnapshot, planner.AskRevert, planner.AskRestore, planner.AskScanBackups,
+		{"hard", ask.Hard, []plan.AskAction{plan.AskReboot, plan.AskStop}},
+		{"record", ask.Record, []plan.AskAction{plan.AskStop}},
+		{"reason", ask.Reason != "", []plan.AskAction{plan.AskStop}},
+		{"despite_lock", ask.DespiteLock, []plan.AskAction{plan.AskStop}},
+		{"all_disks", ask.AllDisks, []plan.AskAction{plan.AskSnapshot}},
+		{"cold", ask.Cold, []plan.AskAction{plan.AskMigrate}},
+		{"host", ask.Host != "" && ask.From == "", []plan.AskAction{plan.AskMigrate, plan.AskScanBackups}},
+		{"name", ask.Name != "", []plan.AskAction{
+			plan.AskSnapshot, plan.AskRevert, plan.AskRestore, plan.AskScanBackups,
 		}},
-		{"replica", ask.Replica, []planner.AskAction{planner.AskRestore}},
-		{"disk", ask.Disk != "", []planner.AskAction{planner.AskRestore}},
-		{"from", ask.From != "", []planner.AskAction{planner.AskRestore}},
-		{"snapshot", ask.Snapshot != "", []planner.AskAction{planner.AskRestore}},
+		{"replica", ask.Replica, []plan.AskAction{plan.AskRestore}},
+		{"disk", ask.Disk != "", []plan.AskAction{plan.AskRestore}},
+		{"from", ask.From != "", []plan.AskAction{plan.AskRestore}},
+		{"snapshot", ask.Snapshot != "", []plan.AskAction{plan.AskRestore}},
 	} {
-		if field.given && !slices.Contains(field.of, planner.AskAction(ask.Action)) {
+		if field.given && !slices.Contains(field.of, plan.AskAction(ask.Action)) {
 			return &wire.Error{
 				Code: wire.CodeInvalid, Message: fmt.Sprintf("%s of %s: `%s` is of %q only",
 					ask.Action, ask.Instance, field.name, field.of),
 			}
 		}
 	}
-	if ask.Action == string(planner.AskStop) && !ask.Record && (ask.Hard || ask.Reason != "" || ask.DespiteLock) {
+	if ask.Action == string(plan.AskStop) && !ask.Record && (ask.Hard || ask.Reason != "" || ask.DespiteLock) {
 		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(
 			"stop of %s: `despite_lock`, `hard` and `reason` need `record`", ask.Instance)}
 	}

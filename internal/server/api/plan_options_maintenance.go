@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,7 +14,7 @@ import (
 const maxNamedHosts = 2000
 
 // parseMaintenance validates and converts the options of what-ifs, rebalances and rolls.
-func parseMaintenance(o wire.Options, opts *planner.Options) error {
+func parseMaintenance(o wire.Options, opts *plan.Options) error {
 	invalid := func(format string, args ...any) error {
 		return &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 	}

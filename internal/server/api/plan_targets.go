@@ -8,13 +8,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // checkTargets rejects -target and -exclude addresses that none of the specs has. Otherwise a typo would select or
 // exclude nothing and appear to have worked.
-func checkTargets(opts planner.Options, specs ...*spec.Spec) error {
+func checkTargets(opts plan.Options, specs ...*spec.Spec) error {
 	if len(opts.Target)+len(opts.Exclude) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func checkTargets(opts planner.Options, specs ...*spec.Spec) error {
 
 // selectableBlocks returns the blocks in force that the options of a plan may name. Those of the host stack may name
 // any guest, because its drains move them all.
-func selectableBlocks(st state.State, opts planner.Options) *spec.Spec {
+func selectableBlocks(st state.State, opts plan.Options) *spec.Spec {
 	if opts.Tenant == "" && !opts.Destroy || len(opts.Target)+len(opts.Exclude) == 0 {
 		return st.Whole()
 	}

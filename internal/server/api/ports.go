@@ -15,6 +15,8 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/sso"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/whatif"
 )
@@ -69,7 +71,7 @@ type Ports struct {
 	// Tasks lists the background tasks. It may be nil.
 	Tasks TaskLister
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
-	LastObservation func() *planner.Observed
+	LastObservation func() *observed.Fleet
 	// UsageHistory returns what an instance or a host's guests have used in a span that ends now. It may be nil.
 	UsageHistory func(spec.Address, time.Duration) wire.UsageHistory
 	// SetPower changes the state of an instance as an OpenStack or EC2 client does. It may be nil.
@@ -104,7 +106,7 @@ type PlanTextOptions struct {
 
 func (p Ports) withDefaults() Ports {
 	if p.LastObservation == nil {
-		p.LastObservation = func() *planner.Observed { return nil }
+		p.LastObservation = func() *observed.Fleet { return nil }
 	}
 	if p.SignOn == nil {
 		p.SignOn = func() *sso.Provider { return nil }
@@ -170,9 +172,9 @@ type Planner interface {
 	// State returns the record.
 	State() state.State
 	// Observe reads the current state of the hosts.
-	Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error)
+	Observe(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error)
 	// Plan observes the hosts and computes a plan. It writes nothing.
-	Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error)
+	Plan(ctx context.Context, desired *spec.Spec, opts plan.Options) (*plan.Plan, *observed.Fleet, error)
 	// Explain explains the placement of one instance. It returns nil for an unknown address.
 	Explain(ctx context.Context, desired *spec.Spec, address spec.Address) (*planner.Explanation, error)
 }

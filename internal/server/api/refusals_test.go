@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -111,7 +111,7 @@ type stuckPlanner struct {
 	begun chan struct{}
 }
 
-func (p stuckPlanner) Observe(ctx context.Context, _ *spec.Spec) (*planner.Observed, error) {
+func (p stuckPlanner) Observe(ctx context.Context, _ *spec.Spec) (*observed.Fleet, error) {
 	close(p.begun)
 	<-ctx.Done()
 	return nil, ctx.Err()

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -77,7 +78,7 @@ func hasAssignedAddresses(in *state.Instance) bool {
 func (h *Handler) observeFleet(
 	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter,
 ) (*wire.Status, observation, error) {
-	seen := &planner.Observed{}
+	seen := &observed.Fleet{}
 	var reported map[string][]planner.GuestAddress
 	if !callOf(ctx).stale {
 		var err error
@@ -96,7 +97,7 @@ func (h *Handler) observeFleet(
 // observation is the record and its hosts at one time.
 type observation struct {
 	st   state.State
-	seen *planner.Observed
+	seen *observed.Fleet
 }
 
 // observeStatus is observeFleet with what needs attention, which takes a plan.
@@ -121,7 +122,7 @@ func (h *Handler) observeStatus(
 
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.
 func (h *Handler) buildStatus(
-	sc scope.Scope, st state.State, desired *spec.Spec, seen *planner.Observed,
+	sc scope.Scope, st state.State, desired *spec.Spec, seen *observed.Fleet,
 	reported map[string][]planner.GuestAddress, backups *wire.BackupFilter,
 ) *wire.Status {
 	drift := h.driftStatus()
@@ -208,6 +209,6 @@ func (h *Handler) driftStatus() *wire.DriftStatus {
 type Census = status.Census
 
 // NewCensus joins the record with an observation of its hosts.
-func NewCensus(st state.State, observed *planner.Observed) Census {
+func NewCensus(st state.State, observed *observed.Fleet) Census {
 	return status.NewCensus(st, observed)
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func TestChosenAddressesMustExist(t *testing.T) {
-	f := &fake{plan: &planner.Plan{Digest: "d"}}
+	f := &fake{plan: &plan.Plan{Digest: "d"}}
 	f.st.Desired = state.NewDesired(&spec.Spec{Instances: []spec.Instance{{Address: "instance.old"}}})
 	c := serve(t, f, api.Ports{})
 	encoded, err := api.EncodeSpec(&spec.Spec{
@@ -66,7 +66,7 @@ func TestChosenAddressesMustExist(t *testing.T) {
 func TestAskActions(t *testing.T) {
 	action, _ := reflect.TypeFor[wire.Ask]().FieldByName("Action")
 	described := strings.Split(action.Tag.Get("enum"), ",")
-	for _, a := range planner.AskActions {
+	for _, a := range plan.AskActions {
 		if !slices.Contains(described, string(a)) {
 			t.Errorf("%s isn't described", a)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/whatif"
 )
@@ -192,7 +193,7 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 
 // UnappliedBlocks returns the blocks of the applied spec that applying s would change. Its secrets must be sealed.
 func UnappliedBlocks(st state.State, s *spec.Spec) []wire.BlockDiff {
-	next := planner.Propose(st, s, planner.Options{}).Part(s.TenantName())
+	next := planner.Propose(st, s, plan.Options{}).Part(s.TenantName())
 	return convert.Difference(st.Part(s.TenantName()).WithoutReviewData(), next.WithoutReviewData())
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/whatif"
 )
@@ -79,11 +80,11 @@ func TestWhatIfFromAFolder(t *testing.T) {
 type warningPlanner struct{ api.Planner }
 
 func (w warningPlanner) Plan(
-	ctx context.Context, s *spec.Spec, o planner.Options,
-) (*planner.Plan, *planner.Observed, error) {
+	ctx context.Context, s *spec.Spec, o plan.Options,
+) (*plan.Plan, *observed.Fleet, error) {
 	p, seen, err := w.Planner.Plan(ctx, s, o)
 	if err == nil {
-		p.Warnings = []planner.Message{{Summary: "standing"}, {Summary: string(s.Hosts[0].Mode)}}
+		p.Warnings = []plan.Message{{Summary: "standing"}, {Summary: string(s.Hosts[0].Mode)}}
 	}
 	return p, seen, err
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -243,7 +243,7 @@ func (v *View) Rebuild(ctx context.Context, id string, r Rebuild) error {
 		if err := v.checkRebuildHardware(s, in, image.Block); err != nil {
 			return err
 		}
-		in.Image, p.Ask, p.Name = image.Address, string(planner.AskRebuild), *cmp.Or(r.Name, &p.Name)
+		in.Image, p.Ask, p.Name = image.Address, string(plan.AskRebuild), *cmp.Or(r.Name, &p.Name)
 		if r.Hostname != nil {
 			in.Name = HostName(*r.Hostname)
 		}
@@ -288,7 +288,7 @@ func (v *View) Reboot(ctx context.Context, id string, hard bool) error {
 	if err := cmp.Or(v.RequireOperator(), t.Check(s)); err != nil {
 		return err
 	}
-	if err := v.Command(ctx, planner.Ask{Action: planner.AskReboot, Instance: s.Address, Hard: hard}); err != nil ||
+	if err := v.Command(ctx, plan.Ask{Action: plan.AskReboot, Instance: s.Address, Hard: hard}); err != nil ||
 		s.Power != spec.Paused && s.Fault == nil || s.Object == nil || s.Object.Block.Instance == nil {
 		return err
 	}

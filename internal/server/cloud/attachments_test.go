@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,8 +27,8 @@ func TestStatusFollowsThePlug(t *testing.T) {
 }
 
 func TestFullServerIsRefusedAVolume(t *testing.T) {
-	v := &View{Observed: &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{
-		"host.h": {Domains: []planner.Domain{{UUID: "u", MostVolumes: new(4)}}},
+	v := &View{Observed: &observed.Fleet{Hosts: map[spec.Address]*observed.Host{
+		"host.h": {Domains: []observed.Domain{{UUID: "u", MostVolumes: new(4)}}},
 	}}}
 	for _, c := range []struct {
 		power     spec.Power

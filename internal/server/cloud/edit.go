@@ -146,12 +146,12 @@ func (v *View) ownedByFolder(a spec.Address, source spec.Source) *Error {
 
 // Command plans and approves one-off commands for instances or snapshots of one stack, whoever owns it. It returns once
 // their operations are committed.
-func (v *View) Command(ctx context.Context, asks ...planner.Ask) error {
+func (v *View) Command(ctx context.Context, asks ...plan.Ask) error {
 	if err := v.RequireOperator(); err != nil {
 		return err
 	}
 	defer v.Refresh()
-	opts := planner.Options{Tenant: asks[0].Instance.Tenant(), Asks: asks, CutsPower: true}
+	opts := plan.Options{Tenant: asks[0].Instance.Tenant(), Asks: asks, CutsPower: true}
 	p, _, err := v.Controller.Plan(ctx, nil, opts)
 	for try := 0; err == nil && try < tries; try++ {
 		if refused := refusalOfPlan(p); refused != nil {
@@ -173,12 +173,12 @@ func (v *View) Command(ctx context.Context, asks ...planner.Ask) error {
 }
 
 // refusalOfPlan returns the reason why a plan for one-off commands does nothing, or nil.
-func refusalOfPlan(p *planner.Plan) error {
+func refusalOfPlan(p *plan.Plan) error {
 	if blocker := p.Blocked(); blocker != nil {
 		return errorOfMessage(blocker)
 	}
 	switch {
-	case slices.ContainsFunc(p.Changes, func(c planner.Change) bool { return c.Action == plan.ActRevertRebuild }):
+	case slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Action == plan.ActRevertRebuild }):
 		return Errorf(Conflict, "The resize was confirmed meanwhile.").Because(WrongState)
 	case len(p.Operations)+len(p.Discard) > 0:
 		return nil
@@ -192,7 +192,7 @@ func refusalOfPlan(p *planner.Plan) error {
 	return Errorf(Conflict, "There is nothing to do.").Because(WrongState)
 }
 
-func errorOfMessage(m *planner.Message) error {
+func errorOfMessage(m *plan.Message) error {
 	text := Sentences(m.Summary, m.Detail...)
 	switch m.Code {
 	case plan.CodeQuota:

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -17,7 +18,7 @@ import (
 type Fencer interface {
 	api.Fencer
 	// Evacuate plans and approves an evacuation.
-	Evacuate(ctx context.Context, e planner.Evacuation, by string) (*planner.Plan, error)
+	Evacuate(ctx context.Context, e planner.Evacuation, by string) (*plan.Plan, error)
 }
 
 // RequireFleetAdmin refuses a caller who may not cut a host's power. what completes "to ...".
@@ -118,7 +119,7 @@ func (v *View) fenceFor(ctx context.Context, s *Server, e planner.Evacuation) er
 	inUse := func(why string) error {
 		return Errorf(Invalid, "Compute service of %s is still in use. %s", h.Name, why)
 	}
-	p, seen, err := v.Controller.Plan(ctx, nil, planner.Options{Lose: []spec.Address{h.Address}, Evacuate: &e})
+	p, seen, err := v.Controller.Plan(ctx, nil, plan.Options{Lose: []spec.Address{h.Address}, Evacuate: &e})
 	switch {
 	case err != nil:
 		return err
@@ -139,8 +140,8 @@ func (v *View) fenceFor(ctx context.Context, s *Server, e planner.Evacuation) er
 }
 
 // refusalOfEvacuation returns why a plan leaves a server behind, or nil.
-func refusalOfEvacuation(s *Server, p *planner.Plan) error {
-	moves := slices.ContainsFunc(p.Changes, func(c planner.Change) bool { return c.Address == s.Address && c.To != "" })
+func refusalOfEvacuation(s *Server, p *plan.Plan) error {
+	moves := slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Address == s.Address && c.To != "" })
 	if moves && p.Blocked() == nil {
 		return nil
 	}
@@ -148,9 +149,9 @@ func refusalOfEvacuation(s *Server, p *planner.Plan) error {
 		return Errorf(Conflict, "Instance %s has disks on %s, and waits for that host. An evacuation would discard "+
 			"them, which only on_host_loss in a folder's spec allows.", s.ID, s.Host.Name).Because(WrongState)
 	}
-	return refusalOfPlan(&planner.Plan{
+	return refusalOfPlan(&plan.Plan{
 		Errors: p.Errors, Unplaced: p.Unplaced,
-		Warnings: slices.DeleteFunc(slices.Clone(p.Warnings), func(m planner.Message) bool {
+		Warnings: slices.DeleteFunc(slices.Clone(p.Warnings), func(m plan.Message) bool {
 			return m.Address != s.Address && m.Address != s.Host.Address
 		}),
 	})

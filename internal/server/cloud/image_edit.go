@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -333,7 +333,7 @@ func (v *View) DeleteImage(ctx context.Context, id string) error {
 	if err != nil || discard == "" {
 		return err
 	}
-	return v.Command(ctx, planner.Ask{Action: planner.AskDiscard, Instance: discard})
+	return v.Command(ctx, plan.Ask{Action: plan.AskDiscard, Instance: discard})
 }
 
 // DiskFormats returns the formats in which an image can be uploaded.

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -69,7 +69,7 @@ func (v *View) Confirm(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return v.Command(ctx, planner.Ask{Action: planner.AskConfirm, Instance: s.Address})
+	return v.Command(ctx, plan.Ask{Action: plan.AskConfirm, Instance: s.Address})
 }
 
 // Revert undoes a resize or a cold migration. It works in a folder's stack too.
@@ -79,7 +79,7 @@ func (v *View) Revert(ctx context.Context, id string) error {
 	case err != nil:
 		return err
 	case !v.State.OwnedByAPI(s.Address.Tenant()), s.Have.KeptSource() != nil: // No block changes.
-		return v.Command(ctx, planner.Ask{Action: planner.AskRevert, Instance: s.Address})
+		return v.Command(ctx, plan.Ask{Action: plan.AskRevert, Instance: s.Address})
 	}
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) {
 		p, err := v.PutOf(s)
@@ -90,7 +90,7 @@ func (v *View) Revert(ctx context.Context, id string) error {
 		if v.State.Desired.Index.Flavors[s.Have.Kept.Flavor] != nil {
 			p.Block.Instance.Flavor = s.Have.Kept.Flavor
 		}
-		p.Action, p.Task, p.Was, p.Ask = "revertResize", string(TaskRevert), s.Power, string(planner.AskRevert)
+		p.Action, p.Task, p.Was, p.Ask = "revertResize", string(TaskRevert), s.Power, string(plan.AskRevert)
 		return p, nil
 	})
 }
@@ -114,7 +114,7 @@ func (v *View) Migrate(ctx context.Context, id string, m Migration) error {
 	if err := cmp.Or(v.RequireAdmin("migrate a server"), v.RequireOperator(), t.Check(s)); err != nil {
 		return err
 	}
-	ask := planner.Ask{Action: planner.AskMigrate, Instance: s.Address, Cold: !m.Live}
+	ask := plan.Ask{Action: plan.AskMigrate, Instance: s.Address, Cold: !m.Live}
 	if m.Host != "" {
 		host, err := v.HostNamed(m.Host)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -68,8 +68,8 @@ func (v *View) Snapshot(ctx context.Context, server string, n NewSnapshot) (id s
 	return made.ID, err
 }
 
-func askSnapshot(s *Server, name string) planner.Ask {
-	return planner.Ask{Action: planner.AskSnapshot, Instance: s.Address, Name: name, AllDisks: s.Have.IsVolumeBacked()}
+func askSnapshot(s *Server, name string) plan.Ask {
+	return plan.Ask{Action: plan.AskSnapshot, Instance: s.Address, Name: name, AllDisks: s.Have.IsVolumeBacked()}
 }
 
 // action returns Nova's name for the request.

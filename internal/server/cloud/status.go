@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -170,9 +170,9 @@ func (v *View) powerOf(s *Server, op *state.Operation) spec.Power {
 	return spec.Running
 }
 
-var statesOfDomains = map[planner.Power]spec.Power{
-	planner.PowerOff: spec.Stopped, planner.PowerCrashed: spec.Stopped, planner.PowerPaused: spec.Paused,
-	planner.PowerSaved: spec.Suspended,
+var statesOfDomains = map[observed.Power]spec.Power{
+	observed.PowerOff: spec.Stopped, observed.PowerCrashed: spec.Stopped, observed.PowerPaused: spec.Paused,
+	observed.PowerSaved: spec.Suspended,
 }
 
 // recentEnd is how long after its end an operation may still be newer than the observation of its host.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -64,12 +64,12 @@ func TestPowerAndTask(t *testing.T) {
 			change: &state.Change{Task: "powering-off", Was: spec.Running}, power: spec.Running, task: TaskStop,
 		},
 	} {
-		host := &planner.HostObservation{
+		host := &observed.Host{
 			Reachable: !c.unreachable, LastSeen: seen,
-			Domains: []planner.Domain{{UUID: "u", Power: planner.PowerCrashed}},
+			Domains: []observed.Domain{{UUID: "u", Power: observed.PowerCrashed}},
 		}
 		v := &View{
-			Observed: &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.a": host}},
+			Observed: &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": host}},
 			recent:   map[spec.Address]*op{"instance.a": c.op},
 		}
 		s := &Server{

@@ -13,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -40,12 +42,12 @@ type Opener interface {
 
 // Controller is the leader's controller.
 type Controller interface {
-	Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error)
+	Plan(ctx context.Context, desired *spec.Spec, opts plan.Options) (*plan.Plan, *observed.Fleet, error)
 	Approve(ctx context.Context, a planner.Approval) (planner.Approved, error)
 	// AbortOperation aborts a running operation, and reports whether it could.
 	AbortOperation(id string) bool
 	// LastObservation returns the hosts as last observed, or nil.
-	LastObservation() *planner.Observed
+	LastObservation() *observed.Fleet
 	// ConsoleLog returns up to limit bytes from the end of the instance's serial output.
 	ConsoleLog(ctx context.Context, address spec.Address, limit int64) ([]byte, error)
 	// GuestStats returns the counters of an active instance by libvirt's names, each an int64 or a string.
@@ -62,7 +64,7 @@ type View struct {
 	Tenant string
 
 	State    state.State
-	Observed *planner.Observed // never nil
+	Observed *observed.Fleet // never nil
 
 	recent   map[spec.Address]*state.Operation // see operationOn
 	heads    map[string]uint64
@@ -103,7 +105,7 @@ func (v *View) Refresh() {
 	v.State, v.Observed, v.recent, v.heads = v.Record.State(), v.Controller.LastObservation(), nil, nil
 	v.prefixed = nil
 	if v.Observed == nil {
-		v.Observed = &planner.Observed{}
+		v.Observed = &observed.Fleet{}
 	}
 	if v.State.Desired == nil {
 		v.State.Desired = state.NewDesired(&spec.Spec{})

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -161,7 +161,7 @@ func (v *View) DeleteVolumeSnapshot(ctx context.Context, id string) error {
 		return err
 	}
 	if s.Have != nil && v.State.Desired.Index.Images[s.Address] == nil { // No block keeps it.
-		return v.Command(ctx, planner.Ask{Action: planner.AskDiscard, Instance: s.Address})
+		return v.Command(ctx, plan.Ask{Action: plan.AskDiscard, Instance: s.Address})
 	}
 	return v.UpdateVolumeSnapshot(ctx, id, func(_ *VolumeSnapshot, p *state.Put) error {
 		p.Delete, p.Action = true, "delete"

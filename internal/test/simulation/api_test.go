@@ -11,6 +11,8 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -56,7 +58,7 @@ func (s apiBackend) activeController() (*reconcile.Controller, error) {
 
 func (s apiBackend) State() state.State { return s.node.State() }
 
-func (s apiBackend) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+func (s apiBackend) Observe(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
 	c, err := s.activeController()
 	if err != nil {
 		return nil, err
@@ -65,8 +67,8 @@ func (s apiBackend) Observe(ctx context.Context, desired *spec.Spec) (*planner.O
 }
 
 func (s apiBackend) Plan(
-	ctx context.Context, desired *spec.Spec, opts planner.Options,
-) (*planner.Plan, *planner.Observed, error) {
+	ctx context.Context, desired *spec.Spec, opts plan.Options,
+) (*plan.Plan, *observed.Fleet, error) {
 	c, err := s.activeController()
 	if err != nil {
 		return nil, nil, err

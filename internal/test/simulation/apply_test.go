@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -32,7 +33,7 @@ func (s *simulation) pickController() (*member, *reconcile.Controller) {
 }
 
 // apply applies the workload without waiting for operations: the host stack first, then all tenants at the same time.
-func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []string, done bool) {
+func (s *simulation) apply(timeout time.Duration, opts plan.Options) (ids []string, done bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	s.followLegacyGuests()
@@ -46,14 +47,14 @@ func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []s
 // attempt is one stack's plan and the outcome of its approval.
 type attempt struct {
 	part     *spec.Spec
-	plan     *planner.Plan
+	plan     *plan.Plan
 	approved planner.Approved
 	err      error
 }
 
 // applyParts plans and approves specs concurrently, as the API does, and notes the acknowledged revisions.
 func (s *simulation) applyParts(
-	ctx context.Context, parts []*spec.Spec, opts planner.Options,
+	ctx context.Context, parts []*spec.Spec, opts plan.Options,
 ) (ids []string, done bool) {
 	done = true
 	for try := 0; len(parts) > 0; try++ {
@@ -94,21 +95,21 @@ func (s *simulation) applyParts(
 
 // heed follows the advice of a plan, which may be nil. If a list gets shorter while its elements change, or a volume
 // goes from one to another, the planner can't tell which is which. The operator then keeps all, and detaches first.
-func (s *simulation) heed(plan *planner.Plan) {
-	if plan == nil {
+func (s *simulation) heed(p *plan.Plan) {
+	if p == nil {
 		return
 	}
-	for _, m := range plan.Errors {
-		if m.Code == planner.CodeMovedTwice {
+	for _, m := range p.Errors {
+		if m.Code == plan.CodeMovedTwice {
 			s.moveElements()
 		}
-		if m.Code == planner.CodeLikelyRename && s.workload.storage != nil {
+		if m.Code == plan.CodeLikelyRename && s.workload.storage != nil {
 			for _, v := range s.workload.storage.volumes { // One is deleted first, and the other made later.
 				v.wanted = v.wanted && v.address() != m.Address
 			}
 		}
 		for _, b := range s.workload.blocks {
-			if m.Code == planner.CodeListShifted && m.Address.Block() == b.address(b.name) {
+			if m.Code == plan.CodeListShifted && m.Address.Block() == b.address(b.name) {
 				b.count = b.maxCount
 				s.workload.detachVolumes()
 			}
@@ -117,7 +118,7 @@ func (s *simulation) heed(plan *planner.Plan) {
 }
 
 func planAndApprove(
-	ctx context.Context, c *reconcile.Controller, part *spec.Spec, opts planner.Options, request string,
+	ctx context.Context, c *reconcile.Controller, part *spec.Spec, opts plan.Options, request string,
 ) attempt {
 	a := attempt{part: part}
 	a.plan, _, a.err = c.Plan(ctx, part, opts)
@@ -137,7 +138,7 @@ var emptyingActions = []state.Action{
 }
 
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.
-func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
+func (s *simulation) checkOwnership(part *spec.Spec, plan *plan.Plan) {
 	moved, drained := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for _, op := range plan.Operations {
 		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
@@ -154,7 +155,7 @@ func (s *simulation) checkOwnership(part *spec.Spec, plan *planner.Plan) {
 }
 
 // noteAcknowledged notes an acknowledged revision, which the record must never lose.
-func (s *simulation) noteAcknowledged(m *member, a planner.Approved, wanted *spec.Spec, plan *planner.Plan) {
+func (s *simulation) noteAcknowledged(m *member, a planner.Approved, wanted *spec.Spec, plan *plan.Plan) {
 	s.counts.Applies++
 	manifest, _, err := state.EncodeSpec(wanted)
 	if err != nil {
@@ -178,7 +179,7 @@ func (s *simulation) proposeInvalidSpec() {
 	for i := range wanted.Instances {
 		wanted.Instances[i].Flavor = "flavor.none"
 	}
-	plan, _, err := c.Plan(ctx, wanted, planner.Options{})
+	plan, _, err := c.Plan(ctx, wanted, plan.Options{})
 	if err != nil {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,7 +63,7 @@ func (s *simulation) restoreWithAutostart() {
 	if !s.hasAutostart || host == "" || st.HostMode(hostAddress(host)) != spec.ModeFenced {
 		return
 	}
-	defer s.askOfAny(planner.Ask{Action: planner.AskRestore}, func(in *state.Instance) bool {
+	defer s.askOfAny(plan.Ask{Action: plan.AskRestore}, func(in *state.Instance) bool {
 		return in.Host.Short() == host && in.HasAutostart() && len(st.BackupsOf(in.UUID)) > 0
 	})
 	if m, c := s.pickController(); c != nil && s.random.IntN(4) == 0 {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -79,12 +79,12 @@ func (s *simulation) backUpAroundMove() {
 	if in == nil {
 		return
 	}
-	ask := func(action planner.AskAction) func() {
-		return func() { s.ask(planner.Ask{Action: action, Instance: in.Address}) }
+	ask := func(action plan.AskAction) func() {
+		return func() { s.ask(plan.Ask{Action: action, Instance: in.Address}) }
 	}
-	ask(planner.AskBackup)()
-	s.followWith(ask(planner.AskMigrate), 1)
-	s.followWith(ask(planner.AskBackup), 5, 9)
+	ask(plan.AskBackup)()
+	s.followWith(ask(plan.AskMigrate), 1)
+	s.followWith(ask(plan.AskBackup), 5, 9)
 }
 
 // releaseStall is a fault that waits for a backup to release its guest. That backup stalls before it is stored, and
@@ -144,7 +144,7 @@ func (s *simulation) injectBackupFault() {
 // deedsBesideBackup returns what may happen while a backup is being stored, by name.
 func (s *simulation) deedsBesideBackup(stall *releaseStall) map[string]func() {
 	host, lasts := stall.op.From.Short(), s.randomDuration(30*time.Second, 4*time.Minute)
-	ask := func(a planner.Ask) func() {
+	ask := func(a plan.Ask) func() {
 		a.Instance = stall.op.BackedUp()
 		return func() { s.ask(a) }
 	}
@@ -153,16 +153,16 @@ func (s *simulation) deedsBesideBackup(stall *releaseStall) map[string]func() {
 		"its leader is paused":  func() { s.midway = true; s.pause(stall.member) },
 		"its host dies":         func() { s.startOutage(host, sim.Down, lasts) },
 		"its pool hangs":        func() { s.hangPool(host, sharedFolder, lasts) },
-		"its guest moves":       ask(planner.Ask{Action: planner.AskMigrate}),
-		"its guest is rebuilt":  ask(planner.Ask{Action: planner.AskRebuild}),
-		"its guest is restored": ask(planner.Ask{Action: planner.AskRestore}),
-		"its guest is reset":    ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
-		"another is asked for":  ask(planner.Ask{Action: planner.AskBackup}),
+		"its guest moves":       ask(plan.Ask{Action: plan.AskMigrate}),
+		"its guest is rebuilt":  ask(plan.Ask{Action: plan.AskRebuild}),
+		"its guest is restored": ask(plan.Ask{Action: plan.AskRestore}),
+		"its guest is reset":    ask(plan.Ask{Action: plan.AskReboot, Hard: true}),
+		"another is asked for":  ask(plan.Ask{Action: plan.AskBackup}),
 		"its host is drained": func() {
 			for i, mode := range s.workload.modes {
 				if hostName(i) == host && mode != spec.ModeDrain {
 					s.log("wanted: %s", s.toggleDrainOf(i))
-					s.apply(10*time.Second, planner.Options{AllowPartial: true})
+					s.apply(10*time.Second, plan.Options{AllowPartial: true})
 				}
 			}
 		},

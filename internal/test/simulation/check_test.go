@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -227,23 +227,23 @@ func (s *simulation) checkConverged() {
 		s.stuckf("nobody leads in the end")
 		return
 	}
-	plan := &planner.Plan{}
+	p := &plan.Plan{}
 	var waiting []spec.Address
 	for _, part := range s.workload.parts() {
-		own, _, err := c.Plan(context.Background(), part, planner.Options{})
+		own, _, err := c.Plan(context.Background(), part, plan.Options{})
 		if err != nil {
 			s.stuckf("I6: the last plan: %v", err)
 			return
 		}
 		waiting = append(waiting, s.dropErrorsOfRoom(c, own, part)...)
-		plan.Changes, plan.Errors = append(plan.Changes, own.Changes...), append(plan.Errors, own.Errors...)
-		plan.Unplaced = append(plan.Unplaced, own.Unplaced...)
+		p.Changes, p.Errors = append(p.Changes, own.Changes...), append(p.Errors, own.Errors...)
+		p.Unplaced = append(p.Unplaced, own.Unplaced...)
 	}
-	for i := range plan.Changes {
-		s.stuckf("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
-			plan.Changes[i].From, plan.Changes[i].To, plan.Changes[i].Reason.Message)
+	for i := range p.Changes {
+		s.stuckf("I6: still to do: %s %s %s->%s %s", p.Changes[i].Action, p.Changes[i].Address,
+			p.Changes[i].From, p.Changes[i].To, p.Changes[i].Reason.Message)
 	}
-	for _, e := range plan.Errors {
+	for _, e := range p.Errors {
 		s.stuckf("I6: the last plan: %+v", e)
 	}
 	st := s.newestRecord()
@@ -253,7 +253,7 @@ func (s *simulation) checkConverged() {
 		}
 	}
 	s.checkActive()
-	s.checkGuests(st, plan, waiting)
+	s.checkGuests(st, p, waiting)
 	s.checkAssignments(st)
 	s.checkHostsUp()
 	for _, d := range s.world.Truth().Domains {
@@ -293,7 +293,7 @@ func (s *simulation) describeDomains(uuid string) (all []string) {
 
 // checkGuests checks that exactly the desired guests run, each on its recorded host. Those of the blocks that wait for
 // room may run on.
-func (s *simulation) checkGuests(st state.State, plan *planner.Plan, waiting []spec.Address) {
+func (s *simulation) checkGuests(st state.State, plan *plan.Plan, waiting []spec.Address) {
 	runs := map[string]string{}
 	for _, d := range s.world.Truth().Domains {
 		if d.Stamp != nil && d.Power == hypervisor.PowerRunning {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -19,12 +20,12 @@ func (s *simulation) chores() []func() {
 		return func() {
 			if wanted := change(); wanted != "" {
 				s.log("wanted: %s", wanted)
-				s.apply(s.randomDuration(5*time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+				s.apply(s.randomDuration(5*time.Second, 40*time.Second), plan.Options{AllowPartial: true})
 			}
 		}
 	}
 	power := func(p spec.Power) func() { return edit(func() string { return s.editPower(p) }) }
-	ask := func(a planner.Ask) func() { return func() { s.askOfAny(a, nil) } }
+	ask := func(a plan.Ask) func() { return func() { s.askOfAny(a, nil) } }
 	isResized := func(in *state.Instance) bool { return in.Kept != nil }
 	return []func(){
 		edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.editVolume), edit(s.deleteVolume),
@@ -36,20 +37,20 @@ func (s *simulation) chores() []func() {
 		edit(s.editAutostart), edit(s.editKey),
 		edit(s.dropAdopted), edit(s.editAdoptedPool), s.migrateAdopted, s.migrateAdopted,
 		power(spec.Rescued), power(spec.Shelved), power(spec.Stopped), power(spec.Paused), power(spec.Suspended),
-		ask(planner.Ask{Action: planner.AskReboot}), ask(planner.Ask{Action: planner.AskReboot, Hard: true}),
-		ask(planner.Ask{Action: planner.AskMigrate}), ask(planner.Ask{Action: planner.AskMigrate, Cold: true}),
-		ask(planner.Ask{Action: planner.AskMigrate, Cold: true}), ask(planner.Ask{Action: planner.AskRebuild}),
-		ask(planner.Ask{Action: planner.AskSnapshot}), s.discardSnapshot, s.restoreSnapshot,
-		ask(planner.Ask{Action: planner.AskSnapshot, AllDisks: true}), s.restoreSnapshot, s.snapshotGuestWithVolumes,
-		ask(planner.Ask{Action: planner.AskSnapshot, Download: true, Disk: "root"}),
+		ask(plan.Ask{Action: plan.AskReboot}), ask(plan.Ask{Action: plan.AskReboot, Hard: true}),
+		ask(plan.Ask{Action: plan.AskMigrate}), ask(plan.Ask{Action: plan.AskMigrate, Cold: true}),
+		ask(plan.Ask{Action: plan.AskMigrate, Cold: true}), ask(plan.Ask{Action: plan.AskRebuild}),
+		ask(plan.Ask{Action: plan.AskSnapshot}), s.discardSnapshot, s.restoreSnapshot,
+		ask(plan.Ask{Action: plan.AskSnapshot, AllDisks: true}), s.restoreSnapshot, s.snapshotGuestWithVolumes,
+		ask(plan.Ask{Action: plan.AskSnapshot, Download: true, Disk: "root"}),
 		s.snapshotVolume, s.restoreVolume, s.restoreVolume, edit(s.copyVolume), edit(s.copyVolume),
-		ask(planner.Ask{Action: planner.AskStart}), ask(planner.Ask{Action: planner.AskStop}),
-		ask(planner.Ask{Action: planner.AskStop, Record: true}),
-		func() { s.askOfAny(planner.Ask{Action: planner.AskStart}, hasRecordedStop) },
-		func() { s.askOfAny(planner.Ask{Action: planner.AskConfirm}, isResized) },
-		func() { s.askOfAny(planner.Ask{Action: planner.AskRevert}, isResized) },
+		ask(plan.Ask{Action: plan.AskStart}), ask(plan.Ask{Action: plan.AskStop}),
+		ask(plan.Ask{Action: plan.AskStop, Record: true}),
+		func() { s.askOfAny(plan.Ask{Action: plan.AskStart}, hasRecordedStop) },
+		func() { s.askOfAny(plan.Ask{Action: plan.AskConfirm}, isResized) },
+		func() { s.askOfAny(plan.Ask{Action: plan.AskRevert}, isResized) },
 		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
-		func() { s.tendBackup(planner.AskVerifyBackup) }, func() { s.tendBackup(planner.AskDiscardBackup) },
+		func() { s.tendBackup(plan.AskVerifyBackup) }, func() { s.tendBackup(plan.AskDiscardBackup) },
 		s.backUpOrRestoreVolume, s.backUpOrRestoreVolume, s.backUpAroundMove, s.backUpAroundMove,
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.restoreFromTrash, s.restoreFromTrash,
@@ -59,7 +60,7 @@ func (s *simulation) chores() []func() {
 		s.shareFolder, s.shareFolder, s.migrateRevertibly, s.migrateRevertibly, edit(s.shelveLocally),
 		s.cancelAfter(s.doChore), s.cancelAfter(edit(s.editPool)), s.cancelAfter(s.rebalance),
 		s.failRollout, s.failRollout,
-		s.rebalance, func() { s.apply(40*time.Second, planner.Options{AllowPartial: true, MakeRoom: true}) },
+		s.rebalance, func() { s.apply(40*time.Second, plan.Options{AllowPartial: true, MakeRoom: true}) },
 	}
 }
 
@@ -98,17 +99,17 @@ func pickFrom[T any](s *simulation, table iter.Seq2[string, *T], fits func(*T) b
 }
 
 // ask plans and approves a one-off command, without waiting for the result. Many are refused.
-func (s *simulation) ask(a planner.Ask) { s.askWith(nil, a) }
+func (s *simulation) ask(a plan.Ask) { s.askWith(nil, a) }
 
 // askWith is ask with a spec to propose, which may be nil. It returns the approved operations.
-func (s *simulation) askWith(part *spec.Spec, a planner.Ask) (ids []string) {
+func (s *simulation) askWith(part *spec.Spec, a plan.Ask) (ids []string) {
 	m, c := s.pickController()
 	if c == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	opts := planner.Options{Asks: []planner.Ask{a}, Tenant: a.Instance.Tenant()}
+	opts := plan.Options{Asks: []plan.Ask{a}, Tenant: a.Instance.Tenant()}
 	plan, _, err := c.Plan(ctx, part, opts)
 	if err == nil && plan.Blocked() != nil {
 		err = fmt.Errorf("refused: %+v", plan.Errors)
@@ -136,13 +137,13 @@ func (s *simulation) rebalance() {
 	defer cancel()
 	s.requests++
 	wanted := &spec.Rebalance{Strategy: pick(s, []spec.Strategy{spec.Spread, spec.Pack})}
-	a := planAndApprove(ctx, c, nil, planner.Options{Rebalance: wanted}, fmt.Sprintf("once-%d", s.requests))
+	a := planAndApprove(ctx, c, nil, plan.Options{Rebalance: wanted}, fmt.Sprintf("once-%d", s.requests))
 	s.log("%s was asked to %s: %v, stale %t, %v", m.id, wanted.Strategy, a.approved.Operations, a.approved.Stale, a.err)
 }
 
 // askOfAny asks something of a random instance that fits, other than those of clients. It mostly passes over those
 // that are busy, for which nothing would be planned.
-func (s *simulation) askOfAny(a planner.Ask, fits func(*state.Instance) bool) {
+func (s *simulation) askOfAny(a plan.Ask, fits func(*state.Instance) bool) {
 	anyway := s.random.IntN(8) == 0
 	if in := pickFrom(s, s.newestRecord().Instances.All(), func(in *state.Instance) bool {
 		return in.Address.Tenant() != clientStack && (anyway || s.isIdle(in)) && (fits == nil || fits(in))
@@ -156,20 +157,20 @@ func (s *simulation) askOfAny(a planner.Ask, fits func(*state.Instance) bool) {
 func (s *simulation) confirmResizes() {
 	for _, in := range s.newestRecord().Instances.All() {
 		if in.Kept != nil {
-			s.ask(planner.Ask{Action: planner.AskConfirm, Instance: in.Address})
+			s.ask(plan.Ask{Action: plan.AskConfirm, Instance: in.Address})
 		}
 	}
 }
 
 func (s *simulation) discardSnapshot() {
 	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
-		s.ask(planner.Ask{Action: planner.AskDiscard, Instance: one.Address})
+		s.ask(plan.Ask{Action: plan.AskDiscard, Instance: one.Address})
 	}
 }
 
 func (s *simulation) backUp() {
 	wanted := s.newestRecord().Desired
-	s.askOfAny(planner.Ask{Action: planner.AskBackup}, func(in *state.Instance) bool {
+	s.askOfAny(plan.Ask{Action: plan.AskBackup}, func(in *state.Instance) bool {
 		return wanted.Index.Instances[in.Address] != nil && wanted.Index.Instances[in.Address].Backup != nil
 	})
 }
@@ -184,7 +185,7 @@ func (s *simulation) restoreBackup() {
 	if b == nil {
 		return
 	}
-	a := planner.Ask{Action: planner.AskRestore, Instance: b.Instance, Name: b.ID}
+	a := plan.Ask{Action: plan.AskRestore, Instance: b.Instance, Name: b.ID}
 	if s.random.IntN(4) == 0 {
 		a.Disk = pick(s, b.Disks).Name
 	}
@@ -194,27 +195,27 @@ func (s *simulation) restoreBackup() {
 // restoreFromFencedHost restores the newest backup of an instance whose host is fenced.
 func (s *simulation) restoreFromFencedHost() {
 	st := s.newestRecord()
-	s.askOfAny(planner.Ask{Action: planner.AskRestore}, func(in *state.Instance) bool {
+	s.askOfAny(plan.Ask{Action: plan.AskRestore}, func(in *state.Instance) bool {
 		return in.Host.Short() == s.workload.fenced && !in.Pool.Shared && len(st.BackupsOf(in.UUID)) > 0
 	})
 }
 
 func (s *simulation) restoreSnapshot() {
 	if one := pickFrom(s, s.newestRecord().Snapshots.All(), nil); one != nil {
-		s.ask(planner.Ask{Action: planner.AskRestore, Instance: one.Of(), Snapshot: one.Address.Short()})
+		s.ask(plan.Ask{Action: plan.AskRestore, Instance: one.Of(), Snapshot: one.Address.Short()})
 	}
 }
 
-func (s *simulation) tendBackup(action planner.AskAction) {
+func (s *simulation) tendBackup(action plan.AskAction) {
 	if b := pickFrom(s, s.newestRecord().Backups.All(), nil); b != nil {
-		s.ask(planner.Ask{Action: action, Instance: b.Address()})
+		s.ask(plan.Ask{Action: action, Instance: b.Address()})
 	}
 }
 
 func (s *simulation) scanBackups() {
-	s.ask(pick(s, []planner.Ask{
-		{Action: planner.AskScanBackups, Instance: planner.ScannedFolder, Name: "legacy"},
-		{Action: planner.AskScanBackups, Instance: s.workload.layout.backupPool()},
+	s.ask(pick(s, []plan.Ask{
+		{Action: plan.AskScanBackups, Instance: plan.ScannedFolder, Name: "legacy"},
+		{Action: plan.AskScanBackups, Instance: s.workload.layout.backupPool()},
 	}))
 }
 
@@ -224,7 +225,7 @@ func (s *simulation) revertReplacement() {
 	for _, trash := range s.newestRecord().Trash.All() {
 		replaced[trash.UUID] = replaced[trash.UUID] || trash.Was != nil
 	}
-	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool { return replaced[in.UUID] })
+	s.askOfAny(plan.Ask{Action: plan.AskRevert}, func(in *state.Instance) bool { return replaced[in.UUID] })
 }
 
 // undelete gives an instance or a volume in the trash its block again, and brings it back.
@@ -239,7 +240,7 @@ func (s *simulation) undelete() {
 	returns[trash.Instance]()
 	parts := s.workload.parts()
 	part := parts[slices.IndexFunc(parts, func(p *spec.Spec) bool { return p.TenantName() == trash.Instance.Tenant() })]
-	s.askWith(part, planner.Ask{Action: planner.AskUndelete, Instance: trash.Instance})
+	s.askWith(part, plan.Ask{Action: plan.AskUndelete, Instance: trash.Instance})
 }
 
 // missingBlocks returns, for each address that has left the spec and may return, the edit that brings it back.

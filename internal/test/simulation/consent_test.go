@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/simulation/judge"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -20,14 +21,14 @@ import (
 // disks, and gives the other terms. An operation that this file doesn't name has none.
 
 // replacingLines are the lines of a plan from which a user learns that a disk gets other content.
-var replacingLines = []planner.ChangeAction{
-	planner.ActCreate, planner.ActCreateVolume, planner.ActRescue, planner.ActRebuild, planner.ActRevert,
-	planner.ActRevertRebuild, planner.ActRestoreBackup, planner.ActRebuildElsewhere, planner.ActEvacuate,
+var replacingLines = []plan.ChangeAction{
+	plan.ActCreate, plan.ActCreateVolume, plan.ActRescue, plan.ActRebuild, plan.ActRevert,
+	plan.ActRevertRebuild, plan.ActRestoreBackup, plan.ActRebuildElsewhere, plan.ActEvacuate,
 }
 
 // line is what an approved plan has shown for an operation.
 type line struct {
-	planner.Change
+	plan.Change
 	looked judge.Time // when the plan's observation read the guest's host
 	// isOff is set if the plan also shuts the guest down. It must not be running when it loses a disk then.
 	isOff bool
@@ -37,27 +38,27 @@ type line struct {
 type lineKey struct{ request, operation string }
 
 // notePlan is called with each plan before its operations are in the record.
-func (r *recorder) notePlan(request string, plan *planner.Plan, seen *planner.Observed) {
+func (r *recorder) notePlan(request string, p *plan.Plan, seen *observed.Fleet) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.discards[request] = plan.Discard
+	r.discards[request] = p.Discard
 	requests, shutsDown, isOff := map[string]string{}, map[string]bool{}, map[spec.Address]bool{}
-	for _, op := range plan.Operations {
+	for _, op := range p.Operations {
 		requests[op.ID] = cmp.Or(op.Request, request)
 		shutsDown[op.ID] = op.ShutsDown() && op.Action != state.Suspend && op.Recovery == nil
 	}
-	for _, change := range plan.Changes {
+	for _, change := range p.Changes {
 		if change.Interrupts && slices.ContainsFunc(change.Operations, func(id string) bool { return shutsDown[id] }) {
 			isOff[change.Address] = true
 		}
 	}
-	for _, change := range plan.Changes {
+	for _, change := range p.Changes {
 		looked := seen.At
 		if h := seen.Hosts[change.From]; h != nil && h.Reachable {
 			looked = h.LastSeen
 		}
 		for _, id := range change.Operations {
-			if request, isNew := requests[id]; isNew && change.Action != planner.ActUpload {
+			if request, isNew := requests[id]; isNew && change.Action != plan.ActUpload {
 				r.lines[lineKey{request, id}] = line{change, looked.Sub(r.sim.began), isOff[change.Address]}
 			}
 		}

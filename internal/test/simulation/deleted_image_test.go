@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -23,7 +23,7 @@ func (s *simulation) deleteImageByHand() {
 	pattern := in.Pool.Dir() + "/" + pick(s, []string{"np-image-*.qcow2", "np-image-*"})
 	s.log("somebody deletes %s on %s: %v", pattern, in.Host, s.world.DeleteFiles(in.Host.Short(), pattern))
 	s.counts.Outsiders++
-	s.apply(s.randomDuration(5*time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+	s.apply(s.randomDuration(5*time.Second, 40*time.Second), plan.Options{AllowPartial: true})
 }
 
 // standsOnPartialImage reports whether a cached image below a domain's disks is only partly put back.

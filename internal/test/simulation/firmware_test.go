@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,7 +33,7 @@ func (s *simulation) tpmChores() []func() {
 		return nil
 	}
 	return slices.Repeat([]func(){func() {
-		s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, func(in *state.Instance) bool {
+		s.askOfAny(plan.Ask{Action: plan.AskMigrate, Cold: true}, func(in *state.Instance) bool {
 			return !in.TPM().IsZero()
 		})
 	}}, 6)

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,8 +19,8 @@ func (s *simulation) migrateRevertibly() {
 	b := pick(s, s.workload.blocks[:3])
 	b.resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 10 * time.Minute, OnExpiry: spec.ConfirmResize}
 	s.schedule(8*time.Minute, func() { b.resize = nil })
-	s.apply(20*time.Second, planner.Options{AllowPartial: true})
-	s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, func(in *state.Instance) bool {
+	s.apply(20*time.Second, plan.Options{AllowPartial: true})
+	s.askOfAny(plan.Ask{Action: plan.AskMigrate, Cold: true}, func(in *state.Instance) bool {
 		want := s.newestRecord().Desired.Index.Instances[in.Address]
 		return want != nil && want.KeepsOld() && in.Kept == nil
 	})
@@ -27,13 +28,13 @@ func (s *simulation) migrateRevertibly() {
 }
 
 func (s *simulation) revertResize() {
-	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool {
+	s.askOfAny(plan.Ask{Action: plan.AskRevert}, func(in *state.Instance) bool {
 		return in.Kept != nil && in.KeptSource() == nil
 	})
 }
 
 func (s *simulation) revertMigration() {
-	s.askOfAny(planner.Ask{Action: planner.AskRevert}, func(in *state.Instance) bool { return in.KeptSource() != nil })
+	s.askOfAny(plan.Ask{Action: plan.AskRevert}, func(in *state.Instance) bool { return in.KeptSource() != nil })
 }
 
 // shelveLocally shelves a guest as a plan does if no shared pool has room, which one always has here. Later plans
@@ -58,11 +59,11 @@ func (s *simulation) shelveLocally() string {
 	s.requests++
 	request := fmt.Sprint("once-", s.requests)
 	op := state.Operation{ID: state.OperationID(st, 1), Action: state.Shelve, Instance: in.Address, Pool: in.Pool}
-	plan := &planner.Plan{
-		Changes:    []planner.Change{{Action: planner.ActShelve, Interrupts: true, Operations: []string{op.ID}}},
+	plan := &plan.Plan{
+		Changes:    []plan.Change{{Action: plan.ActShelve, Interrupts: true, Operations: []string{op.ID}}},
 		Operations: []state.Operation{op},
 	}
-	s.recorder.notePlan(request, plan, &planner.Observed{At: time.Now()})
+	s.recorder.notePlan(request, plan, &observed.Fleet{At: time.Now()})
 	_, err := m.node.Propose(ctx, state.Command{Approve: &state.Approve{
 		Stack: in.Stack, Tenant: b.tenant != "", Base: st.Head(b.tenant), Request: request, Operations: plan.Operations,
 	}})

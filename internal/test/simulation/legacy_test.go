@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -216,6 +216,6 @@ func (s *simulation) editAdoptedPool() string {
 
 func (s *simulation) migrateAdopted() {
 	if g := s.pickAdopted(); g != nil {
-		s.ask(planner.Ask{Action: planner.AskMigrate, Instance: g.address(), Cold: s.random.IntN(2) == 0})
+		s.ask(plan.Ask{Action: plan.AskMigrate, Instance: g.address(), Cold: s.random.IntN(2) == 0})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -155,18 +156,18 @@ func (s *simulation) putBackManager() {
 }
 
 // extendVolumes does what a plan asks for a volume that is to grow in a volume group.
-func (s *simulation) extendVolumes(m planner.Message) {
+func (s *simulation) extendVolumes(m plan.Message) {
 	st, advice := s.newestRecord(), m.Remedy
 	recorded, ok := st.Volumes.Get(string(m.Address))
-	if !ok || m.Code != planner.CodeUnsupported {
+	if !ok || m.Code != plan.CodeUnsupported {
 		return
 	}
-	if advice.Kind == planner.RemedyExtend && !isWorkedOn(st, recorded) {
+	if advice.Kind == plan.RemedyExtend && !isWorkedOn(st, recorded) {
 		err := s.world.ExtendVolume(advice.Host.Short(), advice.Path, advice.MiB<<20)
 		s.log("the operator extends %s on %s: %v", advice.Path, advice.Host, err)
 	}
 	for _, v := range s.workload.storage.volumes {
-		if v.address() == m.Address && advice.Kind == planner.RemedyGrowFirst {
+		if v.address() == m.Address && advice.Kind == plan.RemedyGrowFirst {
 			v.pool = s.workload.layout.addressOf(recorded.Pool.Path)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -95,7 +95,7 @@ func (s *simulation) releaseUnderFault(host string, kind sim.FaultKind) {
 	s.workload.retired = host
 	s.inject(sim.Fault{Kind: kind, Host: host, Method: "DeleteVolume", After: maxLateDelay, Times: 1})
 	s.inject(sim.Fault{Kind: sim.Delay, Host: host, Method: "ResizeVolume", After: 5 * time.Second, Times: 1})
-	s.apply(time.Minute, planner.Options{AllowPartial: true})
+	s.apply(time.Minute, plan.Options{AllowPartial: true})
 	if m := s.leader(); m != nil && s.random.IntN(2) == 0 {
 		time.Sleep(time.Second)
 		s.killMember(m)

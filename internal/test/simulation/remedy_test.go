@@ -6,7 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -131,7 +131,7 @@ func (s *simulation) takeOverRestamped() {
 		_, recorded := st.Instances.Get(string(address))
 		_, hasFailed := s.failedAdoptions.Load(address) // A fenced host then keeps its stamp, or gets it late.
 		if !recorded && (s.isRestamped(d) || d.Stamp != nil && hasFailed) {
-			s.noteRemedy(remedy{d.UUID, d.Name, "it has a stamp, but isn't recorded", string(planner.RemedyTakeover)})
+			s.noteRemedy(remedy{d.UUID, d.Name, "it has a stamp, but isn't recorded", string(plan.RemedyTakeover)})
 			needed = true
 		}
 	}
@@ -183,7 +183,7 @@ func (s *simulation) endBlockingStops() {
 	truth := s.world.Truth()
 	for _, in := range s.newestRecord().Instances.All() {
 		if d, _ := s.domainOf(truth, in); hasRecordedStop(in) && (in.Rescued() || d.Power == hypervisor.PowerSaved) {
-			s.ask(planner.Ask{Action: planner.AskStart, Instance: in.Address})
+			s.ask(plan.Ask{Action: plan.AskStart, Instance: in.Address})
 		}
 	}
 }

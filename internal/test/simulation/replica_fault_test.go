@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -127,7 +127,7 @@ func (s *simulation) springRoundTrap() {
 	}
 	s.world.LetGuestsWrite()
 	lasts := s.randomDuration(5*time.Second, 3*time.Minute)
-	move := planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: r.Host}
+	move := plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Host: r.Host}
 	deeds := map[string]func(){
 		"its leader is killed":      func() { s.killMember(t.member) },
 		"its leader is paused":      func() { s.pause(t.member) },
@@ -136,7 +136,7 @@ func (s *simulation) springRoundTrap() {
 		"its replica's host dies":   func() { s.startOutage(r.Host.Short(), sim.Down, lasts) },
 		"its replica's host hangs":  func() { s.startOutage(r.Host.Short(), sim.Hung, lasts) },
 		"it moves onto its replica": func() { s.ask(move) },
-		"it is rebuilt":             func() { s.ask(planner.Ask{Action: planner.AskRebuild, Instance: in.Address}) },
+		"it is rebuilt":             func() { s.ask(plan.Ask{Action: plan.AskRebuild, Instance: in.Address}) },
 	}
 	name := pick(s, append(slices.Sorted(maps.Keys(deeds)), "its leader is killed", "its leader is killed"))
 	s.log("at %s for %s: %s", t.point, in.Address, name)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -173,7 +173,7 @@ func (s *simulation) moveOntoReplica(cold bool) {
 	if !s.calm && s.random.IntN(2) == 0 {
 		s.layRoundTrap(in.UUID, slices.Concat(roundPoints, layerPoints))
 	}
-	s.ask(planner.Ask{Action: planner.AskMigrate, Instance: in.Address, Host: r.Copy.Host, Cold: cold})
+	s.ask(plan.Ask{Action: plan.AskMigrate, Instance: in.Address, Host: r.Copy.Host, Cold: cold})
 }
 
 // drainReplicated drains the host of a replicated guest or of its replica for a few minutes.
@@ -187,7 +187,7 @@ func (s *simulation) drainReplicated() {
 		if hostName(i) == host.Short() && mode != spec.ModeDrain {
 			s.log("wanted: %s", s.toggleDrainOf(i))
 			s.schedule(s.randomDuration(time.Minute, 4*time.Minute), func() { s.workload.modes[i] = spec.ModeActive })
-			s.apply(20*time.Second, planner.Options{AllowPartial: true})
+			s.apply(20*time.Second, plan.Options{AllowPartial: true})
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (s *simulation) loseHostOf(in *state.Instance) {
 	case s.calm || !s.workload.fencing.Enabled || s.random.IntN(3) == 0:
 		if wanted := s.keepOff(in.Host.Short()); wanted != "" {
 			s.log("wanted: %s", wanted)
-			s.apply(20*time.Second, planner.Options{AllowPartial: true})
+			s.apply(20*time.Second, plan.Options{AllowPartial: true})
 		}
 	case time.Now().After(s.singledOut):
 		s.endOutages(lasts)
@@ -234,7 +234,7 @@ func (s *simulation) askForFailover() {
 			st.Desired.Index.Instances[in.Address] != nil
 	})
 	if in != nil && s.random.IntN(4) == 0 {
-		s.ask(planner.Ask{Action: planner.AskRestore, Instance: in.Address, Replica: true})
+		s.ask(plan.Ask{Action: plan.AskRestore, Instance: in.Address, Replica: true})
 	}
 }
 

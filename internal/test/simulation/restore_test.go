@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -200,7 +200,7 @@ func (s *simulation) applyWhileBehind(ahead map[string]sim.DomainTruth) {
 			return
 		}
 		time.Sleep(15 * time.Second)
-		s.apply(10*time.Second, planner.Options{AllowPartial: true})
+		s.apply(10*time.Second, plan.Options{AllowPartial: true})
 		s.checkBehind(ahead)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -46,8 +47,8 @@ func (s *simulation) helpToReturn(part *spec.Spec, waiting []*state.Trash) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	opts := planner.Options{AllowPartial: true}
-	plan, _, err := c.Plan(ctx, part, opts)
+	opts := plan.Options{AllowPartial: true}
+	p, _, err := c.Plan(ctx, part, opts)
 	if err != nil {
 		return
 	}
@@ -59,13 +60,13 @@ func (s *simulation) helpToReturn(part *spec.Spec, waiting []*state.Trash) {
 			opts.Fresh = append(opts.Fresh, a)
 			continue
 		}
-		code, why := chooseReturnRemedy(plan, a, waiting)
+		code, why := chooseReturnRemedy(p, a, waiting)
 		if code != "" {
 			s.noteRemedy(remedy{trash.UUID, string(a), why, code})
 		}
 		switch code {
 		case "undelete":
-			undeletes = append(undeletes, s.askWith(part, planner.Ask{Action: planner.AskUndelete, Instance: a})...)
+			undeletes = append(undeletes, s.askWith(part, plan.Ask{Action: plan.AskUndelete, Instance: a})...)
 		case "-make-room":
 			opts.MakeRoom = true
 		case "-fresh":
@@ -91,23 +92,23 @@ var roomFilters = []string{
 
 // chooseReturnRemedy returns what the operator does for a guest that can't return, and why. It returns nothing for a
 // refusal that must stay a finding.
-func chooseReturnRemedy(plan *planner.Plan, a spec.Address, waiting []*state.Trash) (code, why string) {
-	unplaced := findUnplaced(plan, a)
-	i := slices.IndexFunc(plan.Errors, func(m planner.Message) bool {
-		return m.Code == planner.CodeReturned && m.Address == a
+func chooseReturnRemedy(p *plan.Plan, a spec.Address, waiting []*state.Trash) (code, why string) {
+	unplaced := findUnplaced(p, a)
+	i := slices.IndexFunc(p.Errors, func(m plan.Message) bool {
+		return m.Code == plan.CodeReturned && m.Address == a
 	})
 	if i < 0 || unplaced == nil || len(unplaced.Placement.Rejections) == 0 {
 		return "", ""
 	}
-	rejections, advised := unplaced.Placement.Rejections, plan.Errors[i].Remedy.Kind
+	rejections, advised := unplaced.Placement.Rejections, p.Errors[i].Remedy.Kind
 	// The last filter has rejected the hosts that came closest. The earlier ones include the binding to a host.
 	switch filter := rejections[len(rejections)-1].Filter; {
-	case filter == "volume" && advised == planner.RemedyUndelete:
+	case filter == "volume" && advised == plan.RemedyUndelete:
 		return "undelete", "its local volume is on another host"
-	case filter == "volume" && advised == planner.RemedyFresh:
+	case filter == "volume" && advised == plan.RemedyFresh:
 		return "-fresh", "it boots from a volume, and has one on another host"
 	case slices.ContainsFunc(waiting, func(other *state.Trash) bool {
-		return hasMessage(plan.Warnings, planner.CodeMakeRoom, other.Instance) // One warning stands for all.
+		return hasMessage(p.Warnings, planner.CodeMakeRoom, other.Instance) // One warning stands for all.
 	}):
 		return "-make-room", "its host has no room for its return"
 	case slices.Contains(roomFilters, filter):
@@ -119,30 +120,30 @@ func chooseReturnRemedy(plan *planner.Plan, a spec.Address, waiting []*state.Tra
 // dropErrorsOfRoom drops the errors that a lack of room explains, and those that follow from them in the same block.
 // It returns those blocks.
 func (s *simulation) dropErrorsOfRoom(
-	c *reconcile.Controller, plan *planner.Plan, part *spec.Spec,
+	c *reconcile.Controller, p *plan.Plan, part *spec.Spec,
 ) (blocks []spec.Address) {
-	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
-		isExplained := s.lacksAnyRoom(c, part, m) || s.keepsVolumeOfUnplaced(plan, part, m)
+	p.Errors = slices.DeleteFunc(p.Errors, func(m plan.Message) bool {
+		isExplained := s.lacksAnyRoom(c, part, m) || s.keepsVolumeOfUnplaced(p, part, m)
 		if isExplained {
 			s.log("a lack of room explains: %s", m.Summary)
 			blocks = append(blocks, m.Address.Block())
 		}
 		return isExplained
 	})
-	plan.Errors = slices.DeleteFunc(plan.Errors, func(m planner.Message) bool {
-		return m.Code == planner.CodeBesideRefused && slices.Contains(blocks, m.Address.Block())
+	p.Errors = slices.DeleteFunc(p.Errors, func(m plan.Message) bool {
+		return m.Code == plan.CodeBesideRefused && slices.Contains(blocks, m.Address.Block())
 	})
 	return blocks
 }
 
 // lacksAnyRoom reports whether an error is about a guest that can't return, and for which no host would have room
 // even if it were new. The checks allow that, as for any new guest.
-func (s *simulation) lacksAnyRoom(c *reconcile.Controller, part *spec.Spec, m planner.Message) bool {
-	if m.Code != planner.CodeReturned {
+func (s *simulation) lacksAnyRoom(c *reconcile.Controller, part *spec.Spec, m plan.Message) bool {
+	if m.Code != plan.CodeReturned {
 		return false
 	}
 	for _, fresh := range [][]spec.Address{nil, {m.Address}} {
-		plan, _, err := c.Plan(context.Background(), part, planner.Options{Fresh: fresh})
+		plan, _, err := c.Plan(context.Background(), part, plan.Options{Fresh: fresh})
 		if err != nil || findUnplaced(plan, m.Address) == nil {
 			return false
 		}
@@ -153,14 +154,14 @@ func (s *simulation) lacksAnyRoom(c *reconcile.Controller, part *spec.Spec, m pl
 
 // keepsVolumeOfUnplaced reports whether an error is about a guest that keeps a volume because no host has room for the
 // guest that is to have it next. That refusal is right for as long as the room is lacking.
-func (s *simulation) keepsVolumeOfUnplaced(plan *planner.Plan, part *spec.Spec, m planner.Message) bool {
+func (s *simulation) keepsVolumeOfUnplaced(p *plan.Plan, part *spec.Spec, m plan.Message) bool {
 	holder, ok := s.newestRecord().Instances.Get(string(m.Address))
-	if m.Code != planner.CodeVolume || !ok {
+	if m.Code != plan.CodeVolume || !ok {
 		return false
 	}
-	return slices.ContainsFunc(plan.Unplaced, func(u planner.Unplaced) bool {
+	return slices.ContainsFunc(p.Unplaced, func(u plan.Unplaced) bool {
 		i := slices.IndexFunc(part.Instances, func(in spec.Instance) bool { return in.Address.Local() == u.Address.Local() })
-		return i >= 0 && u.Reason.Code == planner.CodeNoValidHost &&
+		return i >= 0 && u.Reason.Code == plan.CodeNoValidHost &&
 			slices.ContainsFunc(holder.AttachedVolumes(), func(d state.Disk) bool {
 				return slices.ContainsFunc(part.Instances[i].Attach, func(at spec.Attach) bool {
 					return at.Volume.Local() == d.Volume.Address.Local()
@@ -170,39 +171,39 @@ func (s *simulation) keepsVolumeOfUnplaced(plan *planner.Plan, part *spec.Spec, 
 }
 
 // findUnplaced returns why no host has room for an instance, or nil.
-func findUnplaced(plan *planner.Plan, a spec.Address) *planner.Unplaced {
-	for i := range plan.Unplaced {
-		if u := &plan.Unplaced[i]; u.Address == a && u.Reason.Code == planner.CodeNoValidHost {
+func findUnplaced(p *plan.Plan, a spec.Address) *plan.Unplaced {
+	for i := range p.Unplaced {
+		if u := &p.Unplaced[i]; u.Address == a && u.Reason.Code == plan.CodeNoValidHost {
 			return u
 		}
 	}
 	return nil
 }
 
-func hasMessage(all []planner.Message, code string, a spec.Address) bool {
-	return slices.ContainsFunc(all, func(m planner.Message) bool { return m.Code == code && m.Address == a })
+func hasMessage(all []plan.Message, code string, a spec.Address) bool {
+	return slices.ContainsFunc(all, func(m plan.Message) bool { return m.Code == code && m.Address == a })
 }
 
 // TestOperatorHidesNoRefusedReturn checks that only lack of room or the plan's advice leads to -fresh.
 func TestOperatorHidesNoRefusedReturn(t *testing.T) {
 	for _, c := range []struct {
 		filter  string
-		advised planner.RemedyKind
+		advised plan.RemedyKind
 		want    string
 	}{
 		{"ram", "", "-fresh"},
 		{"server_group_anti_affinity", "", "-fresh"},
-		{"volume", planner.RemedyUndelete, "undelete"},
-		{"volume", planner.RemedyFresh, "-fresh"},
+		{"volume", plan.RemedyUndelete, "undelete"},
+		{"volume", plan.RemedyFresh, "-fresh"},
 		{"volume", "", ""},
 		{"compatibility", "", ""},
-		{"compute", planner.RemedyUndelete, ""},
+		{"compute", plan.RemedyUndelete, ""},
 	} {
 		const a = "instance.a"
-		plan := &planner.Plan{
-			Errors: []planner.Message{{Code: planner.CodeReturned, Address: a, Remedy: planner.Remedy{Kind: c.advised}}},
-			Unplaced: []planner.Unplaced{{
-				Address: a, Reason: state.Reason{Code: planner.CodeNoValidHost},
+		plan := &plan.Plan{
+			Errors: []plan.Message{{Code: plan.CodeReturned, Address: a, Remedy: plan.Remedy{Kind: c.advised}}},
+			Unplaced: []plan.Unplaced{{
+				Address: a, Reason: state.Reason{Code: plan.CodeNoValidHost},
 				Placement: &placement.Placement{Rejections: []placement.Rejection{{Filter: "host"}, {Filter: c.filter}}},
 			}},
 		}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // readyTimeout is the deadline of a ready block: short, so that a rollout fails within a chore's minutes.
@@ -16,18 +16,18 @@ func (s *simulation) failRollout() {
 	b := pick(s, s.workload.blocks)
 	b.checked, b.autoRevert = true, s.random.IntN(2) == 0
 	s.log("wanted: %s with a check that fails; auto_revert %t", b.name, b.autoRevert)
-	s.apply(20*time.Second, planner.Options{AllowPartial: true})
+	s.apply(20*time.Second, plan.Options{AllowPartial: true})
 	s.failBoots(1)
 	s.schedule(3*time.Minute, func() { s.failBoots(0) })
 	ofBlock := func(in *state.Instance) bool { return in.Address.Block() == b.address(b.name) }
 	switch s.random.IntN(3) {
 	case 0:
-		s.askOfAny(planner.Ask{Action: planner.AskRebuild}, ofBlock)
+		s.askOfAny(plan.Ask{Action: plan.AskRebuild}, ofBlock)
 	case 1:
-		s.askOfAny(planner.Ask{Action: planner.AskMigrate, Cold: true}, ofBlock)
+		s.askOfAny(plan.Ask{Action: plan.AskMigrate, Cold: true}, ofBlock)
 	default:
 		s.log("wanted: %s", b.toggleFlavor())
-		s.apply(40*time.Second, planner.Options{AllowPartial: true})
+		s.apply(40*time.Second, plan.Options{AllowPartial: true})
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/clustertest"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/simulation/replay"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -193,7 +193,7 @@ func (s *simulation) begin() {
 	if s.repairsAll {
 		s.allowAllRepairs()
 	}
-	s.apply(time.Minute, planner.Options{AllowPartial: true})
+	s.apply(time.Minute, plan.Options{AllowPartial: true})
 }
 
 // shutDown kills the remaining members and waits for calls in flight, because the bubble's clock stops once its first
@@ -228,7 +228,7 @@ func (s *simulation) step() {
 		s.log("wanted: %s", s.editWorkload())
 		s.publish(s.randomDuration(time.Second, 40*time.Second))
 	case n < 45:
-		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+		s.apply(s.randomDuration(time.Second, 40*time.Second), plan.Options{AllowPartial: true})
 	case n < 48:
 		s.proposeInvalidSpec()
 	case n < 56:
@@ -358,7 +358,7 @@ func (s *simulation) converge() {
 
 // applyAndWait applies the workload and waits for its operations.
 func (s *simulation) applyAndWait() {
-	ids, _ := s.apply(time.Minute, planner.Options{AllowPartial: true})
+	ids, _ := s.apply(time.Minute, plan.Options{AllowPartial: true})
 	s.awaitOperations(ids)
 }
 

@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 func (s *simulation) snapshotGuestWithVolumes() {
-	s.askOfAny(planner.Ask{Action: planner.AskSnapshot, AllDisks: true},
+	s.askOfAny(plan.Ask{Action: plan.AskSnapshot, AllDisks: true},
 		func(in *state.Instance) bool { return len(in.AttachedVolumes()) > 0 })
 }
 
 func (s *simulation) snapshotVolume() {
-	s.ask(planner.Ask{Action: planner.AskSnapshot, Instance: pick(s, s.workload.storage.volumes).address()})
+	s.ask(plan.Ask{Action: plan.AskSnapshot, Instance: pick(s, s.workload.storage.volumes).address()})
 }
 
 // restoreVolume takes a volume that no guest has back to a snapshot, or else prepares that.
@@ -25,9 +25,9 @@ func (s *simulation) restoreVolume() {
 		v, ok := st.Volumes.Get(string(one.Volume))
 		return ok && isLone(v)
 	}); one != nil {
-		s.ask(planner.Ask{Action: planner.AskRestore, Instance: one.Volume, Snapshot: one.Address.Short()})
+		s.ask(plan.Ask{Action: plan.AskRestore, Instance: one.Volume, Snapshot: one.Address.Short()})
 	} else if v := pickFrom(s, st.Volumes.All(), isLone); v != nil {
-		s.ask(planner.Ask{Action: planner.AskSnapshot, Instance: v.Address})
+		s.ask(plan.Ask{Action: plan.AskSnapshot, Instance: v.Address})
 	}
 }
 
@@ -49,16 +49,16 @@ func (s *simulation) copyVolume() string {
 
 // dropCopiesOfUnmade gives up a refused copy if the plan explains why its source isn't made, as for a local volume
 // that no guest has.
-func (s *simulation) dropCopiesOfUnmade(plan *planner.Plan, refusal planner.Message) {
+func (s *simulation) dropCopiesOfUnmade(p *plan.Plan, refusal plan.Message) {
 	if s.workload.storage == nil {
 		return
 	}
 	for _, v := range s.workload.storage.volumes {
 		// A copy and its snapshot have the same label.
 		if v.source != nil && refusal.Address.Label() == v.name &&
-			slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool {
+			slices.ContainsFunc(p.Warnings, func(m plan.Message) bool {
 				_, exists := s.newestRecord().Volumes.Get(string(m.Address))
-				return m.Address == v.source.address() && m.Code == planner.CodeVolume && !exists
+				return m.Address == v.source.address() && m.Code == plan.CodeVolume && !exists
 			}) {
 			v.wanted = false
 			s.log("wanted: no volume %s, because its source isn't made", v.name)

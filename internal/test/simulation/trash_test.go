@@ -6,13 +6,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // rebuildOrRevert requests a rebuild of a random instance, or a revert to its previous root disk, without waiting for
 // the result.
 func (s *simulation) rebuildOrRevert() {
-	s.askOfAny(planner.Ask{Action: pick(s, []planner.AskAction{planner.AskRebuild, planner.AskRevert, planner.AskRevert})},
+	s.askOfAny(plan.Ask{Action: pick(s, []plan.AskAction{plan.AskRebuild, plan.AskRevert, plan.AskRevert})},
 		nil)
 }
 
@@ -51,7 +52,7 @@ func (s *simulation) restoreFromTrash() {
 		return
 	}
 	source := sources[trash.Name()]
-	ask := planner.Ask{Action: planner.AskRestore, Snapshot: state.TrashPrefix + trash.Name()}
+	ask := plan.Ask{Action: plan.AskRestore, Snapshot: state.TrashPrefix + trash.Name()}
 	isLater := func(a spec.Address, at time.Time) bool {
 		return a.Tenant() == trash.Instance.Tenant() && at.After(source.At)
 	}

@@ -2,7 +2,7 @@ package simulation
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // backUpOrRestoreVolume backs up a volume, or restores one that has a backup and no guest.
@@ -15,8 +15,8 @@ func (s *simulation) backUpOrRestoreVolume() {
 	switch {
 	case v == nil:
 	case v.Instance == "" && len(st.BackupsOf(v.UUID)) > 0 && s.random.IntN(3) > 0:
-		s.ask(planner.Ask{Action: planner.AskRestore, Instance: v.Address})
+		s.ask(plan.Ask{Action: plan.AskRestore, Instance: v.Address})
 	default:
-		s.ask(planner.Ask{Action: planner.AskBackup, Instance: v.Address})
+		s.ask(plan.Ask{Action: plan.AskBackup, Instance: v.Address})
 	}
 }

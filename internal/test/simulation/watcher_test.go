@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
@@ -37,7 +38,7 @@ func (s *simulation) stopWatching() {
 // publish brings an edit of the workload to the cluster. With a watcher, half of the edits are only saved.
 func (s *simulation) publish(timeout time.Duration) {
 	if !s.isWatched || s.random.IntN(2) == 0 {
-		s.apply(timeout, planner.Options{AllowPartial: true})
+		s.apply(timeout, plan.Options{AllowPartial: true})
 		return
 	}
 	s.followLegacyGuests()
@@ -67,7 +68,7 @@ func (s *simulation) approvePending() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
-	plan, _, err := c.Plan(ctx, wanted, planner.Options{})
+	plan, _, err := c.Plan(ctx, wanted, plan.Options{})
 	var approved planner.Approved
 	if err == nil {
 		s.requests++

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -45,8 +45,8 @@ func (s *simulation) recoverWiped() {
 		if in.Host.Short() != s.wiped || !s.lacksDisks(in.Host, in.Disks) {
 			continue
 		}
-		for _, action := range []planner.AskAction{planner.AskRestore, planner.AskRebuild} {
-			if ids := s.askWith(nil, planner.Ask{Action: action, Instance: in.Address}); len(ids) > 0 {
+		for _, action := range []plan.AskAction{plan.AskRestore, plan.AskRebuild} {
+			if ids := s.askWith(nil, plan.Ask{Action: action, Instance: in.Address}); len(ids) > 0 {
 				s.noteRemedy(remedy{in.UUID, string(in.Address), "its host was wiped", string(action)})
 				s.awaitOperations(ids)
 				break

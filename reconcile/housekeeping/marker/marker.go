@@ -14,7 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/sharedpool"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -128,7 +128,7 @@ func (k *Keeper) deleteMarker(ctx context.Context, host spec.Address, id *state.
 type sharedFolder struct {
 	k     *Keeper
 	st    state.State
-	seen  *planner.Observed
+	seen  *observed.Fleet
 	block *spec.Pool
 	dir   string
 }
@@ -138,7 +138,7 @@ func (p *sharedFolder) disksOn(host spec.Address) (all, open []string) {
 	runs := map[string]bool{}
 	if o := p.seen.Hosts[host]; o != nil {
 		for i := range o.Domains {
-			runs[o.Domains[i].UUID] = o.Domains[i].Power == planner.PowerRunning
+			runs[o.Domains[i].UUID] = o.Domains[i].Power == observed.PowerRunning
 		}
 	}
 	for _, a := range p.st.Residents(host) {

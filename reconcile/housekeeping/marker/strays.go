@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,9 +18,9 @@ func (k *Keeper) FreezeStrays(ctx context.Context) error {
 }
 
 // NoteStrays adds them to a new observation instead. Without a server, most commands can't write the record.
-func (k *Keeper) NoteStrays(ctx context.Context, seen *planner.Observed) {
+func (k *Keeper) NoteStrays(ctx context.Context, seen *observed.Fleet) {
 	_ = k.onClaimedHosts(seen, func(host spec.Address) error { // FreezeStrays reports errors.
-		isFaulty := func(p planner.IdlePool) bool { return p.Why != "" && !p.Guarded }
+		isFaulty := func(p observed.IdlePool) bool { return p.Why != "" && !p.Guarded }
 		if slices.ContainsFunc(seen.Hosts[host].Idle, isFaulty) {
 			return nil // A look at a pool that hangs would only hold the command up.
 		}
@@ -32,7 +32,7 @@ func (k *Keeper) NoteStrays(ctx context.Context, seen *planner.Observed) {
 	})
 }
 
-func (k *Keeper) onClaimedHosts(seen *planner.Observed, do func(spec.Address) error) error {
+func (k *Keeper) onClaimedHosts(seen *observed.Fleet, do func(spec.Address) error) error {
 	if seen == nil || k.Record.State().PoolIdentities.Len() == 0 {
 		return nil
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
@@ -34,7 +36,7 @@ type Sweeper struct {
 // Domains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
 // outdated definitions on hosts where the instance is not, but never an active domain. If an abandoned migration has
 // moved a guest, it records the new host.
-func (w *Sweeper) Domains(ctx context.Context, st state.State, seen *planner.Observed) error {
+func (w *Sweeper) Domains(ctx context.Context, st state.State, seen *observed.Fleet) error {
 	s := newDomainSweep(st, seen)
 	var errs []error
 	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
@@ -58,13 +60,13 @@ func (w *Sweeper) Domains(ctx context.Context, st state.State, seen *planner.Obs
 // host that comes back is cleaned before it is used. A definition that can't be removed now stays off, and housekeeping
 // retries.
 func (w *Sweeper) Destinations(
-	ctx context.Context, st state.State, plan *planner.Plan, seen *planner.Observed,
+	ctx context.Context, st state.State, p *plan.Plan, seen *observed.Fleet,
 ) {
-	if !slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool { return m.Code == planner.CodeStaleCopy }) {
+	if !slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeStaleCopy }) {
 		return
 	}
 	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(seen.Hosts)), func(address spec.Address) bool {
-		return !slices.ContainsFunc(plan.Operations, func(op state.Operation) bool { return op.To == address })
+		return !slices.ContainsFunc(p.Operations, func(op state.Operation) bool { return op.To == address })
 	})
 	if err := w.Definitions(ctx, st, seen, hosts); err != nil {
 		w.Log.Warn("an old definition can't be removed yet", "error", err)
@@ -72,7 +74,7 @@ func (w *Sweeper) Destinations(
 }
 
 // Definitions removes the stale definitions from some of the observed hosts.
-func (w *Sweeper) Definitions(ctx context.Context, st state.State, seen *planner.Observed, hosts []spec.Address) error {
+func (w *Sweeper) Definitions(ctx context.Context, st state.State, seen *observed.Fleet, hosts []spec.Address) error {
 	s := newDomainSweep(st, seen)
 	var errs []error
 	for _, address := range hosts {
@@ -91,7 +93,7 @@ func (w *Sweeper) Definitions(ctx context.Context, st state.State, seen *planner
 
 // ReturnedHost removes the stale definitions from a host that was fenced and answers again. It fails if a guest runs
 // there that is recorded elsewhere.
-func (w *Sweeper) ReturnedHost(ctx context.Context, st state.State, seen *planner.Observed, host spec.Address) error {
+func (w *Sweeper) ReturnedHost(ctx context.Context, st state.State, seen *observed.Fleet, host spec.Address) error {
 	h := seen.Hosts[host]
 	s := newDomainSweep(st, seen)
 	var failure error
@@ -108,7 +110,7 @@ func (w *Sweeper) ReturnedHost(ctx context.Context, st state.State, seen *planne
 	return failure
 }
 
-func newDomainSweep(st state.State, seen *planner.Observed) domainSweep {
+func newDomainSweep(st state.State, seen *observed.Fleet) domainSweep {
 	s := domainSweep{
 		st: st, seen: seen, recorded: map[string]*state.Instance{}, archived: map[string]uint64{},
 		ended: sync.OnceValue(st.EndedLives),
@@ -133,7 +135,7 @@ func newDomainSweep(st state.State, seen *planner.Observed) domainSweep {
 // its domain was stamped.
 type domainSweep struct {
 	st       state.State
-	seen     *planner.Observed
+	seen     *observed.Fleet
 	recorded map[string]*state.Instance // by UUID
 	// archived holds, by UUID, the generations of instances that a record restored from an archive has as terminated or
 	// shelved. They may have come back since.
@@ -142,7 +144,7 @@ type domainSweep struct {
 }
 
 // address returns the current address of the domain's instance.
-func (s *domainSweep) address(d *planner.Domain) spec.Address {
+func (s *domainSweep) address(d *observed.Domain) spec.Address {
 	if inst := s.recorded[d.UUID]; inst != nil {
 		return inst.Address
 	}
@@ -150,9 +152,9 @@ func (s *domainSweep) address(d *planner.Domain) spec.Address {
 }
 
 // isStale reports whether a domain on a host is known to be a stale definition.
-func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
+func (s *domainSweep) isStale(host spec.Address, d *observed.Domain) bool {
 	// A guest that was evacuated while it was suspended has left its memory too, which is older than its disks.
-	inactive := d.Power == planner.PowerOff || d.Power == planner.PowerSaved
+	inactive := d.Power == observed.PowerOff || d.Power == observed.PowerSaved
 	if d.Cluster != s.st.ClusterID || !inactive || s.st.Busy(s.address(d)) != nil {
 		return false
 	}
@@ -160,7 +162,7 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 		// A domain of the same generation was left by an abandoned migration that preceded the successful one.
 		given := d.Generation == inst.Generation || planner.LeftByAbandonedMigration(s.st, inst, host, d.Generation)
 		stale := d.Generation < inst.Generation ||
-			given && d.Power == planner.PowerOff && hasDomain(s.seen, inst.Host, inst.UUID)
+			given && d.Power == observed.PowerOff && hasDomain(s.seen, inst.Host, inst.UUID)
 		return stale && inst.Host != host && inst.Phase == state.Active
 	}
 	if generation, ok := s.archived[d.UUID]; ok {
@@ -174,7 +176,7 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 // on its instance has begun. Removals take turns on a host, so that Destinations doesn't let an approval pass while
 // another sweep is about to remove the domain that the approved operation will define anew.
 func (w *Sweeper) undefineStale(
-	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
+	ctx context.Context, st state.State, address spec.Address, seen *observed.Domain, instance spec.Address,
 ) error {
 	unlock, err := w.turns.Lock(ctx, address)
 	if err != nil {
@@ -219,7 +221,7 @@ func (w *Sweeper) undefineStale(
 // mayBeOnlyDefinition reports whether a definition is as new as the record's, and the instance's host has lost its own
 // since it was observed.
 func (w *Sweeper) mayBeOnlyDefinition(
-	ctx context.Context, st state.State, d *planner.Domain, instance spec.Address,
+	ctx context.Context, st state.State, d *observed.Domain, instance spec.Address,
 ) (bool, error) {
 	inst, ok := st.Instances.Get(string(instance))
 	if !ok || inst.UUID != d.UUID || d.Generation < inst.Generation {
@@ -239,10 +241,10 @@ func (w *Sweeper) mayBeOnlyDefinition(
 // migration's destination with the generation that it assigned, the source must be reachable, and no other observed
 // host may have the domain. If the record's generation was raised since, the domain's proves less, so all hosts must
 // have been read.
-func (s *domainSweep) wasMovedLate(host spec.Address, d *planner.Domain) bool {
+func (s *domainSweep) wasMovedLate(host spec.Address, d *observed.Domain) bool {
 	inst := s.recorded[d.UUID]
 	if inst == nil || d.Cluster != s.st.ClusterID || inst.Host == host || s.st.Busy(inst.Address) != nil ||
-		d.Power != planner.PowerRunning {
+		d.Power != observed.PowerRunning {
 		return false
 	}
 	for other := range s.seen.Hosts {
@@ -256,7 +258,7 @@ func (s *domainSweep) wasMovedLate(host spec.Address, d *planner.Domain) bool {
 }
 
 // wereAllHostsRead reports whether every host answered or is written off, including those that left the spec.
-func wereAllHostsRead(st state.State, seen *planner.Observed) bool {
+func wereAllHostsRead(st state.State, seen *observed.Fleet) bool {
 	read := func(a spec.Address) bool {
 		h := seen.Hosts[a]
 		return h != nil && h.Reachable || planner.WrittenOff(st, a)
@@ -272,15 +274,15 @@ func wereAllHostsRead(st state.State, seen *planner.Observed) bool {
 }
 
 // hasDomain reports whether the domain was observed on the host.
-func hasDomain(seen *planner.Observed, host spec.Address, uuid string) bool {
+func hasDomain(seen *observed.Fleet, host spec.Address, uuid string) bool {
 	h := seen.Hosts[host]
-	return h != nil && slices.ContainsFunc(h.Domains, func(d planner.Domain) bool { return d.UUID == uuid })
+	return h != nil && slices.ContainsFunc(h.Domains, func(d observed.Domain) bool { return d.UUID == uuid })
 }
 
 // recordLateMove records an instance on the host to which an abandoned migration moved it, with the disks that its
 // stamp there lists.
 func (w *Sweeper) recordLateMove(
-	ctx context.Context, st state.State, address spec.Address, d *planner.Domain, inst *state.Instance,
+	ctx context.Context, st state.State, address spec.Address, d *observed.Domain, inst *state.Instance,
 ) error {
 	h, err := w.OpenClaimed(ctx, st, address)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,7 +30,7 @@ func (k *Keeper) CloseDisplayPorts(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (k *Keeper) closeDisplayPort(ctx context.Context, host spec.Address, d *planner.Domain) error {
+func (k *Keeper) closeDisplayPort(ctx context.Context, host spec.Address, d *observed.Domain) error {
 	isIdle := func(st state.State) bool {
 		in, ok := st.Instances.Get(string(d.Address))
 		return ok && d.Cluster == st.ClusterID && in.UUID == d.UUID && in.Host == host && in.Phase == state.Active &&

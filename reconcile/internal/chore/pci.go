@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // NotePCI records the addresses of the devices of guests that no operation has read yet, such as those of an earlier
 // release. An evacuation can't ask their host.
-func (k *Keeper) NotePCI(ctx context.Context, seen *planner.Observed) error {
+func (k *Keeper) NotePCI(ctx context.Context, seen *observed.Fleet) error {
 	st := k.Fleet.Record.State()
 	if st.Level < state.LevelRealSize || seen == nil {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -28,7 +29,7 @@ type Fleet struct {
 	Parallel int // limit on hosts that are queried at once
 
 	Open            func(context.Context, spec.Address) (hypervisor.Host, error)
-	LastObservation func() *planner.Observed
+	LastObservation func() *observed.Fleet
 	Pools           func(state.State) []spec.Pool
 	// Approving holds off approvals while it is locked.
 	Approving sync.Locker

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,7 +18,7 @@ const sightTimeout = 2 * time.Second
 // sightAddresses returns the IP addresses that guests are seen to use without the record's knowledge, by host. Guests
 // are asked only for a plan that gives out addresses.
 func sightAddresses(
-	ctx context.Context, connect Connect, st state.State, seen *planner.Observed, plan *planner.Plan,
+	ctx context.Context, connect Connect, st state.State, seen *observed.Fleet, plan *plan.Plan,
 ) map[spec.Address][]observed.Sighting {
 	if !slices.ContainsFunc(plan.Operations, givesAddress) {
 		return nil
@@ -53,7 +53,7 @@ func givesAddress(op state.Operation) bool {
 
 // findStrangers returns, by host, the UUIDs of the running domains whose addresses the record lacks. Tenants' guests
 // are left out, because their agents could claim any address.
-func findStrangers(st state.State, seen *planner.Observed) map[spec.Address][]string {
+func findStrangers(st state.State, seen *observed.Fleet) map[spec.Address][]string {
 	networks, known := st.Wanted().Index.Networks, map[string]bool{}
 	isUnknown := func(n state.NIC) bool {
 		return n.IP == "" && networks[n.Network] != nil && networks[n.Network].CIDR != ""

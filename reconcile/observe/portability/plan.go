@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,9 +31,9 @@ const (
 // guests that are to move are inspected. A host that doesn't answer refuses nothing, because the operation asks again.
 // A plan that gives out IP addresses is computed again too if guests are seen to use some.
 func Plan(
-	ctx context.Context, connect Connect, st state.State, seen *planner.Observed,
-	compute func(*planner.Observed) *planner.Plan,
-) *planner.Plan {
+	ctx context.Context, connect Connect, st state.State, seen *observed.Fleet,
+	compute func(*observed.Fleet) *plan.Plan,
+) *plan.Plan {
 	plan := compute(seen)
 	if sightings := sightAddresses(ctx, connect, st, seen, plan); len(sightings) > 0 {
 		seen = new(*seen)
@@ -53,7 +54,7 @@ func Plan(
 }
 
 // measureMemory returns the resident memory of the guests on the sources of live migrations, by UUID.
-func (j *judge) measureMemory(ctx context.Context, plan *planner.Plan) map[string]int64 {
+func (j *judge) measureMemory(ctx context.Context, plan *plan.Plan) map[string]int64 {
 	sources, resident := map[spec.Address]bool{}, map[string]int64{}
 	for i := range plan.Operations {
 		if op := &plan.Operations[i]; op.Kind == state.Live {
@@ -80,8 +81,8 @@ func (j *judge) measureMemory(ctx context.Context, plan *planner.Plan) map[strin
 
 // Explain returns an observation that has the verdict on one instance for every host.
 func Explain(
-	ctx context.Context, connect Connect, st state.State, seen *planner.Observed, address spec.Address,
-) *planner.Observed {
+	ctx context.Context, connect Connect, st state.State, seen *observed.Fleet, address spec.Address,
+) *observed.Fleet {
 	j := newJudge(connect, st, seen)
 	op := &state.Operation{Instance: address, Kind: state.Live}
 	j.inspect(ctx, op)
@@ -91,7 +92,7 @@ func Explain(
 	return j.observation()
 }
 
-func movesOf(plan *planner.Plan) (moves []*state.Operation) {
+func movesOf(plan *plan.Plan) (moves []*state.Operation) {
 	for i := range plan.Foreseen {
 		moves = append(moves, &plan.Foreseen[i])
 	}
@@ -109,7 +110,7 @@ func movesOf(plan *planner.Plan) (moves []*state.Operation) {
 type judge struct {
 	connect Connect
 	st      state.State
-	seen    *planner.Observed
+	seen    *observed.Fleet
 
 	mu           sync.Mutex
 	cases        map[spec.Address]*guestCase // nil for a guest that couldn't be read
@@ -126,7 +127,7 @@ type guestCase struct {
 	asked   map[spec.Address]bool
 }
 
-func newJudge(connect Connect, st state.State, seen *planner.Observed) *judge {
+func newJudge(connect Connect, st state.State, seen *observed.Fleet) *judge {
 	for _, refresh := range planner.Refreshes(st, seen) {
 		st, _ = st.Refreshed(&refresh)
 	}
@@ -136,7 +137,7 @@ func newJudge(connect Connect, st state.State, seen *planner.Observed) *judge {
 	}
 }
 
-func (j *judge) observation() *planner.Observed {
+func (j *judge) observation() *observed.Fleet {
 	with := *j.seen
 	with.Verdicts = map[string]*observed.Verdict{}
 	for _, c := range j.cases {

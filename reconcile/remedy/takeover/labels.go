@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -34,7 +34,7 @@ func (t *takeover) noteDomain(host spec.Address, d *hypervisor.Domain) {
 // selectLabelled decides from the labels which snapshots, volumes and shelved instances to record. It takes nothing
 // that might be out of date: nothing at all while a host is unread, and no shelved instance that also has a domain.
 // Skipped files are noted.
-func (t *takeover) selectLabelled(seen *planner.Observed) state.RecordFound {
+func (t *takeover) selectLabelled(seen *observed.Fleet) state.RecordFound {
 	var found state.RecordFound
 	if !t.hasReadAllHosts() || t.st.Level < state.LevelLifecycle {
 		t.survey.Pools = nil // No conclusions were drawn from the pools.
@@ -112,7 +112,7 @@ func (l *foundLabel) addTo(found *state.RecordFound) {
 
 // checkOwner returns a reason if the label may belong to another fleet of the same name, which is possible in a shared
 // pool. Otherwise it returns "".
-func (t *takeover) checkOwner(l *foundLabel, seen *planner.Observed) string {
+func (t *takeover) checkOwner(l *foundLabel, seen *observed.Fleet) string {
 	if l.Cluster == t.st.ClusterID || t.former[l.Cluster] {
 		return ""
 	}

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -40,7 +40,7 @@ type Hosts interface {
 	// OpenClaimed is Open with deadlines on calls, and fails unless this cluster has claimed the host.
 	OpenClaimed(ctx context.Context, st state.State, host spec.Address) (hypervisor.Host, error)
 	// Observe reads the hosts of desired and of the record.
-	Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error)
+	Observe(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error)
 	// Pools returns the pools in which the fleet may have files.
 	Pools(st state.State, desired *spec.Spec) []spec.Pool
 	// Name returns a host's name for messages.

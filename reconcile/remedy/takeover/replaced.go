@@ -6,13 +6,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // checkReplacements refuses to record a new machine for a host whose previous machine evidently still runs its guests,
 // at its former URI. They would count as missing, and be started a second time.
-func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *planner.Observed) error {
+func (e Env) checkReplacements(ctx context.Context, desired *spec.Spec, seen *observed.Fleet) error {
 	st := e.Record.State()
 	for _, block := range desired.Hosts {
 		now, was := seen.Hosts[block.Address], st.FormerURI(&block)

@@ -2,12 +2,12 @@ package takeover
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 )
 
 // liftStopsOfRunning returns the command that ends the archived stops of the guests that are seen to run, if there are
 // any. Somebody has started such a guest since. Any other stop of a running guest has yet to be carried out.
-func (t *takeover) liftStopsOfRunning(seen *planner.Observed, by string) []state.Command {
+func (t *takeover) liftStopsOfRunning(seen *observed.Fleet, by string) []state.Command {
 	running := map[string]bool{}
 	for _, h := range seen.Hosts {
 		for _, d := range h.Domains {

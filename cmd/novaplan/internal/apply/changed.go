@@ -4,18 +4,18 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // changedInstances returns the instances that a plan works on or renames. An edit that is only recorded changes nothing
 // that the closing table shows.
-func changedInstances(plan *wire.Plan, instances []wire.Instance) []wire.Instance {
+func changedInstances(p *wire.Plan, instances []wire.Instance) []wire.Instance {
 	changed := map[string]bool{}
-	for i := range plan.Operations {
-		changed[plan.Operations[i].Instance] = true
+	for i := range p.Operations {
+		changed[p.Operations[i].Instance] = true
 	}
-	for i := range plan.Changes {
-		if c := &plan.Changes[i]; c.Reason.Code != planner.ReasonSettings && !c.IsBlockEdit() {
+	for i := range p.Changes {
+		if c := &p.Changes[i]; c.Reason.Code != plan.ReasonSettings && !c.IsBlockEdit() {
 			changed[c.Address] = true
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -55,9 +56,9 @@ func Mode(
 }
 
 // hasBusyGuests reports whether a plan waits for work after which a guest may be on one of the hosts.
-func hasBusyGuests(plan *wire.Plan, hosts []string) bool {
-	return slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
-		return ch.Action == string(planner.ActContinue) && slices.Contains(hosts, cmp.Or(ch.To, ch.From))
+func hasBusyGuests(p *wire.Plan, hosts []string) bool {
+	return slices.ContainsFunc(p.Changes, func(ch wire.Change) bool {
+		return ch.Action == string(plan.ActContinue) && slices.Contains(hosts, cmp.Or(ch.To, ch.From))
 	})
 }
 
@@ -105,11 +106,11 @@ func (a *applier) involveOthers(ctx context.Context) error {
 }
 
 // findOtherWork returns the first address on which a plan does anything but a drain, or "".
-func (a *applier) findOtherWork(plan *wire.Plan) string {
-	forDrain := []string{planner.ReasonHostDrain, planner.ReasonMakeRoom, planner.ReasonHop}
-	for i := range plan.Changes {
-		ch := &plan.Changes[i]
-		isWork := ch.Action != string(planner.ActContinue) && !ch.IsBlockEdit()
+func (a *applier) findOtherWork(p *wire.Plan) string {
+	forDrain := []string{plan.ReasonHostDrain, planner.ReasonMakeRoom, plan.ReasonHop}
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		isWork := ch.Action != string(plan.ActContinue) && !ch.IsBlockEdit()
 		if isWork && !slices.Contains(forDrain, ch.Reason.Code) && !slices.Contains(a.opts.Target, ch.Address) {
 			return ch.Address
 		}

@@ -6,13 +6,13 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // revives reports whether a plan brings back guests or volumes of a lost fleet.
-func revives(plan *wire.Plan) bool {
-	return slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
-		return ch.Reason.Code == planner.ReasonLostFleet
+func revives(p *wire.Plan) bool {
+	return slices.ContainsFunc(p.Changes, func(ch wire.Change) bool {
+		return ch.Reason.Code == plan.ReasonLostFleet
 	})
 }
 

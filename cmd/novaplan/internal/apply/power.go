@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -61,7 +61,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	}
 	if preview != nil {
 		targeted.obstacles = slices.DeleteFunc(preview.Errors, func(m wire.Message) bool {
-			return m.Code == planner.CodeOtherState
+			return m.Code == plan.CodeOtherState
 		})
 	}
 	if err := editAndApply(ctx, c, dir, &targeted, command); err != nil {
@@ -75,14 +75,14 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 
 // asEditPlan makes the plan of a start, stop or drain refuse everything if it can't act on one of its targets. That
 // edit would otherwise stay in the spec, and take effect on the day that the obstacle goes.
-func (a *applier) asEditPlan(plan *wire.Plan) *wire.Plan {
-	p := *plan
+func (a *applier) asEditPlan(planned *wire.Plan) *wire.Plan {
+	p := *planned
 	p.Errors = slices.DeleteFunc(slices.Clone(p.Errors), func(m wire.Message) bool {
-		return m.Code == planner.CodeIOError && a.command != "drain" // The event that follows resumes such a guest.
+		return m.Code == plan.CodeIOError && a.command != "drain" // The event that follows resumes such a guest.
 	})
 	decided := map[string]bool{}
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; !ch.IsBlockEdit() && ch.Reason.Code != planner.ReasonSettings {
+		if ch := &p.Changes[i]; !ch.IsBlockEdit() && ch.Reason.Code != plan.ReasonSettings {
 			decided[ch.Address] = true
 		}
 	}
@@ -162,21 +162,21 @@ func checkEditOnly(plan *wire.Plan, command string) error {
 
 // harmOf returns the verb for a change that removes, replaces or resizes something, and "" for any other.
 func harmOf(ch *wire.Change) string {
-	switch planner.ChangeAction(ch.Action) {
-	case planner.ActContinue: // It was approved before.
+	switch plan.ChangeAction(ch.Action) {
+	case plan.ActContinue: // It was approved before.
 		return ""
-	case planner.ActTerminate, planner.ActForget, planner.ActDetach:
+	case plan.ActTerminate, plan.ActForget, plan.ActDetach:
 		return ch.Action
-	case planner.ActRebuild, planner.ActRebuildElsewhere:
+	case plan.ActRebuild, plan.ActRebuildElsewhere:
 		return "rebuild"
-	case planner.ActRevert, planner.ActRevertRebuild, planner.ActRestoreBackup:
+	case plan.ActRevert, plan.ActRevertRebuild, plan.ActRestoreBackup:
 		return "replace the disks of"
-	case planner.ActDeleteVolume, planner.ActDiscard:
+	case plan.ActDeleteVolume, plan.ActDiscard:
 		return "delete"
-	case planner.ActGrowVolume:
+	case plan.ActGrowVolume:
 		return "resize"
 	}
-	if ch.Reason.Code == planner.ReasonResize { // It shows as an update, a restart or a move.
+	if ch.Reason.Code == plan.ReasonResize { // It shows as an update, a restart or a move.
 		return "resize"
 	}
 	return ""
@@ -198,7 +198,7 @@ func previewEvent(ctx context.Context, c *cli.Context, dir string, opts *Options
 }
 
 // needsFolder reports whether an event is refused only because the applied spec wants another state.
-func needsFolder(plan *wire.Plan) bool {
-	return plan != nil &&
-		slices.ContainsFunc(plan.Errors, func(m wire.Message) bool { return m.Code == planner.CodeOtherState })
+func needsFolder(p *wire.Plan) bool {
+	return p != nil &&
+		slices.ContainsFunc(p.Errors, func(m wire.Message) bool { return m.Code == plan.CodeOtherState })
 }

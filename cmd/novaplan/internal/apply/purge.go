@@ -15,14 +15,14 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // asPurge returns the plan without what it says about keeping trash and snapshots, since a purge deletes these next.
 func asPurge(p *wire.Plan) *wire.Plan {
 	shown := *p
 	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
-		return m.Code == planner.CodeHostHoldsTrash || m.Code == planner.CodeHoldsSnapshots
+		return m.Code == plan.CodeHostHoldsTrash || m.Code == plan.CodeHoldsSnapshots
 	})
 	shown.Changes = slices.Clone(p.Changes)
 	for i := range shown.Changes {

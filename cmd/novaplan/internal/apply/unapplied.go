@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // loadForRebuild loads the folder for a rebuild. It returns nil for other commands, with -as-applied, and if dir has no
@@ -63,18 +63,18 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 	}
 	current.Request.Options = p.Request.Options
 	current.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
-	plan, err := p.Session.Plan(ctx, current.Request)
+	planned, err := p.Session.Plan(ctx, current.Request)
 	if err != nil {
 		return err
 	}
 	for i := range p.Plan.Changes {
 		address := p.Plan.Changes[i].Address
-		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool {
+		if slices.ContainsFunc(planned.Changes, func(ch wire.Change) bool {
 			return ch.Address == address && !ch.IsBlockEdit()
 		}) {
 			continue
 		}
-		if reason := findObjection(plan, address); reason != "" {
+		if reason := findObjection(planned, address); reason != "" {
 			return &wire.Error{
 				Code:    api.CodeRefused,
 				Message: "the files here forbid it, though they were not applied yet: " + reason,
@@ -85,8 +85,8 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 			}
 		}
 	}
-	for _, m := range plan.Warnings {
-		if m.Code == planner.CodeUnapplied {
+	for _, m := range planned.Warnings {
+		if m.Code == plan.CodeUnapplied {
 			c.Notef("This goes by the spec that was applied last: %s. See `novaplan plan`.", m.Summary)
 		}
 	}
@@ -111,7 +111,7 @@ func loadCurrentFiles(
 // prevent an urgent reboot, but no disk is replaced without a question.
 func goOnWithoutFiles(c *cli.Context, opts *Options, cause error) error {
 	if opts.AutoApprove && slices.ContainsFunc(opts.Asks, func(ask wire.Ask) bool {
-		return ask.Action == string(planner.AskRestore) || ask.Action == string(planner.AskRevert)
+		return ask.Action == string(plan.AskRestore) || ask.Action == string(plan.AskRevert)
 	}) {
 		return &wire.Error{
 			Code:    api.CodeRefused,

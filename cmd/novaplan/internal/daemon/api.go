@@ -16,6 +16,8 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
@@ -91,7 +93,7 @@ func (b *apiBackend) callRetrying(ctx context.Context, call func(context.Context
 func (b *apiBackend) State() state.State { return b.node.State() }
 
 // Observe observes the hosts.
-func (b *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *planner.Observed, err error) {
+func (b *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *observed.Fleet, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		seen, err = c.Observe(ctx, desired)
 		return err
@@ -100,7 +102,7 @@ func (b *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *pla
 }
 
 // LastObservation returns the hosts as last observed, or nil if this member does not lead.
-func (b *apiBackend) LastObservation() *planner.Observed {
+func (b *apiBackend) LastObservation() *observed.Fleet {
 	if leader := b.controllers.leading(); leader != nil {
 		return leader.LastObservation()
 	}
@@ -109,8 +111,8 @@ func (b *apiBackend) LastObservation() *planner.Observed {
 
 // Plan computes a plan.
 func (b *apiBackend) Plan(
-	ctx context.Context, desired *spec.Spec, opts planner.Options,
-) (plan *planner.Plan, seen *planner.Observed, err error) {
+	ctx context.Context, desired *spec.Spec, opts plan.Options,
+) (plan *plan.Plan, seen *observed.Fleet, err error) {
 	begun := time.Now()
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		plan, seen, err = c.Plan(ctx, desired, opts)

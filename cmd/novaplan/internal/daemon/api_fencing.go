@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // Fence switches a host off.
@@ -17,7 +18,7 @@ func (b *apiBackend) Unfence(ctx context.Context, req planner.FenceRequest) erro
 }
 
 // Evacuate plans and approves an evacuation.
-func (b *apiBackend) Evacuate(ctx context.Context, e planner.Evacuation, by string) (p *planner.Plan, err error) {
+func (b *apiBackend) Evacuate(ctx context.Context, e planner.Evacuation, by string) (p *plan.Plan, err error) {
 	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
 		p, err = c.Evacuate(ctx, e, by)
 		return err

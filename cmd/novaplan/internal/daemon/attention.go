@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -62,7 +63,7 @@ func (s *server) refreshOutlook(context.Context) error {
 }
 
 // Glance implements api.Glancer.
-func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *planner.Observed, err error) {
+func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *observed.Fleet, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		seen, err = c.Glance(ctx, desired)
 		return err
@@ -72,7 +73,7 @@ func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *plan
 
 // FindGaps implements api.GapFinder.
 func (b *apiBackend) FindGaps(
-	ctx context.Context, st state.State, seen *planner.Observed,
+	ctx context.Context, st state.State, seen *observed.Fleet,
 ) (gaps []drift.Gap, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		gaps, err = c.FindGaps(ctx, st, seen)

@@ -23,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -170,7 +171,7 @@ func hostNames(st state.State) (names []string) {
 
 // checkSources returns an error for each volume that the plan for this server's own folder would fill from a file that
 // it can't use. A missing one may have been uploaded.
-func (s *server) checkSources(offered *spec.Spec, plan *planner.Plan) (errs []planner.Message) {
+func (s *server) checkSources(offered *spec.Spec, plan *plan.Plan) (errs []plan.Message) {
 	volumes := sync.OnceValue(func() map[spec.Address]*spec.Volume { return spec.NewIndex(offered).Volumes })
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]

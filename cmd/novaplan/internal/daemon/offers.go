@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/fleetconfig"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/reload"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
@@ -54,7 +54,7 @@ func (s *server) connectFolder(folder *specFolder, by, message string) {
 	folder.level = func() uint32 { return s.node.State().Level }
 	folder.imagesInForce = func(tenant string) []spec.Image { return s.node.State().Part(tenant).Images }
 	folder.offer = func(o folderOffer) {
-		check := func(plan *planner.Plan) []planner.Message {
+		check := func(plan *plan.Plan) []plan.Message {
 			errs := s.checkSources(o.Spec, plan)
 			if o.Check != nil {
 				errs = append(errs, o.Check(plan)...)

@@ -20,7 +20,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/internal/task"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec/lang/gitsource"
 )
 
@@ -95,10 +95,10 @@ func (s *server) followBranch(ctx context.Context, repo *config.Repository) {
 // reviewer returns the driftcontrol.Offer.Review of files from a checkout.
 func (f *specFolder) reviewer(
 	c specdir.Checkout,
-) func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string) {
+) func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 	tenant, inputs := f.offered.Load().TenantName(), f.Inputs
 	c.Variables = inputs.Given()
-	return func(_ context.Context, st state.State, plan *planner.Plan) (*state.Provenance, []string) {
+	return func(_ context.Context, st state.State, plan *plan.Plan) (*state.Provenance, []string) {
 		var kept []wire.Revision
 		for _, rev := range st.Revisions.All() {
 			kept = append(kept, convert.FromRevision(rev))

@@ -23,7 +23,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/watch"
@@ -63,9 +63,9 @@ type folderOffer struct {
 	Folder string     // absolute
 	Commit string     // the git commit, if any
 	Saved  time.Time  // when the folder last changed
-	Review func(context.Context, state.State, *planner.Plan) (*state.Provenance, []string)
+	Review func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string)
 	// Check returns errors for a plan that removes the content of misnamed files.
-	Check      func(*planner.Plan) []planner.Message
+	Check      func(*plan.Plan) []plan.Message
 	SetVerdict func(problem string) // sets why the spec is not in force, or clears that with ""
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -83,10 +83,10 @@ func lackingError(s *spec.Spec, plan *wire.Plan, image spec.Address) error {
 }
 
 // findCarried returns the images that a plan needs only for guests that change hosts. Those get them from a host.
-func findCarried(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
+func findCarried(s *spec.Spec, p *wire.Plan) map[spec.Address]bool {
 	index, carried := spec.NewIndex(s), map[spec.Address]bool{}
-	for i := range plan.Changes {
-		ch := &plan.Changes[i]
+	for i := range p.Changes {
+		ch := &p.Changes[i]
 		in := index.Instances[spec.Address(ch.Address)]
 		if in == nil || len(ch.Operations) == 0 {
 			continue
@@ -97,12 +97,12 @@ func findCarried(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
 			if was, known := carried[a]; image == nil || known && !was {
 				continue
 			}
-			switch planner.ChangeAction(ch.Action) {
-			case planner.ActMigrateLive, planner.ActMigrateCold:
+			switch plan.ChangeAction(ch.Action) {
+			case plan.ActMigrateLive, plan.ActMigrateCold:
 				carried[a] = true
-			case planner.ActEvacuate, planner.ActRebuildElsewhere:
+			case plan.ActEvacuate, plan.ActRebuildElsewhere:
 				carried[a] = !image.IsConverted() && !image.IsCompressed()
-			case planner.ActTerminate, planner.ActStop, planner.ActBackup, planner.ActContinue:
+			case plan.ActTerminate, plan.ActStop, plan.ActBackup, plan.ActContinue:
 			default:
 				carried[a] = false
 			}
@@ -112,13 +112,13 @@ func findCarried(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
 }
 
 // Needed returns the images whose files a plan needs, to copy them to a pool or into a volume.
-func Needed(s *spec.Spec, plan *wire.Plan) map[spec.Address]bool {
+func Needed(s *spec.Spec, p *wire.Plan) map[spec.Address]bool {
 	sent := map[spec.Address]bool{}
-	carried := sync.OnceValue(func() map[spec.Address]bool { return findCarried(s, plan) })
-	for i := range plan.Changes {
-		ch := &plan.Changes[i]
+	carried := sync.OnceValue(func() map[spec.Address]bool { return findCarried(s, p) })
+	for i := range p.Changes {
+		ch := &p.Changes[i]
 		if a := spec.Address(ch.Address); ch.Action == "upload" && !carried()[a] ||
-			ch.Action == "create-volume" && ch.Reason.Code != planner.ReasonLostFleet {
+			ch.Action == "create-volume" && ch.Reason.Code != plan.ReasonLostFleet {
 			sent[a] = true
 		}
 	}
@@ -144,10 +144,10 @@ func CheckConverter(c *cli.Context, folder *lang.Folder, plan *wire.Plan) error 
 
 // checkRebuildSources warns about missing image files that instances would be rebuilt from. A simulation reads no
 // files, so it takes a mistyped source for a new image.
-func checkRebuildSources(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
+func checkRebuildSources(folder *lang.Folder, p *wire.Plan) hcl.Diagnostics {
 	rebuilt, used := map[string]bool{}, map[spec.Address]bool{}
-	for i := range plan.Changes {
-		if ch := &plan.Changes[i]; ch.Action == "rebuild" && ch.Reason.Code != planner.ReasonRequested {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; ch.Action == "rebuild" && ch.Reason.Code != plan.ReasonRequested {
 			rebuilt[ch.Address] = true
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/throughput"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -178,9 +178,9 @@ func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed [
 	return result
 }
 
-func reportsUnknown(plan *wire.Plan, image spec.Address) bool {
-	for _, m := range plan.Errors {
-		if m.Code == planner.CodeImageUnknown && m.Address == string(image) {
+func reportsUnknown(p *wire.Plan, image spec.Address) bool {
+	for _, m := range p.Errors {
+		if m.Code == plan.CodeImageUnknown && m.Address == string(image) {
 			return true
 		}
 	}

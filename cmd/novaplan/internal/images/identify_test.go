@@ -12,7 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -84,7 +84,7 @@ func TestIdentifyImages(t *testing.T) {
 	raw := content
 	copy(raw, make([]byte, 8))
 	sum = fmt.Sprintf("%x", sha256.Sum256(raw))
-	plan := &wire.Plan{Errors: []wire.Message{{Code: planner.CodeImageUnknown, Address: "image.b"}}}
+	plan := &wire.Plan{Errors: []wire.Message{{Code: plan.CodeImageUnknown, Address: "image.b"}}}
 	if !f.FetchUnknown(t.Context(), s, s.Images, plan) || s.Images[0].Digest != "" ||
 		s.Images[1].Digest != "sha256:"+sum || fetched != 1 {
 		t.Errorf("after %d downloads: %+v", fetched, s.Images)

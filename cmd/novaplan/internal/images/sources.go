@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,10 +21,10 @@ import (
 // opened.
 
 // filledVolumes returns the volumes that a plan fills from their own sources.
-func filledVolumes(s *spec.Spec, plan *wire.Plan) (all []*spec.Volume) {
+func filledVolumes(s *spec.Spec, p *wire.Plan) (all []*spec.Volume) {
 	isNew := map[spec.Address]bool{}
-	for i := range plan.Changes {
-		if ch := &plan.Changes[i]; IsNewVolume(planner.ChangeAction(ch.Action), ch.Reason.Code) {
+	for i := range p.Changes {
+		if ch := &p.Changes[i]; IsNewVolume(plan.ChangeAction(ch.Action), ch.Reason.Code) {
 			isNew[spec.Address(ch.Address)] = true
 		}
 	}
@@ -37,8 +37,8 @@ func filledVolumes(s *spec.Spec, plan *wire.Plan) (all []*spec.Volume) {
 }
 
 // IsNewVolume reports whether a line of a plan creates a volume as its block says, and not from the trash or a backup.
-func IsNewVolume(action planner.ChangeAction, reason string) bool {
-	return action == planner.ActCreateVolume && (reason == planner.ReasonNew || reason == planner.ReasonSuccessor)
+func IsNewVolume(action plan.ChangeAction, reason string) bool {
+	return action == plan.ActCreateVolume && (reason == plan.ReasonNew || reason == plan.ReasonSuccessor)
 }
 
 // Files returns the images of a spec, followed by the sources of the volumes that a plan fills.
@@ -72,10 +72,10 @@ func ExamineSource(v *spec.Volume, mode state.Mode) Source {
 func (s Source) IsMissing() bool { return errors.Is(s.Err, fs.ErrNotExist) }
 
 // Refusal returns the error that blocks a plan because of Err.
-func (s Source) Refusal() planner.Message {
+func (s Source) Refusal() plan.Message {
 	reason := strings.TrimPrefix(render.WithoutPath(s.Err).Error(), disk.ErrImage.Error()+": ")
-	m := planner.Message{
-		Code: planner.CodeVolume, Address: s.File.Address, Source: s.File.Source, Blocks: true,
+	m := plan.Message{
+		Code: plan.CodeVolume, Address: s.File.Address, Source: s.File.Source, Blocks: true,
 		Summary: fmt.Sprintf("%s can't be filled from %s: %s", s.File.Address, s.File.Location, reason),
 	}
 	if s.IsMissing() {

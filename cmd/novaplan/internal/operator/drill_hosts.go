@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -49,7 +49,7 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 }
 
 // unusableHosts lists the hosts that are unexpectedly unreachable or belong to another cluster.
-func unusableHosts(st state.State, seen *planner.Observed) (lines []string) {
+func unusableHosts(st state.State, seen *observed.Fleet) (lines []string) {
 	for address, h := range seen.Hosts {
 		recorded, known := st.Hosts.Get(string(address))
 		switch owner := h.Inventory.Owner; {
@@ -65,7 +65,7 @@ func unusableHosts(st state.State, seen *planner.Observed) (lines []string) {
 }
 
 // changedGuests lists the guests that have come, moved or gone since the record was saved.
-func changedGuests(st state.State, seen *planner.Observed) (lines []string) {
+func changedGuests(st state.State, seen *observed.Fleet) (lines []string) {
 	recorded, there := map[string]*state.Instance{}, map[string]bool{}
 	for _, in := range st.Instances.All() {
 		recorded[in.UUID] = in

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/server/api/history"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -135,7 +135,7 @@ func (p *Proposal) resolveTargets(ctx context.Context, opts *wire.Options) error
 	for _, list := range []*[]string{&opts.Target, &opts.Exclude, &opts.Fresh} {
 		var resolved []string
 		for _, word := range *list {
-			if names.IsAddress(word) || list == &opts.Fresh && word == string(planner.FreshAll) {
+			if names.IsAddress(word) || list == &opts.Fresh && word == string(plan.FreshAll) {
 				resolved = append(resolved, word)
 				continue
 			}
@@ -178,7 +178,7 @@ func ResolveFresh(ctx context.Context, s *connect.Session, words []string) (reso
 		return NamesInTrash(s, slices.DeleteFunc(all.Trash, func(t wire.TrashItem) bool { return !isUndeletable(&t) })), nil
 	}
 	for _, word := range words {
-		if !names.IsAddress(word) && word != string(planner.FreshAll) {
+		if !names.IsAddress(word) && word != string(plan.FreshAll) {
 			a, err := r.Address(word)
 			if err != nil {
 				return nil, err

@@ -7,7 +7,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -79,7 +78,7 @@ func (p *Proposal) Effect() (e specdir.Effect) {
 		return specdir.Destroys
 	}
 	for i := range p.Plan.Changes {
-		e = max(e, specdir.EffectOf(planner.ChangeAction(p.Plan.Changes[i].Action)))
+		e = max(e, specdir.EffectOf(plan.ChangeAction(p.Plan.Changes[i].Action)))
 	}
 	for i := range p.Plan.Warnings {
 		if action, ok := plan.DeferredAction(p.Plan.Warnings[i].Code); ok {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -32,7 +32,7 @@ func withDetails(summary string, details ...string) string {
 func DescribeError(err error) string { return withDetails(err.Error(), api.AsError(err).Detail...) }
 
 // DescribeMessages describes the planner's reasons for refusing a spec.
-func DescribeMessages(refused []planner.Message) string {
+func DescribeMessages(refused []plan.Message) string {
 	var problems []string
 	for _, m := range refused {
 		problems = append(problems, withDetails(WithSource(m.Summary, m.Source), m.Detail...))

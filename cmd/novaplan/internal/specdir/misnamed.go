@@ -6,7 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -24,7 +24,7 @@ func RefuseMisnamed(p *wire.Plan, files []lang.UnreadFile) {
 		}
 		var lost []string
 		for i := range p.Changes {
-			a, action := spec.Address(p.Changes[i].Address), planner.ChangeAction(p.Changes[i].Action)
+			a, action := spec.Address(p.Changes[i].Address), plan.ChangeAction(p.Changes[i].Action)
 			inModule := slices.ContainsFunc(slices.Collect(a.Modules()), func(m spec.Address) bool { return held[m] })
 			if held[a] || !file.Values && held[a.Block()] || inModule || mayLoseDisk(file, a, action) {
 				lost = append(lost, string(a))
@@ -41,11 +41,11 @@ func RefuseMisnamed(p *wire.Plan, files []lang.UnreadFile) {
 }
 
 // mayLoseDisk reports whether an action destroys a disk that the file might have preserved.
-func mayLoseDisk(file lang.UnreadFile, a spec.Address, action planner.ChangeAction) bool {
+func mayLoseDisk(file lang.UnreadFile, a spec.Address, action plan.ChangeAction) bool {
 	switch action {
-	case planner.ActTerminate, planner.ActDeleteVolume:
+	case plan.ActTerminate, plan.ActDeleteVolume:
 		return file.Unclear
-	case planner.ActRebuild:
+	case plan.ActRebuild:
 		return file.Unclear || slices.Contains(file.Rebuilt, a)
 	}
 	return false
@@ -84,7 +84,7 @@ func misnamedDetail(file lang.UnreadFile) []string {
 }
 
 // Outline converts the parts of a plan that the checks in this package read.
-func Outline(p *planner.Plan) *wire.Plan {
+func Outline(p *plan.Plan) *wire.Plan {
 	out := &wire.Plan{}
 	for i := range p.Changes {
 		ch := &p.Changes[i]
@@ -100,12 +100,12 @@ func Outline(p *planner.Plan) *wire.Plan {
 }
 
 // MisnamedCheck returns the check of RefuseMisnamed for the planner's own plan type.
-func MisnamedCheck(files []lang.UnreadFile) func(*planner.Plan) []planner.Message {
-	return func(p *planner.Plan) (found []planner.Message) {
+func MisnamedCheck(files []lang.UnreadFile) func(*plan.Plan) []plan.Message {
+	return func(p *plan.Plan) (found []plan.Message) {
 		seen := Outline(p)
 		RefuseMisnamed(seen, files)
 		for _, m := range seen.Errors[len(p.Errors):] {
-			found = append(found, planner.Message{
+			found = append(found, plan.Message{
 				Code: m.Code, Address: spec.Address(m.Address), Blocks: m.Blocks, Source: spec.Source(m.Source),
 				Summary: m.Summary, Detail: m.Detail,
 			})

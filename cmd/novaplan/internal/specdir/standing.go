@@ -7,7 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // Standing says how a checkout stands to the revisions of its stack. Each field is a clause, or empty.
@@ -47,12 +47,12 @@ const (
 )
 
 // EffectOf returns the effect of a plan's action.
-func EffectOf(action planner.ChangeAction) Effect {
+func EffectOf(action plan.ChangeAction) Effect {
 	switch action {
-	case planner.ActContinue:
+	case plan.ActContinue:
 		return NoEffect
-	case planner.ActTerminate, planner.ActForget, planner.ActRebuild, planner.ActRebuildElsewhere,
-		planner.ActDeleteVolume, planner.ActDiscard:
+	case plan.ActTerminate, plan.ActForget, plan.ActRebuild, plan.ActRebuildElsewhere,
+		plan.ActDeleteVolume, plan.ActDiscard:
 		return Destroys
 	}
 	return Changes

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/watch"
@@ -174,7 +174,7 @@ func findAffected(p *wire.Plan, blocks map[string]bool) (addresses []string, har
 	for i := range p.Changes {
 		ch := &p.Changes[i]
 		leaves := ch.To != "" && ch.To != ch.From && belongs(ch.From)
-		if ch.Action != string(planner.ActContinue) && (belongs(ch.Address) || leaves) {
+		if ch.Action != string(plan.ActContinue) && (belongs(ch.Address) || leaves) {
 			addresses, harms = append(addresses, ch.Address), harms || doesHarm(ch)
 		}
 	}
@@ -188,9 +188,9 @@ func findAffected(p *wire.Plan, blocks map[string]bool) (addresses []string, har
 
 // doesHarm reports whether a change takes something from a guest or from the fleet.
 func doesHarm(ch *wire.Change) bool {
-	action := planner.ChangeAction(ch.Action)
+	action := plan.ChangeAction(ch.Action)
 	return EffectOf(action) == Destroys || ch.Interrupts || len(ch.Weakens) > 0 ||
-		ch.Reason.Code == planner.ReasonResize || slices.Contains([]planner.ChangeAction{
-		planner.ActStop, planner.ActPause, planner.ActSuspend, planner.ActShelve, planner.ActDetach, planner.ActUnclaim,
+		ch.Reason.Code == plan.ReasonResize || slices.Contains([]plan.ChangeAction{
+		plan.ActStop, plan.ActPause, plan.ActSuspend, plan.ActShelve, plan.ActDetach, plan.ActUnclaim,
 	}, action)
 }

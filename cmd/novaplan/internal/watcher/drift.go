@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -111,7 +111,7 @@ func (w *watcher) reportGaps(gaps []drift.Gap) {
 	w.gaps, w.blocked = map[spec.Address]bool{}, nil
 	var found []string
 	for _, g := range gaps {
-		if g.Class == drift.Undone && !g.Tries.Withdrawn || g.Code == planner.CodeHeld { // Any start holds its domain.
+		if g.Class == drift.Undone && !g.Tries.Withdrawn || g.Code == plan.CodeHeld { // Any start holds its domain.
 			continue
 		}
 		if !known[g.Address] && !w.gaps[g.Address] {

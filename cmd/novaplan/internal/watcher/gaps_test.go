@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -126,7 +127,7 @@ func (b *harness) applyElsewhere(s *spec.Spec) {
 	b.t.Helper()
 	c := connect.NewController(b.rec, simulatedBackend(b.world), reconcile.Options{}, connect.Location{})
 	defer c.NewSession().Close()
-	p, _, err := c.Plan(b.t.Context(), s, planner.Options{})
+	p, _, err := c.Plan(b.t.Context(), s, plan.Options{})
 	if err == nil {
 		_, err = c.Approve(b.t.Context(), planner.Approval{Spec: s, Base: p.Base, Digest: p.Digest, By: "bob"})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	plans "github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -50,7 +51,7 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 func (w *watcher) applyModes(p *planning.Proposal) bool {
 	part := *p
 	whole := toPlannerPlan(p.Plan)
-	found := planner.FindModesAhead(&whole, w.opts.policy(), func(hosts []spec.Address) *planner.Plan {
+	found := planner.FindModesAhead(&whole, w.opts.policy(), func(hosts []spec.Address) *plan.Plan {
 		part.Request.Options.Target = nil
 		for _, a := range hosts {
 			part.Request.Options.Target = append(part.Request.Options.Target, string(a))
@@ -113,28 +114,28 @@ func judge(p *wire.Plan, policy planner.Policy) planner.Verdict {
 }
 
 // toPlannerPlan converts the fields that planner.Judge and planner.FindModesAhead read.
-func toPlannerPlan(p *wire.Plan) planner.Plan {
-	plan := planner.Plan{Summary: planner.Summary(p.Summary), Cancel: p.Cancel}
+func toPlannerPlan(p *wire.Plan) plan.Plan {
+	planned := plan.Plan{Summary: plan.Summary(p.Summary), Cancel: p.Cancel}
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		change := planner.Change{
-			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
+		change := plan.Change{
+			Address: spec.Address(c.Address), Action: plan.ChangeAction(c.Action), Interrupts: c.Interrupts,
 		}
 		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
 		change.From, change.Anew, change.Overcommits = spec.Address(c.From), c.Anew, c.Overcommits
 		for _, a := range c.Attributes {
 			change.Attributes = append(change.Attributes, plans.AttributeChange(a))
 		}
-		plan.Changes = append(plan.Changes, change)
-		if change.Action == planner.ActDiscard {
-			plan.Discard = append(plan.Discard, change.Address)
+		planned.Changes = append(planned.Changes, change)
+		if change.Action == plan.ActDiscard {
+			planned.Discard = append(planned.Discard, change.Address)
 		}
 	}
 	for _, m := range p.Errors {
-		plan.Errors = append(plan.Errors, planner.Message{Summary: m.Summary, Blocks: m.Blocks})
+		planned.Errors = append(planned.Errors, plan.Message{Summary: m.Summary, Blocks: m.Blocks})
 	}
 	for _, m := range p.Warnings {
-		plan.Warnings = append(plan.Warnings, planner.Message{Code: m.Code, Address: spec.Address(m.Address)})
+		planned.Warnings = append(planned.Warnings, plan.Message{Code: m.Code, Address: spec.Address(m.Address)})
 	}
-	return plan
+	return planned
 }

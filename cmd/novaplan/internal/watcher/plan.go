@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/watch"
@@ -178,9 +179,9 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 // create empty what a lost fleet has backed up. No watcher does that by itself.
 func needsPerson(p *planning.Proposal) bool {
 	concerns := func(m wire.Message) bool {
-		return m.Code == planner.CodeHalted || m.Code == planner.CodeHandEdit || m.Code == planner.CodeNotRestored
+		return m.Code == plan.CodeHalted || m.Code == planner.CodeHandEdit || m.Code == plan.CodeNotRestored
 	}
-	undoes := func(c wire.Change) bool { return c.Reason.Code == planner.ReasonFoundChanged }
+	undoes := func(c wire.Change) bool { return c.Reason.Code == plan.ReasonFoundChanged }
 	return !p.Request.Options.LeaveHalted &&
 		(slices.ContainsFunc(p.Plan.Warnings, concerns) || slices.ContainsFunc(p.Plan.Changes, undoes))
 }

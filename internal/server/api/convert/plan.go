@@ -7,11 +7,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/external"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // FromPlan returns p in wire form. The caller adds the hosts and the identity of the controller.
-func FromPlan(p *planner.Plan) *wire.Plan {
+func FromPlan(p *plan.Plan) *wire.Plan {
 	return &wire.Plan{
 		FormatVersion: wire.PlanFormat,
 		Base:          p.Base,
@@ -36,7 +39,7 @@ func FromPlan(p *planner.Plan) *wire.Plan {
 	}
 }
 
-func fromLeftOut(hosts []planner.LeftOut) (all []wire.LeftOut) {
+func fromLeftOut(hosts []plan.LeftOut) (all []wire.LeftOut) {
 	for _, h := range hosts {
 		all = append(all, wire.LeftOut{
 			Address: string(h.Address), Name: h.Name, Spoke: h.Spoke, TimedOut: h.TimedOut, Serviced: h.Serviced,
@@ -74,7 +77,7 @@ func Each[T, U any](in []T, f func(*T) U) []U {
 }
 
 // FromChange converts a planned change.
-func FromChange(c *planner.Change) wire.Change {
+func FromChange(c *plan.Change) wire.Change {
 	w := wire.Change{
 		Address: string(c.Address), Name: c.Name, Action: string(c.Action),
 		From: string(c.From), To: string(c.To), Reason: wire.Reason(c.Reason),
@@ -86,14 +89,14 @@ func FromChange(c *planner.Change) wire.Change {
 		w.Facts = new(wire.Facts(c.Facts))
 	}
 	if len(c.Attributes) > 0 {
-		w.Attributes = Each(c.Attributes, func(a *planner.AttributeChange) wire.Attribute { return wire.Attribute(*a) })
+		w.Attributes = Each(c.Attributes, func(a *plan.AttributeChange) wire.Attribute { return wire.Attribute(*a) })
 		w.Texts = compareTexts(w.Attributes)
 	}
 	return w
 }
 
 // FromPlacement converts a placement, which may be nil.
-func FromPlacement(p *planner.Placement) *wire.Placement {
+func FromPlacement(p *placement.Placement) *wire.Placement {
 	if p == nil {
 		return nil
 	}
@@ -110,25 +113,25 @@ func FromPlacement(p *planner.Placement) *wire.Placement {
 	return w
 }
 
-func fromRejection(r *planner.Rejection) wire.Rejection {
+func fromRejection(r *placement.Rejection) wire.Rejection {
 	w := wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Example: r.Example}
 	if len(r.Reasons) > 0 {
-		w.Reasons = Each(r.Reasons, func(h *planner.HostReason) wire.HostReason {
+		w.Reasons = Each(r.Reasons, func(h *placement.HostReason) wire.HostReason {
 			return wire.HostReason{Host: string(h.Host), Message: h.Message}
 		})
 	}
 	return w
 }
 
-func fromRanked(r *planner.RankedHost) wire.RankedHost {
+func fromRanked(r *placement.RankedHost) wire.RankedHost {
 	return wire.RankedHost{
 		Host: string(r.Host), Weight: r.Weight,
-		Parts: Each(r.Parts, func(p *planner.WeightPart) wire.WeightPart { return wire.WeightPart(*p) }),
+		Parts: Each(r.Parts, func(p *placement.WeightPart) wire.WeightPart { return wire.WeightPart(*p) }),
 	}
 }
 
 // FromUnplaced converts the report on an instance that found no host.
-func FromUnplaced(u *planner.Unplaced) wire.Unplaced {
+func FromUnplaced(u *plan.Unplaced) wire.Unplaced {
 	return wire.Unplaced{
 		Address: string(u.Address), Reason: wire.Reason(u.Reason),
 		Placement: FromPlacement(u.Placement), Source: wire.Source(u.Source),
@@ -136,7 +139,7 @@ func FromUnplaced(u *planner.Unplaced) wire.Unplaced {
 }
 
 // FromMessage converts an error or a warning of a plan.
-func FromMessage(m *planner.Message) wire.Message {
+func FromMessage(m *plan.Message) wire.Message {
 	return wire.Message{
 		Code: m.Code, Address: string(m.Address), Summary: m.Summary,
 		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks, Unreached: m.Unreached, Cluster: m.Cluster,
@@ -144,7 +147,7 @@ func FromMessage(m *planner.Message) wire.Message {
 }
 
 // PlanHosts lists the hosts of desired, then those that only the record has, each with its observed reachability.
-func PlanHosts(desired *spec.Spec, seen *planner.Observed, st state.State) []wire.PlanHost {
+func PlanHosts(desired *spec.Spec, seen *observed.Fleet, st state.State) []wire.PlanHost {
 	zones := ZoneNames(desired)
 	out := make([]wire.PlanHost, 0, len(desired.Hosts))
 	listed := make(map[spec.Address]bool, len(desired.Hosts))
@@ -163,7 +166,7 @@ func PlanHosts(desired *spec.Spec, seen *planner.Observed, st state.State) []wir
 	return out
 }
 
-func planHost(h wire.PlanHost, seen *planner.Observed, st state.State) wire.PlanHost {
+func planHost(h wire.PlanHost, seen *observed.Fleet, st state.State) wire.PlanHost {
 	if recorded, ok := st.Hosts.Get(h.Address); ok {
 		h.Claimed = recorded.Claimed
 	}

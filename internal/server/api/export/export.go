@@ -13,7 +13,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -32,7 +32,7 @@ type Folder struct {
 	st       state.State
 	tenant   string
 	secrets  Secrets
-	domains  map[string]planner.Power      // by UUID
+	domains  map[string]observed.Power     // by UUID
 	names    map[spec.Address]string       // of made-up blocks; see standIn
 	comments map[spec.Address][]string     // by the address before the export
 	was      map[spec.Address]spec.Address // the address before the export, by that in the folder
@@ -43,13 +43,13 @@ type Folder struct {
 }
 
 // Build writes a tenant as a folder. seen says which guests have powered themselves off.
-func Build(st state.State, seen *planner.Observed, tenant string, secrets Secrets) (*Folder, error) {
+func Build(st state.State, seen *observed.Fleet, tenant string, secrets Secrets) (*Folder, error) {
 	if refused := st.CheckExport(tenant); refused != nil {
 		return nil, refused
 	}
 	f := &Folder{
 		Export: wire.Export{Stack: tenant, Notes: []string{}}, Spec: st.Part(tenant), st: st, tenant: tenant,
-		secrets: secrets, domains: map[string]planner.Power{}, names: map[spec.Address]string{},
+		secrets: secrets, domains: map[string]observed.Power{}, names: map[spec.Address]string{},
 		comments: map[spec.Address][]string{}, was: map[spec.Address]spec.Address{},
 		userData: map[spec.Address]string{}, opened: map[string]userData{},
 	}
@@ -73,7 +73,7 @@ func Build(st state.State, seen *planner.Observed, tenant string, secrets Secret
 }
 
 // readDomains notes the power state of the tenant's guests on their hosts.
-func (f *Folder) readDomains(seen *planner.Observed) {
+func (f *Folder) readDomains(seen *observed.Fleet) {
 	hosts := map[string]spec.Address{}
 	for _, in := range f.st.Instances.Prefix(f.tenant + "/") {
 		hosts[in.UUID] = in.Host
@@ -155,7 +155,7 @@ var notReasons = []string{
 // adaptInstance makes an instance block match its guest, in a form that the language accepts.
 func (f *Folder) adaptInstance(in *spec.Instance) error {
 	if have, ok := f.st.Instances.Get(string(f.was[in.Address])); ok && in.State == spec.Running &&
-		f.domains[have.UUID] == planner.PowerOff {
+		f.domains[have.UUID] == observed.PowerOff {
 		in.State = spec.Stopped
 		f.comment(have.Address, "The guest has powered itself off.")
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/export"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -214,7 +214,7 @@ func TestHandOverRefusesWhatIsNotTheStack(t *testing.T) {
 		}
 		f.stop()
 		f.must(f.commit(f.server("db")))
-		_, err := export.Build(f.rec.State(), &planner.Observed{}, "shop", f)
+		_, err := export.Build(f.rec.State(), &observed.Fleet{}, "shop", f)
 		if codeOf(err) != string(state.NotReady) || !f.rec.State().OwnedByAPI("shop") {
 			t.Errorf("work under way: %v", err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/export"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -148,9 +149,9 @@ func text(files []wire.ExportFile) (all string) {
 	return all
 }
 
-func (f *fleet) plan(s *spec.Spec) *planner.Plan {
+func (f *fleet) plan(s *spec.Spec) *plan.Plan {
 	f.t.Helper()
-	p, _, err := f.ctl.Plan(f.t.Context(), s, planner.Options{})
+	p, _, err := f.ctl.Plan(f.t.Context(), s, plan.Options{})
 	f.must(err)
 	if len(p.Errors)+len(p.Unplaced) > 0 {
 		f.t.Fatalf("the plan has %+v and %+v", p.Errors, p.Unplaced)
@@ -158,7 +159,7 @@ func (f *fleet) plan(s *spec.Spec) *planner.Plan {
 	return p
 }
 
-func (f *fleet) apply(s *spec.Spec) *planner.Plan {
+func (f *fleet) apply(s *spec.Spec) *plan.Plan {
 	f.t.Helper()
 	p := f.plan(s)
 	approved, err := f.ctl.Approve(f.t.Context(), planner.Approval{
@@ -251,7 +252,7 @@ func (f *fleet) handOver() (*export.Folder, *spec.Spec) {
 		f.t.Fatalf("%v\n%s", err, text(folder.Files))
 	}
 	for _, ch := range f.apply(read).Changes {
-		if ch.Action != planner.ActMove {
+		if ch.Action != plan.ActMove {
 			f.t.Fatalf("the first plan has %+v\n%s", ch, text(folder.Files))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -46,11 +46,11 @@ func (f *Folder) powerOf(have *state.Instance) spec.Power {
 	switch power, seen := f.domains[have.UUID]; {
 	case have.Rescued():
 		return spec.Rescued
-	case power == planner.PowerPaused:
+	case power == observed.PowerPaused:
 		return spec.Paused
-	case power == planner.PowerSaved:
+	case power == observed.PowerSaved:
 		return spec.Suspended
-	case power == planner.PowerOff, !seen && have.Stopped:
+	case power == observed.PowerOff, !seen && have.Stopped:
 		return spec.Stopped
 	}
 	return spec.Running

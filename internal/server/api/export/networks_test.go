@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/cloud"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -83,7 +83,7 @@ func (f *fleet) wantTags(s *cloud.Server, want string) {
 
 func (f *fleet) wantRefusal(want string, s *spec.Spec) {
 	f.t.Helper()
-	p, _, err := f.ctl.Plan(f.t.Context(), s, planner.Options{})
+	p, _, err := f.ctl.Plan(f.t.Context(), s, plan.Options{})
 	if f.must(err); p.Blocked() == nil || !strings.Contains(fmt.Sprint(p.Errors), want) {
 		f.t.Errorf("want %q, got %+v", want, p.Errors)
 	}
@@ -214,7 +214,7 @@ func TestNoGuestJoinsAVLANInWhichATakeoverFindsAnotherStack(t *testing.T) {
 		f.world.SetCondition(host, sim.Up)
 		time.Sleep(5 * time.Minute)
 		f.must(f.ctl.Takeover(t.Context(), f.hosts(), nil, "test"))
-		p, _, err := f.ctl.Plan(t.Context(), f.folder(data+guestOn("network.a")), planner.Options{})
+		p, _, err := f.ctl.Plan(t.Context(), f.folder(data+guestOn("network.a")), plan.Options{})
 		if f.must(err); !strings.Contains(fmt.Sprint(p.Errors), "another stack is in its VLAN") {
 			t.Errorf("the plan has the errors %+v", p.Errors)
 		}

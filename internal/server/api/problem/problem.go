@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // NotLeaderError is implemented by the errors that the record returns when this member isn't the leader.
@@ -36,7 +37,7 @@ func AsError(err error) *wire.Error {
 	var old oldMemberError
 	var blocked blockedError
 	switch {
-	case errors.As(err, &blocked) && blocked.Blocker().Code == planner.CodeQuota:
+	case errors.As(err, &blocked) && blocked.Blocker().Code == plan.CodeQuota:
 		e.Code, e.Detail = wire.CodeOverQuota, blocked.Blocker().Detail
 	case errors.As(err, &blocked):
 		e.Code = wire.CodeRefused
@@ -149,7 +150,7 @@ type oldMemberError interface {
 // blockedError is implemented by the error with which a controller refuses a plan that has a blocking error.
 type blockedError interface {
 	error
-	Blocker() planner.Message
+	Blocker() plan.Message
 }
 
 // tooLargeError is implemented by the error that the record returns for a command beyond the size of a log entry.

@@ -5,7 +5,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -21,7 +21,7 @@ func SchedulerBar(caller auth.Caller, st state.State, desired *spec.Spec) string
 
 // TakeAnswers puts the external scheduler's answers that an approval brings into its options. Who may edit the
 // scheduler block gains nothing by making them up, but a tenant would escape the fleet's policy.
-func (s Scope) TakeAnswers(brought []wire.ExternalAnswer, opts *planner.Options) error {
+func (s Scope) TakeAnswers(brought []wire.ExternalAnswer, opts *plan.Options) error {
 	if len(brought) == 0 {
 		return nil
 	}

@@ -7,14 +7,14 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Options directs a plan to the stack of its spec, or without one to the selected stack. It refuses a confined caller
 // all that isn't its own.
-func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (planner.Options, error) {
+func (s Scope) Options(st state.State, o plan.Options, part *spec.Spec) (plan.Options, error) {
 	if err := s.CheckSpec(part); err != nil {
 		return o, err
 	}
@@ -39,7 +39,7 @@ func (s Scope) Options(st state.State, o planner.Options, part *spec.Spec) (plan
 	if o = o.Within(s.Tenant); !s.Confined {
 		o.Asks = slices.Clone(o.Asks)
 		for i, ask := range o.Asks {
-			o.Asks[i].ByFleet = ask.Action == planner.AskStop || ask.Action == planner.AskStart
+			o.Asks[i].ByFleet = ask.Action == plan.AskStop || ask.Action == plan.AskStart
 		}
 		return o, nil
 	}
@@ -139,13 +139,13 @@ func (r planRedactor) isForeign(m *wire.Message) bool {
 func (r planRedactor) messages(all []wire.Message) []wire.Message {
 	for i := range all {
 		m := &all[i]
-		if m.Code == planner.CodeScheduler { // It quotes the policy, and facts about a host.
+		if m.Code == plan.CodeScheduler { // It quotes the policy, and facts about a host.
 			r.schedulerFailure(m)
 			continue
 		}
 		if !r.isForeign(m) {
 			text := r.text
-			if m.Code == planner.CodeAddressTaken { // It quotes the tenant's own input, which must not turn into a host.
+			if m.Code == plan.CodeAddressTaken { // It quotes the tenant's own input, which must not turn into a host.
 				text = r.scope.Redactor(state.State{})
 			}
 			m.Summary, m.Detail = text(m.Summary), redactAll(text, m.Detail)

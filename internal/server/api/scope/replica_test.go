@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,7 +28,7 @@ func TestATenantSeesItsReplicaButNoHostsAddress(t *testing.T) {
 			Copy: &state.ReplicaCopy{Host: "host.old", At: at, Disks: []state.ReplicaDisk{{Of: "/root"}}}})
 	}
 	st.Desired = state.NewDesired(desired)
-	s := status.Build(st, desired, &planner.Observed{}, status.Options{Rounds: map[string]planner.RoundStatus{
+	s := status.Build(st, desired, &observed.Fleet{}, status.Options{Rounds: map[string]planner.RoundStatus{
 		"shop/instance.web": {Error: "no route to " + uri, Began: at, Full: true, Done: 1, Total: 2},
 	}})
 	scope.Scope{Tenant: "shop", Selected: true, Confined: true}.Status(st, s)

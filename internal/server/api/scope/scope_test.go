@@ -7,7 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -34,7 +34,7 @@ func TestPlanKeepsARequestedAddress(t *testing.T) {
 	const summary = "fixed_ip 10.0.0.1 is a host's own address"
 	hosts := []spec.Host{{Address: "host.a", Name: "a", URI: "qemu+ssh://10.0.0.1/system"}}
 	got := shop.newPlanRedactor(state.State{Desired: state.NewDesired(&spec.Spec{Hosts: hosts})}).messages(
-		[]wire.Message{{Address: "shop/instance.a", Code: planner.CodeAddressTaken, Summary: summary}})
+		[]wire.Message{{Address: "shop/instance.a", Code: plan.CodeAddressTaken, Summary: summary}})
 	if got[0].Summary != summary {
 		t.Error(got[0].Summary)
 	}
@@ -77,7 +77,7 @@ func TestATenantCancelsOnlyItsOwnRequests(t *testing.T) {
 }
 
 func TestRecordedStopTakesNoSpec(t *testing.T) {
-	stop := planner.Options{Asks: []planner.Ask{{Action: planner.AskStop, Instance: "instance.a", Record: true}}}
+	stop := plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: "instance.a", Record: true}}}
 	if _, err := (Scope{}).Options(state.State{}, stop, nil); err != nil {
 		t.Errorf("alone: %v", err)
 	}

@@ -6,12 +6,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Host describes one host of the applied spec, or returns false if there is none of that address.
-func Host(st state.State, seen *planner.Observed, address spec.Address, opts Options) (wire.Host, bool) {
+func Host(st state.State, seen *observed.Fleet, address spec.Address, opts Options) (wire.Host, bool) {
 	v := newFleetView(st, convert.SpecInForce(st), seen)
 	v.opts = opts
 	if host := v.desired.Index.Hosts[address]; host != nil {
@@ -22,7 +22,7 @@ func Host(st state.State, seen *planner.Observed, address spec.Address, opts Opt
 
 // Volumes lists the volumes of the record, then those that only the applied spec has.
 func Volumes(st state.State) []wire.VolumeDetail {
-	v := newFleetView(st, convert.SpecInForce(st), &planner.Observed{})
+	v := newFleetView(st, convert.SpecInForce(st), &observed.Fleet{})
 	names := map[spec.Address]string{}
 	for _, want := range v.desired.Spec.Volumes {
 		names[want.Address] = want.Name

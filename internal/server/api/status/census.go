@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -15,7 +15,7 @@ import (
 type Census struct{ view *fleetView }
 
 // NewCensus joins the record with an observation of its hosts.
-func NewCensus(st state.State, seen *planner.Observed) Census {
+func NewCensus(st state.State, seen *observed.Fleet) Census {
 	return Census{newFleetView(st, convert.SpecInForce(st), seen)}
 }
 

@@ -4,12 +4,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // Detail describes one instance with its disks. It returns nil if neither the applied spec nor the record has it.
-func Detail(st state.State, seen *planner.Observed, address spec.Address, opts Options) *wire.InstanceDetail {
+func Detail(st state.State, seen *observed.Fleet, address spec.Address, opts Options) *wire.InstanceDetail {
 	v := newFleetView(st, convert.SpecInForce(st), seen)
 	v.opts = opts
 	out := &wire.InstanceDetail{Block: string(address.Block()), Disks: []wire.Disk{}, Snapshots: []wire.DiskSnapshot{}}

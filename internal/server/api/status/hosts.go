@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -92,7 +93,7 @@ func (v *fleetView) describeOffer(host spec.Address, inventory *state.Inventory)
 }
 
 // describeLoad returns the busy CPUs, to two decimals, and the used MiB of a host. Each is nil if it is unknown.
-func describeLoad(o *planner.HostObservation) (cpus, memory *float64) {
+func describeLoad(o *observed.Host) (cpus, memory *float64) {
 	if o == nil || !o.Reachable {
 		return nil, nil
 	}
@@ -136,7 +137,7 @@ func (v *fleetView) poolName(path string) string {
 	return ""
 }
 
-func describePoolProblems(o *planner.HostObservation) (all []wire.PoolProblem) {
+func describePoolProblems(o *observed.Host) (all []wire.PoolProblem) {
 	for _, p := range o.Idle {
 		if p.Why != "" {
 			all = append(all, wire.PoolProblem{Path: p.Path, Problem: p.Why})
@@ -145,7 +146,7 @@ func describePoolProblems(o *planner.HostObservation) (all []wire.PoolProblem) {
 	return all
 }
 
-func hostState(o *planner.HostObservation, cluster string) string {
+func hostState(o *observed.Host, cluster string) string {
 	switch {
 	case !o.Reachable:
 		return "unreachable"

@@ -11,6 +11,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -217,11 +219,11 @@ func lockReason(st state.State, address spec.Address) string {
 }
 
 // specStateOf translates a domain's power state into the spec's term, so that actual and wanted state can be compared.
-func specStateOf(p planner.Power) string {
+func specStateOf(p observed.Power) string {
 	switch p {
-	case planner.PowerOff:
+	case observed.PowerOff:
 		return string(spec.Stopped)
-	case planner.PowerSaved:
+	case observed.PowerSaved:
 		return string(spec.Suspended)
 	}
 	return string(p)
@@ -236,7 +238,7 @@ func (v *fleetView) observedState(have *state.Instance) string {
 		if p.domain.Migrating {
 			return "migrating"
 		}
-		if have.Rescued() && p.domain.Power == planner.PowerRunning {
+		if have.Rescued() && p.domain.Power == observed.PowerRunning {
 			return string(spec.Rescued)
 		}
 		return specStateOf(p.domain.Power)
@@ -295,7 +297,7 @@ func (v *fleetView) findOutdated(have *state.Instance) (attributes []string, obj
 	}
 	want := d.Index.Instances[have.Address]
 	if attributes = slices.DeleteFunc(v.outdated.Attributes(have, want), want.Ignores); len(attributes) > 0 {
-		objection = planner.Objection(v.st, have, planner.AskRebuild)
+		objection = planner.Objection(v.st, have, plan.AskRebuild)
 	}
 	return attributes, objection
 }

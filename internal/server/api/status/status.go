@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +29,7 @@ type Options struct {
 func (o Options) owns(a spec.Address) bool { return o.Owns == nil || o.Owns(a) }
 
 // Build joins the record, a spec and an observation into a status.
-func Build(st state.State, desired *spec.Spec, seen *planner.Observed, opts Options) *wire.Status {
+func Build(st state.State, desired *spec.Spec, seen *observed.Fleet, opts Options) *wire.Status {
 	view := newFleetView(st, desired, seen)
 	view.opts = opts
 	if opts.Narrow != nil {

@@ -8,23 +8,24 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // statusWithDomains is the status of one instance that the record has on kvm1, with what domains were seen of it.
-func statusWithDomains(on map[spec.Address]planner.Power) *wire.Status {
+func statusWithDomains(on map[spec.Address]observed.Power) *wire.Status {
 	in := &state.Instance{Address: "instance.web", UUID: "u", Host: "host.kvm1", Phase: state.Active,
 		NICs: []state.NIC{{Name: "nic0", MAC: "52:54:00:00:00:01", IP: "10.0.0.5"}}}
 	st := state.State{ClusterID: "c"}
 	st.Instances = st.Instances.With("instance.web", in)
 	desired := &spec.Spec{Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}}}
-	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{}}
+	seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{}}
 	for _, name := range []string{"kvm1", "kvm2"} {
 		address := spec.NewAddress("host", name)
 		desired.Hosts = append(desired.Hosts, spec.Host{Address: address, Name: name, Mode: spec.ModeActive})
-		seen.Hosts[address] = &planner.HostObservation{Reachable: true}
+		seen.Hosts[address] = &observed.Host{Reachable: true}
 		if power, there := on[address]; there {
-			seen.Hosts[address].Domains = []planner.Domain{
+			seen.Hosts[address].Domains = []observed.Domain{
 				{UUID: "u", Power: power, Cluster: "c", Address: "instance.web"},
 			}
 		}
@@ -34,20 +35,20 @@ func statusWithDomains(on map[spec.Address]planner.Power) *wire.Status {
 
 // TestStatusTellsWhereAGuestRuns, whatever the record says.
 func TestStatusTellsWhereAGuestRuns(t *testing.T) {
-	const run, off = planner.PowerRunning, planner.PowerOff
+	const run, off = observed.PowerRunning, observed.PowerOff
 	for name, c := range map[string]struct {
-		on                map[spec.Address]planner.Power
+		on                map[spec.Address]observed.Power
 		host, state, note string
 	}{
-		"as recorded": {map[spec.Address]planner.Power{"host.kvm1": run}, "kvm1", "running", ""},
-		"as recorded, an old copy": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": off},
+		"as recorded": {map[spec.Address]observed.Power{"host.kvm1": run}, "kvm1", "running", ""},
+		"as recorded, an old copy": {map[spec.Address]observed.Power{"host.kvm1": run, "host.kvm2": off},
 			"kvm1", "running", ""},
-		"migrated by hand": {map[spec.Address]planner.Power{"host.kvm2": run}, "kvm2", "running", "novaplan resolve"},
-		"and its definition is left": {map[spec.Address]planner.Power{"host.kvm1": off, "host.kvm2": run},
+		"migrated by hand": {map[spec.Address]observed.Power{"host.kvm2": run}, "kvm2", "running", "novaplan resolve"},
+		"and its definition is left": {map[spec.Address]observed.Power{"host.kvm1": off, "host.kvm2": run},
 			"kvm2", "running", "recorded on kvm1"},
-		"twice": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": run},
+		"twice": {map[spec.Address]observed.Power{"host.kvm1": run, "host.kvm2": run},
 			"kvm1", "running", "it runs on kvm1 and on kvm2 at once"},
-		"off elsewhere": {map[spec.Address]planner.Power{"host.kvm2": off}, "kvm1", "stopped", ""},
+		"off elsewhere": {map[spec.Address]observed.Power{"host.kvm2": off}, "kvm1", "stopped", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 20 { // whatever the order in which hosts are looked through
@@ -76,9 +77,9 @@ func TestExternalSnapshotShowsAsFrozen(t *testing.T) {
 		"on an overlay":         {"/p/np-u-root-2.pre", 2, true},
 		"seen before a rebuild": {"/p/np-u-root.qcow2", 1, false},
 	} {
-		seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.kvm1": {
-			Reachable: true, Domains: []planner.Domain{
-				{UUID: "u", Power: planner.PowerRunning, Disks: []string{c.disk}, Generation: c.generation},
+		seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.kvm1": {
+			Reachable: true, Domains: []observed.Domain{
+				{UUID: "u", Power: observed.PowerRunning, Disks: []string{c.disk}, Generation: c.generation},
 			},
 		}}}
 		in := Build(st, desired, seen, Options{}).Instances[0]
@@ -90,13 +91,13 @@ func TestExternalSnapshotShowsAsFrozen(t *testing.T) {
 
 // TestOneMachineUnderTwoNames: a host block that has another name in the files is still the host where the guest runs.
 func TestOneMachineUnderTwoNames(t *testing.T) {
-	domains := []planner.Domain{{UUID: "u", Power: planner.PowerRunning, Cluster: "c", Address: "instance.web"}}
+	domains := []observed.Domain{{UUID: "u", Power: observed.PowerRunning, Cluster: "c", Address: "instance.web"}}
 	in := &state.Instance{Address: "instance.web", UUID: "u", Host: "host.kvm1", Phase: state.Active}
 	var st state.State
 	st.Instances = st.Instances.With("instance.web", in)
-	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{}}
+	seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{}}
 	for _, a := range []spec.Address{"host.kvm1", "host.node1"} {
-		seen.Hosts[a] = &planner.HostObservation{
+		seen.Hosts[a] = &observed.Host{
 			Reachable: true, Inventory: state.Inventory{UUID: "one"}, Domains: domains,
 		}
 	}
@@ -151,7 +152,7 @@ func TestFoldersOfOneFileSystemCountOnce(t *testing.T) {
 		Hosts: []spec.Host{{Address: "host.kvm1", Name: "kvm1"}},
 		Pools: []spec.Pool{{Name: "images", Path: "/images"}, {Name: "twin", Path: "/twin"}},
 	}
-	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.kvm1": {
+	seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.kvm1": {
 		Reachable: true, Inventory: state.Inventory{Pools: []state.PoolInventory{
 			{Path: "/a/nova/1", CapacityMiB: 1000, AvailableMiB: 900, WrittenMiB: 30, OtherMiB: 70},
 			{Path: "/a/nova/2", CapacityMiB: 1000, AvailableMiB: 899, WrittenMiB: 20, OtherMiB: 81},

@@ -3,7 +3,7 @@ package status
 import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,7 +13,7 @@ type fleetView struct {
 
 	st         state.State
 	desired    *state.Desired
-	observed   *planner.Observed
+	observed   *observed.Fleet
 	zones      map[spec.Address]string
 	domains    map[string]domainOnHost   // by UUID
 	duplicates map[string][]spec.Address // by UUID, the hosts of each guest that runs on more than one
@@ -24,10 +24,10 @@ type fleetView struct {
 
 type domainOnHost struct {
 	host   spec.Address
-	domain *planner.Domain
+	domain *observed.Domain
 }
 
-func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *fleetView {
+func newFleetView(st state.State, desired *spec.Spec, seen *observed.Fleet) *fleetView {
 	v := &fleetView{
 		st: st, desired: st.Desired, observed: seen, outdated: st.NewOutdatedFinder(),
 		zones: convert.ZoneNames(desired), domains: map[string]domainOnHost{},
@@ -68,11 +68,11 @@ const (
 )
 
 // rankDomain ranks the domains of one instance by how well they represent it.
-func rankDomain(d *planner.Domain) int {
+func rankDomain(d *observed.Domain) int {
 	switch d.Power {
-	case planner.PowerOff, planner.PowerCrashed:
+	case observed.PowerOff, observed.PowerCrashed:
 		return rankOff
-	case planner.PowerIncoming:
+	case observed.PowerIncoming:
 		return rankIncoming
 	}
 	return rankLive

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/cloud"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -88,7 +88,7 @@ func (r *request) rebootInstances(ctx context.Context) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	var asks []planner.Ask
+	var asks []plan.Ask
 	for _, in := range named {
 		switch {
 		case in.state() == terminated, in.server.Task == cloud.TaskReboot: // EC2 ignores these too.
@@ -98,7 +98,7 @@ func (r *request) rebootInstances(ctx context.Context) (fields, error) {
 			if err := (cloud.Transition{Action: "reboot", From: cloud.Stop.From}).Check(in.server); err != nil {
 				return nil, err
 			}
-			asks = append(asks, planner.Ask{Action: planner.AskReboot, Instance: in.server.Address})
+			asks = append(asks, plan.Ask{Action: plan.AskReboot, Instance: in.server.Address})
 		}
 	}
 	if len(asks) == 0 {

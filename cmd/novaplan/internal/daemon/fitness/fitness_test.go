@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -103,7 +103,7 @@ func TestHostsAreTriedInTurns(t *testing.T) {
 func TestAHostThatWasDownSaysNothingOfFollowers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tracker HostTracker
-		seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"up": {Reachable: true}, "back": {}}}
+		seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"up": {Reachable: true}, "back": {}}}
 		tracker.NoteObservation(seen)
 		seen.Hosts["back"].Reachable = true
 		tracker.NoteObservation(seen)

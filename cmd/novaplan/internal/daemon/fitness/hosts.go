@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -109,7 +109,7 @@ func (t *HostTracker) Failures() (all []HostFailure) {
 }
 
 // NoteObservation takes the place of TryHosts on the leader. seen may be nil.
-func (t *HostTracker) NoteObservation(seen *planner.Observed) {
+func (t *HostTracker) NoteObservation(seen *observed.Fleet) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.tried = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,7 +31,7 @@ const (
 
 // capacityCache keeps the last count, because one can take a second in a large fleet.
 type capacityCache struct {
-	count func(state.State, *planner.Observed, spec.Address) *planner.Capacity
+	count func(state.State, *observed.Fleet, spec.Address) *planner.Capacity
 
 	mu        sync.Mutex // held while counting, so that concurrent scrapes share the result
 	last      *planner.Capacity
@@ -42,7 +43,7 @@ type capacityCache struct {
 }
 
 // get returns the capacity, or nil until every host has been observed: the others would count as having no room.
-func (c *capacityCache) get(st state.State, seen *planner.Observed) *planner.Capacity {
+func (c *capacityCache) get(st state.State, seen *observed.Fleet) *planner.Capacity {
 	if st.Desired == nil {
 		return nil
 	}

@@ -11,19 +11,20 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func TestWhenCapacityIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counts := 0
-		cache := capacityCache{count: func(state.State, *planner.Observed, spec.Address) *planner.Capacity {
+		cache := capacityCache{count: func(state.State, *observed.Fleet, spec.Address) *planner.Capacity {
 			counts++
 			time.Sleep(time.Second)
 			return &planner.Capacity{}
 		}}
 		var st state.State
-		seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.a": {Reachable: true}}}
+		seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": {Reachable: true}}}
 		scrape := func(when string, after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)
@@ -36,7 +37,7 @@ func TestWhenCapacityIsCounted(t *testing.T) {
 			{Address: "host.a"}, {Address: "host.b"}, {Address: "host.c", Mode: spec.ModeFenced},
 		}}}
 		scrape("with a host not observed", 0, 0)
-		seen.Hosts["host.b"] = &planner.HostObservation{}
+		seen.Hosts["host.b"] = &observed.Host{}
 		scrape("with that host unreachable", 0, 1)
 		scrape("without a change", 30*time.Second, 1)
 		st.Index++
@@ -45,7 +46,7 @@ func TestWhenCapacityIsCounted(t *testing.T) {
 		scrape("too soon after a count", 9*time.Second, 2)
 		scrape("with the host back", time.Second, 3)
 		scrape("with an old count", maxCapacityAge, 4)
-		if cache.get(st, &planner.Observed{}) != nil {
+		if cache.get(st, &observed.Fleet{}) != nil {
 			t.Error("a member that leads again exports the count of its earlier term")
 		}
 	})

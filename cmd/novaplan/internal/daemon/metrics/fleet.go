@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -50,7 +50,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	if leader == nil {
 		return
 	}
-	seen := cmp.Or(leader.LastObservation(), &planner.Observed{})
+	seen := cmp.Or(leader.LastObservation(), &observed.Fleet{})
 	census := api.NewCensus(st, seen)
 	pools := map[[2]string]bool{}
 	for h := range census.Hosts() {
@@ -75,7 +75,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 
 func bytesOfMiB(n int64) float64 { return float64(n) * (1 << 20) }
 
-func collectHost(h *wire.Host, seen *planner.HostObservation, set setter) {
+func collectHost(h *wire.Host, seen *observed.Host, set setter) {
 	both := func(d *prometheus.Desc, vcpus, memoryMiB int64) {
 		set(d, float64(vcpus), h.Name, "vcpus")
 		set(d, bytesOfMiB(memoryMiB), h.Name, "memory_bytes")
@@ -94,7 +94,7 @@ func collectHost(h *wire.Host, seen *planner.HostObservation, set setter) {
 	var vcpus, memoryMiB int64
 	for i := range seen.Domains {
 		switch d := &seen.Domains[i]; d.Power {
-		case planner.PowerOff, planner.PowerSaved, planner.PowerCrashed:
+		case observed.PowerOff, observed.PowerSaved, observed.PowerCrashed:
 		default:
 			vcpus, memoryMiB = vcpus+int64(d.VCPUs), memoryMiB+d.MemoryMiB
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -30,7 +30,7 @@ type world struct {
 	leader   string
 	term     uint64
 	members  []cluster.MemberInfo
-	seen     *planner.Observed
+	seen     *observed.Fleet
 	failing  []string // hosts whose loss isn't absorbed
 	noQuorum bool
 	isBlind  bool // the leader can't look yet
@@ -159,8 +159,8 @@ func (w *world) input() attention.Input {
 
 func (w *world) elect(id string) { w.leader, w.term, w.seen = id, w.term+1, nil }
 
-func (w *world) observe(h planner.HostObservation) {
-	w.seen = &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{kvm1: &h, kvm2: {Reachable: true}}}
+func (w *world) observe(h observed.Host) {
+	w.seen = &observed.Fleet{Hosts: map[spec.Address]*observed.Host{kvm1: &h, kvm2: {Reachable: true}}}
 }
 
 func (w *world) event(outcome state.EventOutcome) {
@@ -254,8 +254,8 @@ func TestOnlyALostCommitRepeatsAMessage(t *testing.T) {
 
 func TestSilentHost(t *testing.T) {
 	inWorld(t, func(w *world) {
-		silent, answers := planner.HostObservation{Error: "no route"}, planner.HostObservation{Reachable: true}
-		for _, h := range []planner.HostObservation{silent, answers, silent} {
+		silent, answers := observed.Host{Error: "no route"}, observed.Host{Reachable: true}
+		for _, h := range []observed.Host{silent, answers, silent} {
 			w.observe(h)
 			w.ops.expect(50 * time.Second)
 		}
@@ -369,7 +369,7 @@ func TestAPoolThatHoversIsToldOnce(t *testing.T) {
 	inWorld(t, func(w *world) {
 		free := func(mib int64, want ...string) {
 			w.Helper()
-			w.observe(planner.HostObservation{Reachable: true, Revision: 1, Inventory: state.Inventory{
+			w.observe(observed.Host{Reachable: true, Revision: 1, Inventory: state.Inventory{
 				Pools: []state.PoolInventory{{Path: "/vms", CapacityMiB: 1000, AvailableMiB: mib}},
 			}})
 			w.ops.expect(3*time.Minute, want...)

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -123,11 +123,11 @@ func TestWhatANewLeaderSendsBeforeItsFirstLookDelaysNothing(t *testing.T) {
 
 func TestAWarningThatTurnsCriticalIsToldAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
-		seen := planner.HostObservation{Reachable: true, Revision: 1}
-		seen.Idle = []planner.IdlePool{{Path: "/nas", Why: "empty"}}
+		seen := observed.Host{Reachable: true, Revision: 1}
+		seen.Idle = []observed.IdlePool{{Path: "/nas", Why: "empty"}}
 		w.observe(seen)
 		w.ops.expect(time.Minute, "storage_missing host.kvm1")
-		seen.Domains = []planner.Domain{{Disks: []string{"/nas/db"}}}
+		seen.Domains = []observed.Domain{{Disks: []string{"/nas/db"}}}
 		w.observe(seen)
 		w.ops.expect(promised, "storage_missing host.kvm1")
 		w.ops.expect(time.Hour)
@@ -184,7 +184,7 @@ func TestAStormOfCriticalItems(t *testing.T) {
 					w.pass(lookInterval)
 				}
 			}
-			w.observe(planner.HostObservation{Reachable: true, Revision: 1, Inventory: state.Inventory{
+			w.observe(observed.Host{Reachable: true, Revision: 1, Inventory: state.Inventory{
 				Pools: []state.PoolInventory{{Path: "/vms", CapacityMiB: 1000}},
 			}})
 			w.event(state.OutcomeFailed)

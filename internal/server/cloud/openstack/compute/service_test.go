@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -71,7 +71,7 @@ func adminRequest() (r *rest.Request) {
 	s.HandleOpen("GET /probe", func(routed *rest.Request) error { r = routed; return nil })
 	handler := api.New(api.Ports{Planner: emptyPlanner{}}).Mount(s)
 	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/probe", nil))
-	r.View = &cloud.View{Cloud: s.Cloud, Observed: &planner.Observed{}}
+	r.View = &cloud.View{Cloud: s.Cloud, Observed: &observed.Fleet{}}
 	r.View.Caller.Role = state.Admin
 	r.View.State.ClusterID = "00000000-0000-4000-8000-000000000001"
 	r.View.State.Desired = &state.Desired{Spec: &spec.Spec{}, Index: spec.NewIndex(&spec.Spec{})}
